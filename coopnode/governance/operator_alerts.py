@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 
 from coopnode.common.i18n import _, format_datetime
 from coopnode.core import fork_report, key_acceptance
-from coopnode.core.consensus import block_dates
+from coopnode.core.consensus import block_dates, chain_forks
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.statement_rules import list_withdrawals
 from coopnode.core.publisher import HaltReason
@@ -60,6 +60,7 @@ def get_alerts(tx: Transaction, context: NodeContext, *, is_public: bool = False
         alerts += (
             *_iter_key_alerts(tx, context),
             *_iter_fork_alerts(tx, context),
+            *_iter_chain_alerts(tx, context),
             *_iter_version_alerts(tx, membership.roster),
             *_iter_clock_alerts(tx, context),
             *_iter_membership_alerts(tx, context),
@@ -85,8 +86,18 @@ def _iter_fork_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operato
     if report.has_other_copy and not is_key_refused(tx, context):
         yield OperatorAlert(fork_report.OTHER_COPY_ALERT.translate(), code="outdated_copy")
     if report.has_conflicts:
-        text = _("Two copies of this shop took orders that conflict: run `coopnode recover` to see which.")
+        text = _("Two copies of this shop made changes that conflict: run `coopnode recover` to see which.")
         yield OperatorAlert(text, code="conflicting_orders")
+
+
+def _iter_chain_alerts(tx: Transaction, context: NodeContext) -> Iterator[OperatorAlert]:
+    for fork in chain_forks.load_forks(tx, context.require_roster())[:1]:
+        name = context.get_trading_names(tx).get_name(fork.member_id)
+        if fork.replacement:
+            text = _("Your minutes differ from those of {name}: run `coopnode recover`.", name=name)
+            yield OperatorAlert(text, code="other_minutes")
+        else:
+            yield OperatorAlert(_("{name} has other minutes: ask them to run `coopnode recover`.", name=name))
 
 
 def _iter_version_alerts(tx: Transaction, state: CoopState) -> Iterator[OperatorAlert]:

@@ -361,7 +361,9 @@ class NodeRuntime:
             await self._update_scope()
         if post_commit.roster_changed or any(item.kind is ItemKind.IDENTITY for item in post_commit.items):
             close_replaced_sessions(self.context.require_membership(), self.gossiper.connections)
-        if any(item.kind is ItemKind.IDENTITY for item in post_commit.own_items):
+        for connection in list(self.gossiper.connections) if post_commit.chain_replaced else ():
+            connection.close(None, "the chain was replaced; connect again")
+        if post_commit.chain_replaced or any(item.kind is ItemKind.IDENTITY for item in post_commit.own_items):
             self.dial_now()
         if post_commit.roster_changed:
             self.recent_changes.record_block(self.context.require_roster().slot)

@@ -107,6 +107,8 @@ class PeerConnection:
         """The key with which we opened the session."""
         self.chain_slot = 0
         """The peer's latest block, from its latest status message."""
+        self.has_compared_chains = False
+        """Whether we have asked for the peer's whole chain, to look for a fork."""
         self.clock_base_ms: int | None = None
         """Added to our monotonic time, gives the time on the peer's clock."""
         self.sent_clock_base_ms: int | None = None

@@ -21,6 +21,7 @@ from coopnode.core.local_coop_state import get_recorded_identity_id
 from coopnode.core.supervision import cancel_tasks
 from coopnode.p2p.admission import RejectionLog, close_unless_admitted, require_latest_key, send_identity_log
 from coopnode.p2p.broadcast import GossipBroadcaster
+from coopnode.p2p.chain_comparison import is_on_other_chain
 from coopnode.p2p.connection import NoResponseError, PeerConnection, PeerEvent
 from coopnode.p2p.duplicate_nodes import DuplicateNodeDetector
 from coopnode.p2p.host import IncomingItem, PeerHost
@@ -277,8 +278,7 @@ class GossipService:
             connection.store_nonce, connection.replica = status.store_nonce, parse_replica_mode(status.replica)
             connection.chain_slot = status.slot
             connection.clock_base_ms = status.time_ms - self._context.env.monotonic_ms() if status.time_ms else None
-            if status.slot > self._context.require_roster().slot:
-                await self._fetch_blocks(connection)
+            await self._follow_chain(connection, status)
             if connection.admitted.is_set() or connection.is_merging:
                 return  # not the initial status, only the announcement of a block
             if not self._is_member(connection):
@@ -314,6 +314,17 @@ class GossipService:
             log.debug("%r closed during setup", connection)
         except ProtocolError as rejection:
             connection.close(rejection.reason, rejection.detail)
+
+    async def _follow_chain(self, connection: PeerConnection, status: messages.StatusMessage) -> None:
+        """Fetch the peer's newer blocks. Raises ProtocolError if they are invalid, rather than on another chain."""
+        try:
+            if status.slot > self._context.require_roster().slot:
+                await self._fetch_blocks(connection)
+        except ProtocolError:
+            if not await is_on_other_chain(self._host, connection, status):
+                raise
+        else:  # A shorter chain can have forked too.
+            self._spawn(is_on_other_chain(self._host, connection, status), "compare chains")
 
     def _refuse(self, connection: PeerConnection, peer_slot: int) -> None:
         """Close the connection of a peer that is no member, unless it has yet to fetch the block that removed it.

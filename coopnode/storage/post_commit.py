@@ -34,6 +34,8 @@ class PostCommit(Struct):
     """New signed catalog versions whose records may need syncing, including those of another branch of our own."""
     published: list[PublishedHead] = msgspec.field(default_factory=list)
     roster_changed: bool = False
+    chain_replaced: bool = False
+    """Whether the node now follows another branch of the chain, so that it must sync with every peer anew."""
     has_outgoing_messages: bool = False
     """Whether direct messages are waiting for delivery."""
     recovery_requests: list[tuple[bytes, int]] = msgspec.field(default_factory=list)
@@ -46,5 +48,6 @@ class PostCommit(Struct):
         self.heads.extend(other.heads)
         self.published.extend(other.published)
         self.roster_changed = self.roster_changed or other.roster_changed
+        self.chain_replaced = self.chain_replaced or other.chain_replaced
         self.has_outgoing_messages = self.has_outgoing_messages or other.has_outgoing_messages
         self.recovery_requests.extend(other.recovery_requests)

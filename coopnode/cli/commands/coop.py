@@ -279,6 +279,7 @@ def leave_coop(state: CliContext, reason: str, *, yes: bool) -> None:
         only_member = connectivity.reachable_members and connectivity.reachable_members.only_member
         if only_member and only_member.member == status.member and connectivity.members.other_members > 1:
             output.print_note("Yours is the only reachable node, so ask another member to make theirs reachable.")
+        output.print_note("Your site's guests follow their orders here, so keep this node on until those are done.")
         click.confirm(f"Leave '{name}'? Rejoining requires a vote", abort=True, err=True)
     result = state.execute_and_broadcast(rpc_schemas.LeaveCoop(reason))
     output.exit_if_json(result)

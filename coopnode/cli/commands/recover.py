@@ -26,7 +26,7 @@ from coopnode.cli.context import (
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
-from coopnode.governance.members.rpc_schemas import GetKey, JoinCoop, RecoverKeys, RewindChain
+from coopnode.governance.members.rpc_schemas import FollowOtherChain, GetKey, JoinCoop, RecoverKeys, RewindChain
 from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.recovery.rpc_schemas import AccidentCode, DiagnoseNode, NodeAccident, NodeDiagnosis
 from coopnode.node.rpc_schemas import DismissOtherCopy, GetStatus, MergeOtherCopy, SnapshotDatabase, TakeOverPublishing
@@ -89,9 +89,10 @@ def recover(
 ) -> None:
     """Find out what has happened to this node, and repair it.
 
-    Recognizes a lost or damaged disk, stolen keys, a second copy of the node, a wrong clock and a lost connection to
-    the co-op. Nothing changes without your consent, and existing data is set aside, not deleted. Exits with code 1 if
-    an accident is left unrepaired. On a working shop, --from adds the orders that only another copy of it has.
+    Recognizes a lost or damaged disk, stolen keys, a second copy of the node, a wrong clock, minutes that differ
+    and a lost connection to the co-op. Nothing changes without your consent, and existing data is set aside, not
+    deleted. Exits with code 1 if an accident is left unrepaired. On a working shop, --from adds the orders that only
+    another copy of it has.
     """
     options = RecoveryOptions(source, member, has_lost_sheet, sheet)
     if member is not None or has_lost_sheet:
@@ -288,7 +289,15 @@ def _reconnect(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
 
 
 def _discard_future_minutes(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
-    """Rewind the chain, keeping a backup file in case it is the clock that is wrong now."""
+    return [f"Those minutes are discarded. Delete {_rewind(state, RewindChain())} once all is well."]
+
+
+def _take_other_minutes(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
+    return [f"This node now has their minutes. Delete {_rewind(state, FollowOtherChain())} once all is well."]
+
+
+def _rewind(state: CliContext, request: RewindChain | FollowOtherChain) -> Path:
+    """Discard blocks, and return the backup file that keeps them in case the operator was mistaken."""
     from coopnode.node import backup
 
     with state.open_client() as client, backup.backup_lock(state.data_dir):
@@ -296,11 +305,11 @@ def _discard_future_minutes(state: CliContext, options: RecoveryOptions) -> Sequ
         file = state.data_dir.backups / f"before-rewind-{backup.format_timestamp(Environment().now_ms())}.backup"
         backup.write_backup(state.data_dir, client.execute(SnapshotDatabase()), file, Environment(), None)
         try:
-            client.execute(RewindChain())
+            client.execute(request)
         except NodeError:
             file.unlink()
             raise
-    return [f"Those minutes are discarded. Delete {file} once all is well."]
+    return file
 
 
 _RESTORE = Remedy("Restore your shop into this directory?", _restore_shop)
@@ -314,5 +323,6 @@ _REMEDIES: Mapping[AccidentCode, Remedy] = {
     "duplicate_node": Remedy("Is the other copy stopped, and should this one go on?", _take_over),
     "cut_off": Remedy("Do you have an address or an invitation to try?", _reconnect),
     "future_minutes": Remedy("Is the clock right, so that those minutes can be discarded?", _discard_future_minutes),
+    "other_minutes": Remedy("Take their minutes?", _take_other_minutes),
 }
 """The accidents that are missing here need someone to act elsewhere."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from coopnode.common.confusables import clean_name
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message, _
-from coopnode.core.consensus import block_dates
+from coopnode.core.consensus import block_dates, chain_forks
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import proposal_builder
@@ -18,6 +18,7 @@ from coopnode.governance.members.rpc_schemas import (
     AvailableName,
     CallToReconvene,
     CheckName,
+    FollowOtherChain,
     GetRoster,
     GetTellers,
     LeaveCoop,
@@ -183,11 +184,32 @@ def rewind_chain(tx: Transaction, context: NodeContext, request: RewindChain) ->
         )
     if not block_dates.discard_future(tx, now_ms):
         raise NodeError("No minutes on this node are dated more than a day ahead. Nothing was changed.")
+    _reload_shorter_chain(tx, context)
+    return _apply_change(tx, context)
+
+
+def follow_other_chain(tx: Transaction, context: NodeContext, request: FollowOtherChain) -> MembershipChange:
+    """Replace our side of a fork with the one that prevails. Raises NodeError if no member has shown one."""
+    fork = next(iter(chain_forks.load_forks(tx, context.require_roster())), None)
+    if fork is None or not fork.replacement:
+        raise NodeError("No member has minutes that should replace this node's. Nothing was changed.")
+    used_statements = chain_forks.discard_branch(tx, fork)
+    _reload_shorter_chain(tx, context)
+    # The other branch may have grown since it was fetched, and signing at its old end would fork it again.
+    context.consensus.suspend_voting(tx)
+    context.consensus.catch_up.reset()
+    if (rejection := context.import_blocks(tx, fork.replacement, [])) is not None:
+        raise rejection
+    context.ingest_items(tx, [(ItemKind.STATEMENT, data) for data in used_statements])
+    tx.post_commit.chain_replaced = True
+    return _apply_change(tx, context)
+
+
+def _reload_shorter_chain(tx: Transaction, context: NodeContext) -> None:
     context.reload(tx)
     tx.blocks.delete_terms_after(context.require_roster().teller_epoch)
     context.consensus.reset_cache()
     tx.post_commit.roster_changed = True
-    return _apply_change(tx, context)
 
 
 def accept_reconvening(tx: Transaction, context: NodeContext, request: AcceptReconvening) -> MembershipChange:
@@ -200,6 +222,7 @@ OPERATIONS = (
     mutation(SupportMember, support_member),
     mutation(ObjectToMember, object_to_member),
     mutation(RewindChain, rewind_chain),
+    mutation(FollowOtherChain, follow_other_chain),
     mutation(AcceptReconvening, accept_reconvening),
     query(GetRoster, get_roster),
     query(CheckName, check_name),

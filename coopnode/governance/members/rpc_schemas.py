@@ -277,6 +277,16 @@ class RewindChain(RpcRequest[MembershipChange], tag="coop.rewind"):
     sensitive_action = Message("Discarded minutes that were dated in the future")
 
 
+class FollowOtherChain(RpcRequest[MembershipChange], tag="coop.follow"):
+    """Replace this node's minutes with another member's, from the point at which they differ.
+
+    Proposals and ballots that only this node's minutes had are submitted again. Orders and products are not affected.
+    """
+
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Replaced the minutes with another member's")
+
+
 class AcceptReconvening(RpcRequest[MembershipChange], tag="coop.accept_reconvening"):
     """Follow members who reconvened without you, although their dates look wrong."""
 

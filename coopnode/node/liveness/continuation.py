@@ -54,9 +54,9 @@ def plan_reconvening(missing: list[NamedMember], progress: ReconveneProgress, re
     lacking_count = progress.join_threshold - len(progress.callers)
     if progress.can_call:
         text = Message(
-            "The co-op can go on without {names}. {next_step} Decisions resume {wait} after {required} members' nodes "
-            "have asked. Those left out get their vote back when they return, and nothing changes if they are back in "
-            "time. Ask only if their nodes are off, not just unreachable.",
+            "The co-op can go on without {names}. {next_step} Decisions resume {wait} after enough nodes have asked "
+            "({required} needed). Those left out get their vote back when they return, and nothing changes if they are "
+            "back in time. Ask only if their nodes are off, not just unreachable.",
             names=names,
             next_step=_describe_next_step(lacking_count - 1),
             wait=wait,

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.i18n import Message
 from coopnode.core import fork_report
+from coopnode.core.consensus import chain_forks
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import HaltReason
 from coopnode.core.rpc import query
@@ -57,7 +58,7 @@ def diagnose_node(tx: Transaction, context: NodeContext, request: DiagnoseNode) 
     if key_accident := _diagnose_keys(tx, context):
         return NodeDiagnosis([key_accident])
     machine = [*_diagnose_copies(context), *_diagnose_connections(tx), *_diagnose_clock(tx, context)]
-    return NodeDiagnosis([*machine, *_diagnose_orders(tx, context)])
+    return NodeDiagnosis([*machine, *_diagnose_minutes(tx, context), *_diagnose_orders(tx, context)])
 
 
 def _diagnose_keys(tx: Transaction, context: NodeContext) -> NodeAccident | None:
@@ -95,6 +96,24 @@ def _diagnose_copies(context: NodeContext) -> Iterator[NodeAccident]:
         )
 
 
+def _diagnose_minutes(tx: Transaction, context: NodeContext) -> Iterator[NodeAccident]:
+    for fork in chain_forks.load_forks(tx, context.require_roster())[:1]:
+        if fork.replacement:
+            name = context.get_trading_names(tx).get_name(fork.member_id)
+            yield NodeAccident(
+                "other_minutes",
+                Message(
+                    "Your minutes have differed from those of {name} since {time:datetime}.",
+                    name=name,
+                    time=fork.since_ms,
+                ),
+                Message(
+                    "Unless you distrust them, take theirs. This happens when a node starts from an old disk image. "
+                    "Proposals and ballots that only yours have are submitted again, and orders are not affected."
+                ),
+            )
+
+
 def _diagnose_orders(tx: Transaction, context: NodeContext) -> Iterator[NodeAccident]:
     report = fork_report.load_report(tx)
     is_outdated = report.has_other_copy and context.publisher.halt_reason is None
@@ -107,7 +126,8 @@ def _diagnose_orders(tx: Transaction, context: NodeContext) -> Iterator[NodeAcci
             Message("Add them from your backup with your recovery sheet, or from that copy's files."),
         )
     for conflict in describe_conflicts(tx):
-        yield NodeAccident("conflicting_orders", conflict, Message("Settle this with the buyers, and then dismiss it."))
+        advice = Message("Settle this, with the buyers if need be, and then dismiss it.")
+        yield NodeAccident("conflicting_orders", conflict, advice)
 
 
 def _diagnose_connections(tx: Transaction) -> Iterator[NodeAccident]:

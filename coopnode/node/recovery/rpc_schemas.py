@@ -22,6 +22,7 @@ AccidentCode = Literal[
     "conflicting_orders",
     "wrong_clock",
     "future_minutes",
+    "other_minutes",
     "cut_off",
 ]
 

@@ -48,6 +48,10 @@ class BlockTable(Table):
             bytes, "SELECT data FROM blocks WHERE slot > ? AND slot > 0 ORDER BY slot LIMIT ?", (slot, limit)
         )
 
+    def list_ids(self) -> list[tuple[int, bytes]]:
+        """Return the number and ID of the block with which each batch ends, in order."""
+        return [(row[0], bytes(row[1])) for row in self._execute("SELECT slot, block_id FROM blocks ORDER BY slot")]
+
     def get_by_slot(self, slot: int) -> bytes | None:
         """Return the batch of finalized blocks that ends with block number *slot*, or None."""
         return self._get(bytes, "SELECT data FROM blocks WHERE slot = ? AND slot > 0", (slot,))

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.governance.members.rpc_schemas import RewindChain
+from coopnode.governance.members.rpc_schemas import FollowOtherChain, RewindChain
 from coopnode.node.recovery.rpc_schemas import DiagnoseNode
 from coopnode.node.rpc_schemas import DismissOtherCopy, MergeOtherCopy, TakeOverPublishing
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -31,3 +31,4 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.action("/add-orders", MergeOtherCopy, _ORDERS_ADDED, _parse_merge, refill=False)
     yield page.action("/dismiss", DismissOtherCopy)
     yield page.action("/rewind", RewindChain, _REPAIRED)
+    yield page.action("/follow", FollowOtherChain, _REPAIRED)

@@ -187,7 +187,7 @@ def test_two_of_three_are_guided_through_reconvening(net: InMemoryCoop) -> None:
     assert (report.stall.since_ms, report.stall.remedy, get_missing(report)) == (proposed_ms, "reconvene", ["cora"])
     assert report.continuation is not None
     assert "go on without cora" in str(report.continuation.text)
-    assert "resume 5 seconds after 2 members' nodes have asked" in str(report.continuation.text)
+    assert "resume 5 seconds after enough nodes have asked (2 needed)" in str(report.continuation.text)
     alone = get_report(net, connected=()).stall
     assert alone is not None
     assert (alone.remedy, alone.can_reconvene) == ("connect", False)

@@ -1,0 +1,129 @@
+"""A sole teller starts from an old disk image and forks the chain. Members notice that, trade on and repair it."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+import pytest_asyncio
+
+from coopnode.common.errors import NodeError
+from coopnode.core.consensus import chain_forks
+from coopnode.governance.members.rpc_schemas import FollowOtherChain, JoinCoop
+from coopnode.governance.operator_alerts import get_alerts
+from coopnode.governance.rpc_schemas import CastBallot, CreateProposal
+from coopnode.node.recovery.rpc_schemas import DiagnoseNode
+from tests.support.members import corrupt_signature
+from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
+
+pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+
+
+@pytest_asyncio.fixture
+async def cluster(tmp_path: Path) -> AsyncIterator[LiveCluster]:
+    """Anna is the only teller, and "image" is a copy of her disk."""
+    async with run_cluster(tmp_path) as running:
+        anna, bert = await running.create_coop("anna", "bert", settings={"bert": {"teller": False}})
+        assert anna.context.require_roster().tellers == (anna.context.member_id,)
+        await running.stop("anna")
+        shutil.copytree(tmp_path / "anna", tmp_path / "image")
+        await connect(await running.start("anna"), bert)
+        yield running
+
+
+async def connect(dialer: LiveNode, listener: LiveNode) -> None:
+    await dialer.node.execute(JoinCoop(listener.node.url))
+    await wait_until(listener.get_open_connections, "for a connection")
+
+
+async def propose(member: LiveNode, title: str) -> str:
+    poll_id = (await member.node.execute(CreateProposal(title=title, window_ms=3_600_000))).id
+    await wait_until(lambda: bytes.fromhex(poll_id) in member.context.require_roster().polls, "for the poll to open")
+    return poll_id
+
+
+async def boot_image_alone(cluster: LiveCluster) -> LiveNode:
+    for name in list(cluster.nodes):
+        await cluster.stop(name)
+    shutil.rmtree(cluster.path / "anna")
+    shutil.copytree(cluster.path / "image", cluster.path / "anna")
+    return await cluster.start("anna")
+
+
+def list_alerts(member: LiveNode) -> list[str]:
+    alerts = member.context.database.read(get_alerts, member.context)
+    return [alert.text for alert in alerts if "minutes" in alert.text]
+
+
+def get_tip(member: LiveNode) -> bytes:
+    return member.context.require_roster().block_id
+
+
+@pytest.mark.parametrize("later_count", [1, 2, 3])
+async def test_lost_minutes_prevail_and_later_proposals_and_ballots_are_kept(
+    cluster: LiveCluster, later_count: int
+) -> None:
+    """The forks end at an earlier, the same and a later slot than the lost chain."""
+    lost = [await propose(cluster["bert"], title) for title in ("Lost", "Lost as well")]
+    anna = await boot_image_alone(cluster)
+    later = [await propose(anna, f"Later {number}") for number in range(later_count)]
+    await anna.node.execute(CastBallot(proposal=later[0], choice="yes"))
+    bert = await cluster.start("bert")
+    await connect(bert, anna)
+    await wait_until(lambda: list_alerts(anna) and list_alerts(bert), "for both to notice")
+    assert list_alerts(anna) == ["Your minutes differ from those of bert: run `coopnode recover`."]
+    assert list_alerts(bert) == ["anna has other minutes: ask them to run `coopnode recover`."]
+    await bert.add_listing("rye", "Rye bread")
+    await wait_until(lambda: anna.get_roots() == bert.get_roots(), "for catalogs to converge despite the fork")
+    with pytest.raises(NodeError, match="No member has minutes that should replace"):
+        await bert.node.execute(FollowOtherChain())
+    assert "other_minutes" in [accident.code for accident in (await anna.node.execute(DiagnoseNode())).accidents]
+
+    await anna.node.execute(FollowOtherChain())
+    poll_ids = set(map(bytes.fromhex, lost + later))
+    await wait_until(lambda: set(bert.context.require_roster().polls) == poll_ids, "for all polls to be open")
+    await bert.node.execute(CastBallot(proposal=later[0], choice="yes"))
+    await wait_until(lambda: bert.context.require_roster().outcomes, "for both ballots to be counted")
+    await wait_until(
+        lambda: get_tip(anna) == get_tip(bert) and not list_alerts(anna) + list_alerts(bert), "for one chain"
+    )
+
+
+async def test_member_with_a_stale_block_follows_the_branch_that_has_decided_more(cluster: LiveCluster) -> None:
+    """Bert never signed a block. His proposal comes back, although no other node has it any more."""
+    lost = await propose(cluster["bert"], "Lost")
+    anna = await boot_image_alone(cluster)
+    decided = (await anna.node.execute(CreateProposal(title="Decided", window_ms=1_000))).id
+    await wait_until(lambda: anna.context.require_roster().outcomes, "for the count")
+    bert = await cluster.start("bert")
+    await connect(bert, anna)
+    await wait_until(lambda: list_alerts(bert), "for bert to notice")
+    await bert.node.execute(FollowOtherChain())
+    await wait_until(lambda: bytes.fromhex(lost) in bert.context.require_roster().polls, "for the poll to open again")
+    assert list(bert.context.require_roster().outcomes) == [bytes.fromhex(decided)]
+    await wait_until(lambda: not list_alerts(anna) + list_alerts(bert), "for the warnings to end")
+
+
+async def test_only_a_valid_chain_with_a_past_date_is_a_fork(cluster: LiveCluster) -> None:
+    decided = await propose(cluster["anna"], "Decided")
+    for name in ("anna", "bert"):
+        await cluster[name].node.execute(CastBallot(proposal=decided, choice="yes"))
+    await wait_until(lambda: cluster["bert"].context.require_roster().outcomes, "for the count")
+    chain = cluster["bert"].context.database.read(lambda tx: tx.blocks.list_after(0, 100))
+    bert_id = cluster["bert"].context.member_id
+    anna = await boot_image_alone(cluster)
+    await propose(anna, "Later")
+
+    def find_fork(certificates: list[bytes], now_ms: int) -> chain_forks.ChainFork | None:
+        membership = anna.context.require_membership()
+        return anna.context.database.read(chain_forks.find_fork, membership, bert_id, certificates, now_ms)
+
+    now_ms = anna.context.env.now_ms()
+    fork = find_fork(chain, now_ms)
+    assert fork is not None
+    assert fork.replacement
+    assert find_fork(chain[: -len(fork.replacement)], now_ms) is None
+    assert find_fork([*chain[:-1], corrupt_signature(chain[-1])], now_ms) is None
+    assert find_fork(chain, now_ms - 3_600_000) is None
