@@ -230,9 +230,14 @@ class RuntimeInfo(Struct, frozen=True):
 
 
 def read_runtime_info(data_dir: DataDirectory) -> RuntimeInfo | None:
-    """Read the runtime file, or return None if there is none. It may be stale after a crash."""
+    """Read the runtime file, or return None if there is none. It may be stale after a crash.
+
+    In a directory that was copied or moved, it is ignored: it describes whichever node runs in the original place.
+    """
     try:
         content = json.loads(data_dir.runtime_file.read_bytes())
+        if "home" in content and not data_dir.path.samefile(content["home"]):
+            return None
         return RuntimeInfo(Path(content["socket"]), str(content["url"]), int(content["pid"]))
     except (OSError, ValueError, KeyError, TypeError):
         return None

@@ -52,7 +52,12 @@ class ControlServer:
             await web.UnixSite(self._runner, str(self._path)).start()
         finally:
             os.umask(old_umask)
-        info = {"socket": str(self._path), "url": self._node.url, "pid": os.getpid()}
+        info = {
+            "socket": str(self._path),
+            "url": self._node.url,
+            "pid": os.getpid(),
+            "home": str(data_dir.path.absolute()),
+        }
         write_durably(data_dir.runtime_file, json.dumps(info).encode())
 
     async def stop(self, data_dir: DataDirectory) -> None:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from coopnode.common.data_dir import DataDirectory, get_default_data_dir, write_durably
+from coopnode.common.data_dir import DataDirectory, get_default_data_dir, read_runtime_info, write_durably
 from coopnode.common.errors import NodeError
 from coopnode.core import high_water_mark
 from coopnode.core.high_water_mark import HighWaterMark
@@ -165,3 +167,17 @@ def test_truncated_high_water_mark_counts_as_missing(tmp_path: Path) -> None:
     assert high_water_mark.load_mark(path) is None
     path.write_bytes(b"\xff\xfe")
     assert high_water_mark.load_mark(path) is None
+
+
+@pytest.mark.parametrize("transfer", [shutil.copytree, shutil.move])
+def test_copy_of_a_directory_does_not_lead_to_the_originals_node(
+    tmp_path: Path, transfer: Callable[[Path, Path], object]
+) -> None:
+    original = DataDirectory(tmp_path / "shop")
+    original.create()
+    info = {"socket": str(original.path / "control.sock"), "url": "", "pid": 1, "home": str(original.path)}
+    original.runtime_file.write_text(json.dumps(info))
+    assert read_runtime_info(original) is not None
+    transfer(original.path, tmp_path / "old")
+    original.path.mkdir(exist_ok=True)
+    assert read_runtime_info(DataDirectory(tmp_path / "old")) is None
