@@ -24,6 +24,7 @@ from coopnode.core import (
     backup_secret,
     catalog_history,
     charter_presets,
+    grace_period,
     keystore,
     local_coop_state,
     restore_detection,
@@ -155,7 +156,9 @@ class NodeContext:
         self.resolve_scope(tx)
         self._was_member = self.is_member
         if self.is_member:
-            heartbeats.record_start(ValidationContext(tx, self.require_membership(), self.env.now_ms()), self.member_id)
+            ctx = ValidationContext(tx, self.require_membership(), self.env.now_ms())
+            if heartbeats.was_off(ctx, self.member_id, grace_period.MIN_SKIPPED_MS):
+                grace_period.start_grace_period(tx, ctx.now_ms)
         self._update_publisher(tx)
 
     @property

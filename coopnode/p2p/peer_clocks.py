@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 from msgspec import Struct
 
+from coopnode.core import grace_period
 from coopnode.core.host import NodeHost
 from coopnode.p2p.cut_off import LAST_CONTACT_KEY, count_other_members
 from coopnode.p2p.gossip_service import GossipService
@@ -27,6 +28,11 @@ class ClockComparison(Struct, frozen=True):
     """Whether they are most of the connected members."""
 
     has_peers: bool = False
+
+    @property
+    def is_far_behind(self) -> bool:
+        """Whether our clock is outvoted, and so far behind that correcting it could make new orders expire."""
+        return self.is_outvoted and min(self.lead_minutes.values()) * 60_000 < -grace_period.MIN_SKIPPED_MS
 
 
 def get_comparison(tx: Transaction) -> ClockComparison:
@@ -71,5 +77,8 @@ class ClockMonitor:
         }
         comparison = ClockComparison(leads, 2 * len(leads) > len(bases_ms), bool(bases_ms))
         if comparison != self._saved:
+            if comparison.is_far_behind or self._saved.is_far_behind:  # It may be corrected at any moment, or just was.
+                true_base_ms = max(own_ms, context.peer_clock_base_ms or own_ms)
+                await self._host.write(grace_period.start_grace_period, true_base_ms + context.env.monotonic_ms())
             await self._host.write(lambda tx: tx.meta.set(_COMPARISON_KEY, msgspec.msgpack.encode(comparison)))
             self._saved = comparison

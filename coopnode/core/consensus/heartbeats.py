@@ -13,7 +13,6 @@ from msgspec import Struct
 
 from coopnode.core.consensus.tally import NEVER_MS, PublishStatement
 from coopnode.core.ingest.statement_rules import ValidationContext
-from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import presence, seats, statements, versions
 from coopnode.protocol.governance.actions import Action
@@ -28,8 +27,6 @@ LISTENING_SINCE_KEY = "listening_since_ms"
 """Key in `meta`: when this node last came back from a long absence."""
 RETURNED_KEY = "teller_returned_ms"
 """Key in `meta`: when this member last came back from dormancy, under rules that have no standby."""
-RESTARTED_KEY = "restarted_after_absence_ms"
-"""Key in `meta`: when this node last started after it had been off for more than a day."""
 
 
 class MemberHeartbeat(Struct, frozen=True):
@@ -50,10 +47,9 @@ def find_silent_members(ctx: ValidationContext, member_ids: Iterable[bytes]) -> 
     return {member_id for member_id in member_ids if _load_heard_ms(ctx, member_id) <= latest_ms}
 
 
-def record_start(ctx: ValidationContext, own_id: bytes) -> None:
-    """Set `RESTARTED_KEY` if this member's heartbeat shows that the node was off. Call before signing another."""
-    if ctx.now_ms > _load_heard_ms(ctx, own_id) + presence.get_heartbeat_interval_ms(ctx.roster) + DAY_MS:
-        ctx.tx.meta.set_int(RESTARTED_KEY, ctx.now_ms)
+def was_off(ctx: ValidationContext, own_id: bytes, duration_ms: int) -> bool:
+    """Return whether this member's heartbeat shows that the node was off that long. Call before signing another."""
+    return ctx.now_ms > _load_heard_ms(ctx, own_id) + presence.get_heartbeat_interval_ms(ctx.roster) + duration_ms
 
 
 def _load_heard_ms(ctx: ValidationContext, member_id: bytes) -> int:

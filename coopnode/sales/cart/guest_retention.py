@@ -9,6 +9,7 @@ from collections import Counter
 from functools import cache
 
 from coopnode.core.context import NodeContext
+from coopnode.core.grace_period import get_grace_end_ms
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
@@ -51,7 +52,9 @@ def purge_expired_guests(mailbox: MessageBox) -> None:
     is_recovering = 0 <= now_ms - mailbox.tx.meta.get_int(RESTORED_AT_KEY) < _RELINK_PERIOD_MS
     cutoffs_ms = *get_cutoffs_ms(mailbox.context), 0 if is_recovering else MAX_INT64
     order_ids = set(mailbox.tx.orders.list_expired_guest_orders(*cutoffs_ms))
-    if order_ids and (order_ids := order_ids.difference(*(kept.order_ids for kept in retained()))):
+    if not order_ids or get_grace_end_ms(mailbox.tx, now_ms) is not None:
+        return
+    if order_ids := order_ids.difference(*(kept.order_ids for kept in retained())):
         erase_records(mailbox, Erasure(order_ids=sorted(order_ids)))
 
 

@@ -10,7 +10,7 @@ from datetime import UTC, date
 
 from msgspec import Struct
 
-from coopnode.core.consensus.heartbeats import RESTARTED_KEY
+from coopnode.core.grace_period import get_grace_end_ms
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders import group_buys
@@ -24,9 +24,6 @@ from coopnode.sales.orders import automatic_texts
 from coopnode.sales.payments.status import PREPAID_KINDS, get_payment_kind, is_entered_by_seller, iter_events
 from coopnode.sales.shipping import delivery_days, schedules
 from coopnode.storage import Transaction
-
-RETURN_GRACE_MS = 3 * DAY_MS
-"""Nothing expires this soon after a node was off: its seller has yet to record the payments and pickups since."""
 
 
 class OrderExpiry(Struct, frozen=True):
@@ -44,9 +41,7 @@ def get_expiry(tx: Transaction, order: OrderState, now_ms: int) -> OrderExpiry |
     expiry = _get_regular_expiry(tx, order)
     if expiry is None or expiry.at_ms > now_ms:
         return expiry
-    restarted_ms = tx.meta.get_int(RESTARTED_KEY)
-    is_back = 0 <= now_ms - restarted_ms < RETURN_GRACE_MS
-    return OrderExpiry(restarted_ms + RETURN_GRACE_MS, expiry.message) if is_back else expiry
+    return OrderExpiry(get_grace_end_ms(tx, now_ms) or expiry.at_ms, expiry.message)
 
 
 def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:

@@ -19,6 +19,7 @@ from msgspec.structs import replace
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
+from coopnode.core.grace_period import get_grace_end_ms
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.governance.rpc_schemas import CommentOnProposal, CreateProposal
@@ -26,6 +27,7 @@ from coopnode.node.rpc_schemas import TakeOverPublishing
 from coopnode.p2p.request_handlers import handle_request
 from coopnode.p2p.secure_socket import dial_channel
 from coopnode.protocol.catalog.head import StreamVersion
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.governance.blocks import decode_certificate
 from coopnode.protocol.limits import MAX_COMMENTS, MAX_INT, MAX_RECON_REQUESTS
@@ -334,6 +336,17 @@ async def test_peer_that_is_still_connecting_learns_that_the_clock_was_set(
         await anna.node.clock_monitor.check()
         await peer.send(peer.build_status())
         await wait_until(lambda: len(peer.get_received(StatusMessage)) > 1, "for the new time")
+
+
+async def test_clock_that_is_behind_starts_a_grace_period_at_the_true_time(
+    node_and_peer: tuple[LiveNode, NodeContext],
+) -> None:
+    anna, context = node_and_peer
+    true_ms = context.env.now_ms() + 14 * DAY_MS
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
+        await peer.send(replace(peer.build_status(), time_ms=true_ms))
+        await wait_until(lambda: anna.context.database.read(get_grace_end_ms, true_ms), "for the grace period")
+    assert anna.context.database.read(get_grace_end_ms, true_ms + 4 * DAY_MS) is None
 
 
 async def test_deltas_with_wrong_root_fall_back_to_trie_sync(
