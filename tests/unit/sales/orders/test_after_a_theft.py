@@ -59,6 +59,7 @@ def test_thiefs_orders_are_marked_and_their_account_is_not_billed(shop: OrderEnv
     earlier, later = sell_and_restore(shop, is_theft=True)
     view = shop.view_order("anna", later)
     assert "A thief may have changed this order" in str(view["warnings"])
+    assert view["payment"]["account"] is None
     assert shop.view_order("anna", earlier)["warnings"] == []
     assert list_findings(shop) == [f"A thief may have changed these orders with your keys: {view['number']}."]
     with pytest.raises(NodeError, match=f"{THIEFS_IBAN}, which is not your account"):
