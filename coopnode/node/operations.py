@@ -21,7 +21,7 @@ from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
 from coopnode.node import rpc_schemas
 from coopnode.node.backups import holder
-from coopnode.node.backups.status import build_backup_report
+from coopnode.node.backups.status import build_shop_report
 from coopnode.node.connectivity.report import get_stored_report
 from coopnode.node.liveness import report as liveness
 from coopnode.node.scheduled_backups import snapshot_database
@@ -70,7 +70,7 @@ def get_status(tx: Transaction, context: NodeContext, request: rpc_schemas.GetSt
         faults=publication_status.list_author_faults(tx, catalog),
         connectivity=get_stored_report(tx, context),
         liveness=liveness.build_report(tx, context, connected=None),
-        backup=build_backup_report(tx, context.data_dir, context.env.now_ms()),
+        backup=build_shop_report(tx, context),
     )
 
 

@@ -239,7 +239,9 @@ def _repair_data(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
     env = Environment()
     with state.data_dir.lock():
         report = run_checks(state.data_dir, env, key_passphrase, None)
-        return [*repair_data_directory(state.data_dir, report, env).messages, "Next: `coopnode run`."]
+        messages = repair_data_directory(state.data_dir, report, env).messages
+    is_lost = any(accident.code == "no_shop" for accident in state.execute(DiagnoseNode()).accidents)
+    return [*messages, "Next: `coopnode recover`." if is_lost else "Next: `coopnode run`."]
 
 
 def _replace_keys(state: CliContext, options: RecoveryOptions) -> None:

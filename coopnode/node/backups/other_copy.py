@@ -31,7 +31,10 @@ from coopnode.protocol.durations import MINUTE_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.p2p.messages import TrieResponse
 from coopnode.sales.cart import guest_retention
+from coopnode.sales.guests import blocklist, limits
+from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.orders import merging
+from coopnode.sales.payments import methods as payment_methods
 from coopnode.storage import Transaction, instance_ids, open_database
 from coopnode.storage.engines import open_read_only
 from coopnode.storage.image_store import ImageStore
@@ -118,11 +121,21 @@ def merge_unpacked(tx: Transaction, context: NodeContext, request: MergeOtherCop
             except ProtocolError as error:
                 raise NodeError("That copy is damaged: {detail}. Nothing was changed.", detail=error.detail) from error
             guest_retention.repeat_erasures(tx, source)
+            payment_methods.adopt_announced_methods(tx, context, source)
+            if request.path:  # A branch of the continuous backup may be a thief's.
+                _adopt_missing_settings(tx, source)
             _update_report(tx, context, source)
     if not request.path:
         tx.meta.set_int(status.BRANCHES_MERGED_KEY, context.env.now_ms())
     context.process_pending(tx)
     return MergeResult(sorted(order_id.hex() for order_id in orders), list(status.describe_conflicts(tx)))
+
+
+def _adopt_missing_settings(tx: Transaction, source: Transaction) -> None:
+    """Take the private settings that were never made here, as on a node that has recovered only its keys."""
+    for key in (invoice_settings.SETTINGS_KEY, limits.LIMITS_KEY, blocklist.BLOCKLIST_KEY):
+        if tx.meta.get(key) is None:
+            tx.meta.set(key, source.meta.get(key))
 
 
 def _list_heads(source: Transaction, context: NodeContext) -> list[SignedHead]:

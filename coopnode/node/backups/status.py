@@ -11,10 +11,12 @@ from coopnode.common.data_dir import DataDirectory, mkdir_durably
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_milli
 from coopnode.core import fork_report, restore_detection, suspect_threads
+from coopnode.core.context import NodeContext
 from coopnode.governance.labels import format_duration
 from coopnode.node.backups.models import BackupCopy, BackupFinding, BackupReport
 from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.payments.methods import lacks_announced_methods
 from coopnode.storage import Transaction
 from coopnode.storage.change_log import ChangeLog
 
@@ -62,6 +64,16 @@ def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -
             findings.append(BackupFinding("unrestored_changes", "note", text, advice))
     findings += _describe_suspect_orders(tx, now_ms)
     return BackupReport(copies, max((copy.current_at_ms for copy in remote), default=None), findings, period_ms)
+
+
+def build_shop_report(tx: Transaction, context: NodeContext) -> BackupReport:
+    """Like `build_backup_report`, and also say what a recovery has not brought back."""
+    report = build_backup_report(tx, context.data_dir, context.env.now_ms())
+    if context.is_member and lacks_announced_methods(tx, context):
+        text = Message("Your payment details were not recovered, so orders are held up: enter them again.")
+        advice = Message("Use `coopnode payment add`, or `coopnode recover --from` with the old data directory.")
+        report.findings.append(BackupFinding("payment_details", "error", text, advice))
+    return report
 
 
 def _describe_copies(tx: Transaction, copies: Sequence[BackupCopy], now_ms: int) -> BackupFinding:

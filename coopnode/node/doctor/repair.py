@@ -120,9 +120,9 @@ def _recover_chain(data_dir: DataDirectory, keys: MemberKeys, env: Environment) 
             restore_chain(context, context.database.read(get_peer_urls, context.member_id))
         ):
             yield (
-                "The co-op's charter is lost and no node that has it could be reached. Ask a member for an "
-                "invitation and run `coopnode coop join INVITATION` to recover your data from the other "
-                "members."
+                "Too little is left to run the shop. Restore it with your recovery sheet: run `coopnode recover` "
+                "again. Only if you have no backup, run `coopnode coop join INVITATION` with another member's "
+                "invitation, which brings back your products and your orders with members."
             )
 
 

@@ -18,19 +18,19 @@ from coopnode.sales.guests.rpc_schemas import BlockedBuyer
 from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
 
-_META_KEY = "blocked_buyers"
+BLOCKLIST_KEY = "blocked_buyers"
 _PHONE_DIGITS = 9
 """Only the last digits are compared, which are the same with and without a country code."""
 
 
 def load_blocked(tx: Transaction) -> dict[str, BlockedBuyer]:
     """Return this seller's blocked buyers by ID."""
-    return msgspec.json.decode(tx.meta.get(_META_KEY) or b"{}", type=dict[str, BlockedBuyer])
+    return msgspec.json.decode(tx.meta.get(BLOCKLIST_KEY) or b"{}", type=dict[str, BlockedBuyer])
 
 
 def save_blocked(tx: Transaction, blocked: dict[str, BlockedBuyer]) -> None:
     """Replace this seller's blocked buyers."""
-    tx.meta.set(_META_KEY, msgspec.json.encode(blocked))
+    tx.meta.set(BLOCKLIST_KEY, msgspec.json.encode(blocked))
 
 
 def identify_email(address: str) -> BlockedBuyer:

@@ -35,14 +35,14 @@ STANDARD_RATES_BP = {
     "SE": 2500, "SI": 2200, "SK": 2300,
 }  # fmt: skip
 """Standard VAT rates as of August 2025. They are shown as a hint, and never applied."""
-_SETTINGS_KEY = "invoice_settings"
+SETTINGS_KEY = "invoice_settings"
 _ISSUER_FIELDS = InvoiceIssuer.__struct_fields__
 _PREFIX_PATTERN = re.compile(r"([A-Za-z][A-Za-z0-9-]{0,11})?")
 
 
 def load_invoice_settings(tx: Transaction) -> InvoiceSettings:
     """Return the stored settings, or the defaults."""
-    return msgspec.json.decode(tx.meta.get(_SETTINGS_KEY) or b"{}", type=InvoiceSettings)
+    return msgspec.json.decode(tx.meta.get(SETTINGS_KEY) or b"{}", type=InvoiceSettings)
 
 
 def save_invoice_settings(tx: Transaction, request: SetInvoiceSettings) -> None:
@@ -52,7 +52,7 @@ def save_invoice_settings(tx: Transaction, request: SetInvoiceSettings) -> None:
         for name, value in asdict(request).items()
         if value is not None
     }
-    tx.meta.set(_SETTINGS_KEY, msgspec.json.encode(validate_settings(replace(load_invoice_settings(tx), **updates))))
+    tx.meta.set(SETTINGS_KEY, msgspec.json.encode(validate_settings(replace(load_invoice_settings(tx), **updates))))
 
 
 def publish_tax_policies(tx: Transaction, context: NodeContext) -> None:

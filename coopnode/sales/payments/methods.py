@@ -19,7 +19,7 @@ from coopnode.core import own_records, suspect_threads
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.catalog.records import POLICY
+from coopnode.protocol.catalog.records import POLICY, decode_record
 from coopnode.protocol.limits import MAX_PAYMENT_METHODS
 from coopnode.protocol.orders import events, payments
 from coopnode.protocol.orders.bodies import EventBody, PayeeAccount, QuoteBody, QuotedPayment
@@ -70,6 +70,24 @@ def save_payment_methods(tx: Transaction, context: NodeContext, methods: Sequenc
             {"kind": POLICY_KIND, "method": method.kind, **terms}
         )
     own_records.publish_records(tx, context, [(POLICY, key, policy) for key, policy in policies.items()])
+
+
+def lacks_announced_methods(tx: Transaction, context: NodeContext) -> bool:
+    """Return whether the catalog offers a method that is not set up here, as after a recovery without a backup."""
+    return not _list_announced_names(tx, context) <= {method.name for method in load_payment_methods(tx)}
+
+
+def adopt_announced_methods(tx: Transaction, context: NodeContext, source: Transaction) -> None:
+    """Take the methods of *source*, another copy of this shop, if the catalog offers those rather than ours."""
+    methods = load_payment_methods(source)
+    if lacks_announced_methods(tx, context) and _list_announced_names(tx, context) == {item.name for item in methods}:
+        tx.meta.set(_SETTINGS_KEY, msgspec.json.encode(methods))
+
+
+def _list_announced_names(tx: Transaction, context: NodeContext) -> set[str]:
+    policies = own_records.get_own_records(tx, context, POLICY).items()
+    announced = (decode_record(POLICY, key, value) for key, value in policies if key.startswith(_POLICY_PREFIX))
+    return {policy["name"] for policy in announced if "name" in policy}
 
 
 def validate_payment_method(

@@ -24,7 +24,7 @@ from coopnode.inventory import operations as inventory_operations
 from coopnode.inventory.rpc_schemas import ListInventory
 from coopnode.moderation import decisions
 from coopnode.node import operations as node_operations
-from coopnode.node.backups.status import build_backup_report
+from coopnode.node.backups.status import build_shop_report
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.liveness import report as liveness
 from coopnode.node.rpc_schemas import GetStatus
@@ -80,7 +80,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "unconfirmed_ballots": list_unconfirmed_ballots(tx, node.context),
                 "connectivity": report,
                 "liveness": liveness_report,
-                "backup": build_backup_report(tx, node.context.data_dir, node.context.env.now_ms()),
+                "backup": build_shop_report(tx, node.context),
                 "tasks": list_tasks(tx, node.context),
                 "failed_job_count": sum(tx.jobs.count_failing().values()),
                 "notices": onboarding.get_node_notices(node),

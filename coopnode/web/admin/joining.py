@@ -95,6 +95,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         waiting = {
             "coop_name": membership.roster.name,
             "is_applicant": is_applicant,
+            "awaits_key_vote": context.publisher.is_awaiting_key_vote(membership),
             "is_by_vote": parameters.get_choice_parameter(membership.roster.policy, "admission") == "vote",
             "problem": join.find_invitation_problem(context, parse_invitation(text), membership.roster)
             if text and is_applicant

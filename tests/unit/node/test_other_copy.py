@@ -28,9 +28,12 @@ from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.sales.cart import checkout
+from coopnode.sales.guests import limits
+from coopnode.sales.guests.rpc_schemas import SetGuestLimits
 from coopnode.sales.orders import buyer_automation, catalog_versions
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import CreateOrder, SubmitOrderAction
+from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.members import sign_head
 from tests.support.rpc import rpc
@@ -314,6 +317,23 @@ def test_link_that_either_copy_has_revoked_stays_revoked(market: OrderEnvironmen
     merge(market, "image" if is_erased_here else "lost")
     with pytest.raises(NotFoundError):
         net["anna"].context.database.read(checkout.list_checkout_orders, token)
+
+
+def test_payment_details_that_only_the_other_copy_has_are_missed_and_then_added(market: OrderEnvironment) -> None:
+    def list_findings() -> list[str]:
+        context = market.net["anna"].context
+        return [finding.code for finding in context.database.read(status.build_shop_report, context).findings]
+
+    market.post.execute("anna", rpc(AddPaymentMethod), method={"kind": "transfer", "iban": "DE89370400440532013000"})
+    market.post.execute("anna", rpc(SetGuestLimits), pickup_days=20)
+    assert "payment_details" not in list_findings()
+    boot_image(market)
+    meet_peers(market)
+    assert "payment_details" in list_findings()
+    merge(market, "lost")
+    assert "payment_details" not in list_findings()
+    assert market.view_order("bert", market.buy(("flour", 1)))["payment"]["account"]["iban"] == "DE89370400440532013000"
+    assert market.net["anna"].context.database.read(limits.load_limits).pickup_days == 20
 
 
 def test_returned_order_keeps_its_date(market: OrderEnvironment) -> None:

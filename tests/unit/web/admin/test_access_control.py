@@ -134,6 +134,7 @@ ACCESS = {
     "/admin/recover/add-orders": ("", "O"),
     "/admin/recover/dismiss": ("", "O"),
     "/admin/recover/rewind": ("", "O!"),
+    "/admin/recover/follow": ("", "O!"),
     "/admin/keys": ("O", "O!"),
     "/admin/guests": ("OM", "OM"),
     "/admin/checklist": ("", "OM"),
