@@ -135,6 +135,8 @@ def discard_branch(tx: Transaction, fork: ChainFork) -> list[bytes]:
     used: list[bytes] = []
     for certificate in map(blocks.decode_certificate, tx.blocks.list_after(fork.shared_slot, _ALL_BLOCKS)):
         for action in (action for block in certificate.blocks for action in block.actions):
+            if action["kind"] == "admit":
+                used.append(action["invitation"])
             used.extend(iter_included_statements(action))
             if action["kind"] == "count":
                 used.extend(_reopen_poll(tx, action["poll"]))
