@@ -37,7 +37,7 @@ def open_database(path: Path, url: str = "") -> database.Database:
 
 @contextmanager
 def open_read_only(path: Path, url: str = "", *, ignore_schema_errors: bool = False) -> Iterator[Transaction]:
-    """Open a database read-only, even if it is in use. With *url*, open the PostgreSQL database instead.
+    """Open a read-only snapshot of a database, even if it is in use. With *url*, open the PostgreSQL one instead.
 
     *ignore_schema_errors* skips tables whose schema is corrupt. Raises StorageError.
     """
@@ -51,5 +51,6 @@ def open_read_only(path: Path, url: str = "", *, ignore_schema_errors: bool = Fa
     with translate_errors(path), closing(sqlite3.connect(uri, uri=True, isolation_level=None)) as connection:
         if ignore_schema_errors:
             connection.execute("PRAGMA writable_schema = ON")  # The connection is still read-only.
+        connection.execute("BEGIN")
         connection.execute("SELECT count(*) FROM sqlite_master").fetchone()
         yield Transaction(connection, ChunkCache())

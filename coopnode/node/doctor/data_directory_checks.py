@@ -24,6 +24,7 @@ from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import HaltReason
 from coopnode.core.trading_names import TradingNames
 from coopnode.node.backups.status import build_backup_report
+from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.doctor import integrity_checks
 from coopnode.node.doctor.models import CheckResult, CheckStatus, error_result, finding_result, note_result, ok_result
 from coopnode.p2p.cut_off import get_cut_off_since_ms
@@ -317,6 +318,7 @@ def _check_search_index(data_dir: DataDirectory) -> Iterator[CheckResult]:
         yield note_result("index", "The search index was written by another version.", advice)
     except CorruptIndexError:
         advice = "No action is needed. The node rebuilds it from the database by its next start."
-        yield error_result("index", "The search index cannot be read.", advice, is_repairable=True)
+        is_stopped = SocketRpcClient.find(data_dir) is None  # A running node may be replacing its files just now.
+        yield error_result("index", "The search index cannot be read.", advice, is_repairable=is_stopped)
     else:
         yield ok_result("index", "The search index is readable.")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -13,9 +14,9 @@ from coopnode.core.high_water_mark import load_mark
 from coopnode.core.publisher import NUMBER_SERIES_KEY
 from coopnode.node.doctor.models import CheckStatus
 from coopnode.node.doctor.repair import repair_data_directory
-from coopnode.storage import StorageError
+from coopnode.storage import StorageError, Transaction, integrity
 from tests.faults.disk_corruption import CORRUPTIONS, VICTIM, CoopSnapshot, Rng, diagnose, run_trial
-from tests.support.members import InMemoryCoop, make_environment, open_member
+from tests.support.members import InMemoryCoop, make_environment, make_listing_row, open_member
 
 pytestmark = pytest.mark.on_file
 
@@ -56,6 +57,28 @@ def test_healthy_data_directory_is_not_modified(scenario: CoopSnapshot, data_dir
     assert report.is_healthy, report.results
     assert repair_data_directory(data_dir, report, make_environment(scenario.clock, "doctor")).messages == ()
     assert data_dir.database.read_bytes() == before
+
+
+def test_changes_during_the_check_are_not_taken_for_damage(
+    scenario: CoopSnapshot, data_dir: DataDirectory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A running node publishes between the reading of a catalog's head and that of its records."""
+    member, matches_head = open_member(data_dir, scenario.clock, VICTIM), integrity._matches_head
+
+    def publish(tx: Transaction) -> None:
+        tx.pending_edits.add([make_listing_row("late", "Late")])
+        member.context.publish(tx)
+
+    def publish_first(*arguments: Any) -> bool:
+        member.context.write_offline(publish)
+        return matches_head(*arguments)
+
+    monkeypatch.setattr(integrity, "_matches_head", publish_first)
+    scenario.clock.tick(1)
+    report = diagnose(data_dir, scenario.clock)
+    assert member.get_titles()["late"] == "Late"
+    member.close()
+    assert not report.errors
 
 
 @pytest.mark.parametrize(
