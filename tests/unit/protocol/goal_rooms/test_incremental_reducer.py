@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-import pytest
 from hypothesis import given
 
 from coopnode.protocol.errors import RejectionReason
@@ -46,7 +45,6 @@ def reduce_incrementally(before: RoomReplica, after: RoomReplica) -> tuple[Causa
 
 @FAST_SETTINGS
 @given(STEPS)
-@pytest.mark.batch
 def test_incremental_reduce_matches_full_reduce(steps: list[Any]) -> None:
     nodes = [copy_replica(make_full_room()) for _ in PARTICIPANTS]
     for node_index, change_index, a, b, is_delivered in steps:

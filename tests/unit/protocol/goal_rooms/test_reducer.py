@@ -488,7 +488,6 @@ def test_room_holds_at_most_64_participants() -> None:
     assert replica.apply_change(BUYER, "invite", **INVITE_FIELDS) is None
 
 
-@pytest.mark.batch
 def test_room_admits_at_most_500_participants_in_total() -> None:
     replica = make_room()
     for first in range(1, 500, 25):
