@@ -10,7 +10,8 @@ from datetime import UTC, date
 
 from msgspec import Struct
 
-from coopnode.core.grace_period import get_grace_end_ms
+from coopnode.core import grace_period
+from coopnode.core.context import NodeContext
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders import group_buys
@@ -33,15 +34,18 @@ class OrderExpiry(Struct, frozen=True):
     message: str
 
 
-def get_expiry(tx: Transaction, order: OrderState, now_ms: int) -> OrderExpiry | None:
+def get_expiry(tx: Transaction, context: NodeContext, order: OrderState) -> OrderExpiry | None:
     """Return the expiry of one of this member's sales, or None if it has none. Only the seller's clock is used.
 
     An order on which anything was paid, or whose goods have left the shop, is left to the seller.
     """
-    expiry = _get_regular_expiry(tx, order)
+    expiry, now_ms = _get_regular_expiry(tx, order), context.env.now_ms()
     if expiry is None or expiry.at_ms > now_ms:
         return expiry
-    return OrderExpiry(get_grace_end_ms(tx, now_ms) or expiry.at_ms, expiry.message)
+    at_ms = grace_period.get_grace_end_ms(tx, now_ms) or expiry.at_ms
+    if grace_period.may_be_outdated(tx, context.publisher, now_ms):
+        at_ms = max(at_ms, now_ms + grace_period.COMPARISON_MS)
+    return OrderExpiry(at_ms, expiry.message)
 
 
 def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:

@@ -133,7 +133,7 @@ def _set_timer(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None
     """Have the order handled again when its fee accrues or, on the seller's node, when it expires."""
     deadlines_ms, now_ms = sales.list_deadlines_ms(order), mailbox.context.env.now_ms()
     is_seller = get_party_member_id(order.seller) == mailbox.context.member_id
-    if is_seller and (deadline := expiry.get_expiry(mailbox.tx, order, now_ms)) is not None:
+    if is_seller and (deadline := expiry.get_expiry(mailbox.tx, mailbox.context, order)) is not None:
         deadlines_ms.append(deadline.at_ms)
     if is_seller and limits.is_waiting(order):  # perhaps only for other buyers' quotes to lapse
         deadlines_ms.append(order.history[-1].message.sent_at_ms + reservations.RESERVATION_TTL_MS)

@@ -120,7 +120,7 @@ def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool
         reason = automatic_texts.REFUSED if is_refused else automatic_texts.TOO_MANY_QUOTES
         reject_order(mailbox, order, reason)
         return True
-    deadline = expiry.get_expiry(mailbox.tx, order, mailbox.context.env.now_ms())
+    deadline = expiry.get_expiry(mailbox.tx, mailbox.context, order)
     if deadline is None or deadline.at_ms > mailbox.context.env.now_ms():
         return False
     for body in expiry.build_expiry_events(order, deadline.message):

@@ -100,7 +100,7 @@ def build_order_view(
     method, pending = order.shipping_method, order.pending_amendment
     delivery_date, delivery_hours = delivery_days.get_delivery_day(order)
     provider = providers.find_order_provider(order) if side is OrderSide.SELLER else None
-    deadline = expiry.get_expiry(mailbox.tx, order, mailbox.context.env.now_ms()) if side is OrderSide.SELLER else None
+    deadline = expiry.get_expiry(mailbox.tx, mailbox.context, order) if side is OrderSide.SELLER else None
     return schemas.OrderView(
         id=thread_id.hex(),
         side=side.value,

@@ -12,6 +12,7 @@ import pytest
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
+from coopnode.core import fork_report
 from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -152,8 +153,27 @@ def test_seller_whose_node_was_off_has_three_days_to_catch_up(env: OrderEnvironm
     env.net.stop("anna")
     env.net.clock.tick(30 * 24 * 60)
     env.net.start("anna")
+    env.net.connect("anna")
     pass_days(env, 2)
     assert view(env, order)["status"] == "accepted"
+    pass_days(env, 1)
+    assert view(env, order)["status"] == "canceled"
+
+
+@pytest.mark.on_file
+def test_nothing_expires_until_a_rollback_is_ruled_out_or_repaired(env: OrderEnvironment) -> None:
+    """An old disk image does not know that an order was paid and collected."""
+    order = order_as_guest(env, 2)
+    env.net.stop("anna")
+    context = env.net.start("anna").context
+    pass_days(env, 12)
+    env.net.connect("anna")
+    env.net.clock.tick(9)
+    env.post.run_maintenance()
+    context.write(fork_report.record_other_copy)
+    pass_days(env, 12)
+    assert view(env, order)["status"] == "accepted"
+    context.write(fork_report.clear_report)
     pass_days(env, 1)
     assert view(env, order)["status"] == "canceled"
 
