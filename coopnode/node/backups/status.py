@@ -80,6 +80,9 @@ def _describe_copies(tx: Transaction, copies: Sequence[BackupCopy], now_ms: int)
     if not ChangeLog(tx.connection).is_supported:
         text = Message("This shop's data is in PostgreSQL, which other members do not back up.")
         return BackupFinding("postgresql", "note", text, Message("Use PostgreSQL's continuous archiving."))
+    if fork_report.load_report(tx).newer_backups:
+        text = Message("New orders are not backed up until you have run `coopnode recover`.")
+        return BackupFinding("paused", "note", text, Message("The backup holds another copy's changes."))
     advice = Message(
         "Keep this node and another member's running, or set a backup directory on another disk or S3 storage."
     )
