@@ -25,6 +25,8 @@ class TellerCatchUp:
         self._awaited_tellers: frozenset[bytes] = frozenset()
         self.is_complete = False
         """Whether three teller candidates have synced, or all that this node can reach. It then stays set."""
+        self.has_given_up = False
+        """Whether this node's member has asked to go on without the others since it started."""
 
     def record_peer(self, member_id: bytes) -> None:
         """Record that a peer has sent everything that it holds."""
@@ -33,7 +35,7 @@ class TellerCatchUp:
     def reset(self) -> None:
         """Start over, because another holder of our keys may have voted since."""
         self._synced_peers = frozenset()
-        self.is_complete = False
+        self.is_complete = self.has_given_up = False
 
     def update(self, tx: Transaction, roster: CoopState) -> None:
         """Set `is_complete` if that is due."""
@@ -49,12 +51,23 @@ class TellerCatchUp:
         """
         if self.is_complete:
             return True
+        if state.tellers == (self._member_id,):
+            return not self.is_waiting_alone(state)
         candidates = state.members.teller_candidates
         if 2 * len(candidates & {self._member_id, *self._synced_peers}) > len(candidates):
             return True
         others = self._get_reachable(tx, state.tellers)
         required = min(ENOUGH_PEERS, len(others), quorum_size(len(state.tellers)) - 1)
         return len(self._synced_peers & others) >= required
+
+    def is_waiting_alone(self, state: CoopState) -> bool:
+        """Return whether this node is the only teller, and has yet to meet one of the members who rely on it.
+
+        Nobody else would notice that it has forgotten ballots or blocks. Any thread may call this.
+        """
+        if state.tellers != (self._member_id,) or len(state.members.teller_candidates) == 1:
+            return False
+        return not (self.is_complete or self.has_given_up or self._synced_peers)
 
     def await_tellers(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
         """Ask for a sync with every reachable teller, and return whether each has had one."""

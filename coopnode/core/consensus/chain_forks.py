@@ -77,14 +77,13 @@ def find_fork(
 
 class _BranchRank(Struct, frozen=True):
     signer_count: int
-    decision_count: int
     first_block_ms: int
     first_block_id: bytes
 
     def prevails_over(self, other: _BranchRank) -> bool:
-        """Prefer what more members have signed, then what has decided more, then what was there first."""
-        own = self.signer_count, self.decision_count, other.first_block_ms, other.first_block_id
-        return own > (other.signer_count, other.decision_count, self.first_block_ms, self.first_block_id)
+        """Prefer what more members have signed, and then what was there first: the later branch forgot something."""
+        own = self.signer_count, other.first_block_ms, other.first_block_id
+        return own > (other.signer_count, self.first_block_ms, self.first_block_id)
 
 
 def _rank(
@@ -97,10 +96,8 @@ def _rank(
         if certificate.blocks[-1].slot > shared_slot and certificate.blocks[-1].block_id not in other_ids
     ]
     signers = {vote.member_id for certificate in branch for vote in (*certificate.finals, *certificate.calls)}
-    own_blocks = [block for certificate in branch for block in certificate.blocks if block.block_id not in other_ids]
-    counts = sum(action["kind"] == "count" for block in own_blocks for action in block.actions)
-    signer_count = sum(signer in roster.members for signer in signers)
-    return _BranchRank(signer_count, counts, own_blocks[0].time_ms, own_blocks[0].block_id)
+    first = next(block for certificate in branch for block in certificate.blocks if block.block_id not in other_ids)
+    return _BranchRank(sum(signer in roster.members for signer in signers), first.time_ms, first.block_id)
 
 
 def _get_block_ids(chain: Sequence[FinalityCertificate]) -> set[bytes]:

@@ -305,6 +305,8 @@ class ConsensusEngine:
         if not self._publisher.can_sign(tx, membership) or is_stopped:
             return False
         self.catch_up.update(tx, ctx.roster)
+        if calls is not None and self._member_id in calls.calls:
+            self.catch_up.has_given_up = True
         is_caught_up = self.catch_up.can_vote_in(tx, ctx.roster)
         if not is_caught_up and self._awaits_lost_statements(tx):
             output.statements.extend(self.heartbeats.publish_heartbeat(ctx, b""))

@@ -207,13 +207,25 @@ def _validate_ballot(ballot: SignedStatement, validation: ValidationContext) -> 
     polls.check_ballot(ballot, poll)
     poll_lifecycle.check_countable(ballot, poll, validation.roster)
     # Use the closing time, not the next tally time: there may be an earlier tally whose block is late.
-    if validation.now_ms > poll.closes_at_ms + parameters.get_int_parameter(
-        validation.roster.policy, "ballot_grace_ms"
-    ):
+    deadline_ms = poll.closes_at_ms + parameters.get_int_parameter(validation.roster.policy, "ballot_grace_ms")
+    if validation.now_ms > deadline_ms and not _is_awaited_by_sole_teller(ballot, poll, deadline_ms, validation):
         raise ProtocolError(
             RejectionReason.COUNT_IN_PROGRESS, "the poll is being tallied; the ballot is deferred in case it continues"
         )
     return poll.poll_id
+
+
+def _is_awaited_by_sole_teller(
+    ballot: SignedStatement, poll: PollState, deadline_ms: int, validation: ValidationContext
+) -> bool:
+    """Return whether a ballot that is dated in time may arrive late, because the only teller has not counted yet.
+
+    That teller may have lost it in a rollback, and no other list would bring it back.
+    """
+    if len(validation.roster.tellers) > 1 or ballot.revision // 1_000 > deadline_ms:
+        return False
+    lists = validation.iter_statements(poll.poll_id, statements.BALLOT_LIST)
+    return all(ballot_list.fields["count_index"] != poll.count_index for ballot_list in lists)
 
 
 def get_ballot_list_time_ms(poll: PollState, state: CoopState) -> int:

@@ -27,10 +27,10 @@ def plan_following(signers: list[NamedMember], time_ms: int) -> Continuation:
 
 
 def plan_resuming(others: list[NamedMember]) -> Continuation:
-    """Return the plan for a sole teller that was restored, and has met none of the *others* since."""
+    """Return the plan for a sole teller that has met none of the *others* since it started or was restored."""
     text = Message(
-        "Decisions wait for {names}, who may have minutes that this restored node lacks: ask them to start their "
-        "node. Go on without them only if it is gone for good.",
+        "Decisions wait for {names}, who may have minutes or ballots that this node lacks: ask them to go online or, "
+        "if this node has lost no data, go on without them (`coopnode coop continue`).",
         names=join_names(others),
     )
     return Continuation("call", text)

@@ -115,16 +115,17 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
     )
     is_waiting = stall is not None or tellers.spare < 0 or bool(reconvene.callers) or not sees_quorum
     plan = _plan_continuation(ctx, context, reconvene, missing, is_waiting=is_waiting, is_connected=bool(connected))
-    if connected is not None and not connected and _is_restored_sole_teller(ctx, context.member_id):
+    if connected is not None and not connected and _is_waiting_sole_teller(ctx, context):
         plan = continuation.plan_resuming(_name_members(tx, context, set(state.current) - {context.member_id}))
         summary = [structs.replace(item, text=plan.text) if item.code == "stalled" else item for item in summary]
     return models.LivenessReport(summary, tellers, reconvene, stall, plan)
 
 
-def _is_restored_sole_teller(ctx: ValidationContext, own_id: bytes) -> bool:
+def _is_waiting_sole_teller(ctx: ValidationContext, context: NodeContext) -> bool:
     """Return whether this node records no decision until it has met another member."""
-    is_restored = ctx.tx.meta.get(RECOVERY_NONCE_KEY) is not None
-    return ctx.roster.tellers == (own_id,) and len(ctx.roster.current) > 1 and is_restored
+    if ctx.roster.tellers != (context.member_id,) or len(ctx.roster.current) == 1:
+        return False
+    return ctx.tx.meta.get(RECOVERY_NONCE_KEY) is not None or context.consensus.catch_up.is_waiting_alone(ctx.roster)
 
 
 def _plan_continuation(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import time
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -11,10 +12,11 @@ import pytest_asyncio
 
 from coopnode.common.errors import NodeError
 from coopnode.core.consensus import chain_forks
-from coopnode.governance.members.rpc_schemas import FollowOtherChain, JoinCoop
+from coopnode.governance.members.rpc_schemas import CallToReconvene, FollowOtherChain, JoinCoop
 from coopnode.governance.operator_alerts import get_alerts
 from coopnode.governance.rpc_schemas import CastBallot, CreateProposal
 from coopnode.node.recovery.rpc_schemas import DiagnoseNode
+from coopnode.protocol.governance.statements import BALLOT, decode_statement
 from tests.support.members import corrupt_signature
 from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
 
@@ -49,7 +51,9 @@ async def boot_image_alone(cluster: LiveCluster) -> LiveNode:
         await cluster.stop(name)
     shutil.rmtree(cluster.path / "anna")
     shutil.copytree(cluster.path / "image", cluster.path / "anna")
-    return await cluster.start("anna")
+    anna = await cluster.start("anna")
+    await anna.node.execute(CallToReconvene())  # or she would wait for bert
+    return anna
 
 
 def list_alerts(member: LiveNode) -> list[str]:
@@ -91,19 +95,33 @@ async def test_lost_minutes_prevail_and_later_proposals_and_ballots_are_kept(
     )
 
 
-async def test_member_with_a_stale_block_follows_the_branch_that_has_decided_more(cluster: LiveCluster) -> None:
-    """Bert never signed a block. His proposal comes back, although no other node has it any more."""
-    lost = await propose(cluster["bert"], "Lost")
+async def test_count_that_lacked_a_forgotten_ballot_is_made_again(
+    cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    poll_id = await propose(cluster["anna"], "Open on Sundays?")
+    await cluster.stop("anna")
+    shutil.rmtree(cluster.path / "image")
+    shutil.copytree(cluster.path / "anna", cluster.path / "image")
+    await connect(await cluster.start("anna"), cluster["bert"])
+    await cluster["bert"].node.execute(CastBallot(proposal=poll_id, choice="no"))
+    await propose(cluster["bert"], "Lost")
     anna = await boot_image_alone(cluster)
-    decided = (await anna.node.execute(CreateProposal(title="Decided", window_ms=1_000))).id
+    await anna.node.execute(CastBallot(proposal=poll_id, choice="yes"))
+    real_time_ns = time.time_ns
+    monkeypatch.setattr(time, "time_ns", lambda: real_time_ns() + 2 * 3_600 * 10**9)
+    await propose(anna, "Later")
     await wait_until(lambda: anna.context.require_roster().outcomes, "for the count")
     bert = await cluster.start("bert")
     await connect(bert, anna)
-    await wait_until(lambda: list_alerts(bert), "for bert to notice")
-    await bert.node.execute(FollowOtherChain())
-    await wait_until(lambda: bytes.fromhex(lost) in bert.context.require_roster().polls, "for the poll to open again")
-    assert list(bert.context.require_roster().outcomes) == [bytes.fromhex(decided)]
-    await wait_until(lambda: not list_alerts(anna) + list_alerts(bert), "for the warnings to end")
+    await wait_until(lambda: list_alerts(anna), "for anna to notice")
+    await anna.node.execute(FollowOtherChain())
+
+    def list_voters(member: LiveNode) -> set[bytes]:
+        poll = bytes.fromhex(poll_id)
+        ballots = member.context.database.read(lambda tx: tx.poll_archive.list_statements(poll, BALLOT))
+        return {decode_statement(ballot).member_id for ballot in ballots}
+
+    await wait_until(lambda: len(list_voters(anna)) == len(list_voters(bert)) == 2, "for both ballots to be counted")
 
 
 async def test_only_a_valid_chain_with_a_past_date_is_a_fork(cluster: LiveCluster) -> None:

@@ -19,6 +19,7 @@ from tests.support.voting import (
     get_coop_state,
     get_member_name,
     get_sent_statements,
+    get_vote_counts,
     heal_network,
     open_poll,
     partition_network,
@@ -213,6 +214,34 @@ def test_restored_sole_teller_first_gets_its_lost_decisions_back(net: InMemoryCo
     advance_time(net, 5)
     assert (len(get_coop_state(net, "bert").outcomes), len(get_coop_state(net, "bert").polls)) == (1, 1)
     assert_chain_consistent(net)
+
+
+@pytest.mark.parametrize("is_met", [False, True])
+def test_sole_teller_on_an_old_disk_image_counts_nothing_alone(net: InMemoryCoop, *, is_met: bool) -> None:
+    net.create_coop(*NAMES[:3])
+    for name in NAMES[1:3]:
+        set_teller(net, name, is_willing=False)
+    poll = open_poll(net)
+    cast_ballots(net, poll, anna="yes")
+    net.back_up("anna", "image")
+    net.start("anna")
+    sync_all(net)
+    cast_ballots(net, poll, bert="no", cora="no")
+    net.stop("anna")
+    net.restore("anna", "image")
+    net.offline = {"bert", "cora"}
+    context = net.start("anna").context
+    advance_time(net, 40)
+    assert not get_coop_state(net).outcomes
+    report = context.database.read(liveness_report.build_report, context, [])
+    assert str(report.findings[0].text).startswith("Decisions wait for bert, cora, who may have minutes or ballots")
+    if is_met:
+        net.offline = {"cora"}
+        sync_all(net)
+    else:
+        net.run_operation("anna", rpc(CallToReconvene))
+    advance_time(net, 20)
+    assert get_vote_counts(net, poll) == ((1, 2, 0) if is_met else (1, 0, 0))
 
 
 def test_restored_sole_teller_can_go_on_without_the_others(net: InMemoryCoop) -> None:
