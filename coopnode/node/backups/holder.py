@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from contextlib import suppress
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NotFoundError
@@ -65,12 +66,15 @@ def find_held(tx: Transaction, context: NodeContext, request: ExportHeldBackup) 
 
 
 def build_listing(tx: Transaction, context: NodeContext, owner_id: bytes, before_ms: int) -> HolderListing:
-    """Return what this node holds for a member, and who else may."""
+    """Return what this node holds for a member, and who else may. A member who asks has not abandoned it."""
+    directory = get_directory(context.data_dir, owner_id)
+    with _lock, suppress(OSError):  # A full disk must not hold up a restore.
+        directory.claim(context.get_confirmed_time_ms())
     ranked = rank_holders(tx, context.require_membership().roster, owner_id, MAX_SEARCHED_MEMBERS)
     members = [
         (member_id, [address.url for address in addresses[:MAX_ENDPOINTS]]) for member_id, addresses in ranked.items()
     ]
-    return HolderListing(get_directory(context.data_dir, owner_id).list_generations(before_ms), members)
+    return HolderListing(directory.list_generations(before_ms), members)
 
 
 def append(context: NodeContext, owner_id: bytes, name: str, offset: int, data: bytes, *, is_complete: bool) -> None:
@@ -115,7 +119,10 @@ def prune(tx: Transaction, context: NodeContext) -> None:
         )
         with _lock:
             directory = get_directory(context.data_dir, owner_id)
-            directory.retire(heard_ms - GENERATION_MS if state.is_member(owner_id) else now_ms, now_ms)
+            if not state.is_member(owner_id):
+                directory.retire(now_ms, now_ms)
+            elif directory.get_claimed_ms() < heard_ms - GENERATION_MS:  # An owner whose backup is paused still asks.
+                directory.retire(heard_ms - GENERATION_MS, now_ms)
             directory.prune(now_ms)
 
 

@@ -43,6 +43,7 @@ CHUNK_BYTES = 240 * 1_024
 MAX_GENERATIONS = 100
 MAX_SEARCHED_MEMBERS = 48
 REQUEST_TIMEOUT_S = 20.0
+_CLAIM_FILE = "claimed"
 _RECEIPT = struct.Struct(">QQ")
 """The time of an append, and the size after it."""
 
@@ -145,6 +146,23 @@ class GenerationDirectory:
             if stored.created_ms < created_before_ms and not stored.retired_ms:
                 self._describe(replace(stored, retired_ms=now_ms))
 
+    def get_claimed_ms(self) -> int:
+        """Return roughly when the owner last asked for these generations, or 0."""
+        try:
+            return int((self.path / _CLAIM_FILE).read_bytes())
+        except (OSError, ValueError):
+            return 0
+
+    def claim(self, now_ms: int) -> None:
+        """Note that the owner still relies on these generations, and keep those that no later one has replaced."""
+        generations = self.list_generations()
+        latest_ms = max((stored.created_ms for stored in generations if stored.is_complete), default=0)
+        for stored in generations:
+            if stored.retired_ms and stored.created_ms >= latest_ms:
+                self._describe(replace(stored, retired_ms=0))
+        if generations and abs(now_ms - self.get_claimed_ms()) > DAY_MS:
+            write_durably(self.path / _CLAIM_FILE, b"%d" % now_ms)
+
     def prune(self, now_ms: int) -> None:
         """Delete the generations whose retention has ended, and the directory once it is empty."""
         for stored in self.list_generations():
@@ -152,6 +170,8 @@ class GenerationDirectory:
                 for suffix in ("times", "log", "json"):
                     (self.path / f"{stored.name}.{suffix}").unlink(missing_ok=True)
         with suppress(OSError):
+            if not self.list_generations():
+                (self.path / _CLAIM_FILE).unlink(missing_ok=True)
             self.path.rmdir()
 
     def _describe(self, stored: StoredGeneration) -> None:

@@ -7,6 +7,7 @@ import dataclasses
 import os
 import shutil
 import subprocess
+import time
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -378,6 +379,26 @@ async def test_disk_image_stops_selling(shop: BackedUpShop) -> None:
     assert image.phase is PublisherPhase.READY
     assert image.context.database.read(fork_report.load_report).newer_backups
     assert {file: file.read_bytes() for file in shop.list_held()} == held, "the true backup is untouched"
+
+
+@pytest.mark.parametrize("is_asked_for", [False, True])
+async def test_holder_keeps_the_last_backup_while_its_owner_asks_for_it(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch, *, is_asked_for: bool
+) -> None:
+    """An owner whose backup is paused writes nothing, like one who has moved to other holders, but keeps asking."""
+    await shop.save(b"last")
+    bert, anna_id = shop.cluster.nodes["bert"], shop.anna.context.member_id
+    directory = holder.get_directory(bert.data_dir, anna_id)
+    real_time_ns = time.time_ns
+    for days in (16, 32, 48):
+        monkeypatch.setattr(time, "time_ns", lambda days=days: real_time_ns() + days * DAY_MS * 10**6)
+        fields = {"updated_at_ms": shop.anna.context.env.now_ms(), "group": b""}
+        heartbeat = await shop.anna.node.write(shop.anna.context.sign_statement, "heartbeat", fields)
+        await bert.node.ingest_items([(heartbeat.kind, heartbeat.data)], None)
+        await bert.node.read(holder.prune, bert.context)
+        if is_asked_for:
+            await bert.node.read(holder.build_listing, bert.context, anna_id, 0)
+    assert bool(directory.list_generations()) == is_asked_for
 
 
 async def test_old_image_adds_the_sales_in_its_backup_and_then_resumes_it(shop: BackedUpShop) -> None:
