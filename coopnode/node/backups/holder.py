@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from collections.abc import Collection
 from contextlib import suppress
 
 from coopnode.common.data_dir import DataDirectory
@@ -65,11 +66,13 @@ def find_held(tx: Transaction, context: NodeContext, request: ExportHeldBackup) 
     return matches[0]
 
 
-def build_listing(tx: Transaction, context: NodeContext, owner_id: bytes, before_ms: int) -> HolderListing:
+def build_listing(
+    tx: Transaction, context: NodeContext, owner_id: bytes, before_ms: int, kept: Collection[str] = ()
+) -> HolderListing:
     """Return what this node holds for a member, and who else may. A member who asks has not abandoned it."""
     directory = get_directory(context.data_dir, owner_id)
     with _lock, suppress(OSError):  # A full disk must not hold up a restore.
-        directory.claim(context.get_confirmed_time_ms())
+        directory.claim(context.get_confirmed_time_ms(), kept)
     ranked = rank_holders(tx, context.require_membership().roster, owner_id, MAX_SEARCHED_MEMBERS)
     members = [
         (member_id, [address.url for address in addresses[:MAX_ENDPOINTS]]) for member_id, addresses in ranked.items()

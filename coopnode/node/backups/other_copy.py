@@ -177,6 +177,7 @@ def dismiss_other_copy(tx: Transaction, context: NodeContext, request: DismissOt
     """Stop reporting another copy and its conflicts. The continuous backup goes on, and supersedes that copy's."""
     supersede_generations(tx, fork_report.load_report(tx).newer_backups)
     fork_report.clear_report(tx)
+    tx.meta.set_int(status.BRANCHES_MERGED_KEY, context.env.now_ms())
 
 
 OPERATIONS = (

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import io
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, TypeVar
@@ -46,9 +46,10 @@ class DirectoryStore:
         """See `BackupStore`."""
         await self._run(lambda: self._directory.append(name, offset, data, self._now_ms(), is_complete=is_complete))
 
-    async def prune(self) -> None:
+    async def prune(self, kept: Collection[str] = ()) -> None:
         """See `BackupStore`."""
-        await self._run(lambda: self._directory.prune(self._now_ms()))
+        if not kept:
+            await self._run(lambda: self._directory.prune(self._now_ms()))
 
     async def list_folders(self) -> list[str]:
         """Return the folders with generations, whatever their names: a holder's may have been copied here."""
@@ -103,8 +104,10 @@ class S3Store:
             await self._put(f"{name}/complete", b"")
             self._completed_ms[name] = self._now_ms()
 
-    async def prune(self) -> None:
+    async def prune(self, kept: Collection[str] = ()) -> None:
         """See `BackupStore`. Call `list_generations` first."""
+        if kept:
+            return
         cutoff_ms = self._now_ms() - RETENTION_MS
         oldest_kept = max((name for name, time_ms in self._completed_ms.items() if time_ms <= cutoff_ms), default="")
         for name in [name for name in self._sizes if name < oldest_kept]:

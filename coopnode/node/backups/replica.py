@@ -10,6 +10,7 @@ from operator import attrgetter
 from msgspec.structs import replace
 
 from coopnode.core.context import NodeContext
+from coopnode.node.backups import status
 from coopnode.node.backups.models import BackupCopy
 from coopnode.node.backups.stores import (
     CHUNK_BYTES,
@@ -45,6 +46,8 @@ class BackupReplica:
         self._sizes: dict[str, int] = {}
         self._next_check_ms = 0
         self._has_compared = False
+        self._unrestored: set[str] = set()
+        """The generations from before our last restore that hold changes which it did not get."""
         self._loss_count = self._distrusted_until_ms = 0
         self.current_generation = ""
         """The latest generation with which the store has caught up."""
@@ -93,7 +96,10 @@ class BackupReplica:
             if size > generation.position.offset or (size and not await self._spot_check(generation.name, size)):
                 self.has_wrong_data, self.copy = True, replace(self.copy, current_at_ms=0)
                 raise StoreRefusedError("its copy is damaged")
-        await self.store.prune()
+        if self._unrestored and self._context.database.read(status.are_branches_settled):
+            self._unrestored.clear()
+        self.copy = replace(self.copy, has_unrestored_changes=bool(self._unrestored))
+        await self.store.prune(self._unrestored)
 
     async def _compare(self, stored: StoredGeneration, known_sizes: Mapping[str, int]) -> None:
         """Look for entries that another machine wrote. Only proof counts, so that no holder can stop the shop."""
@@ -109,7 +115,7 @@ class BackupReplica:
             return
         if era == identity.current.era:
             raise OutdatedCopyError(stored.name)
-        self.copy = replace(self.copy, has_unrestored_changes=True)
+        self._unrestored.add(stored.name)
 
     def _has_written(self, entry: BackupEntry) -> bool:
         """Return whether an entry is from a merged copy, or our own from this run, which holders may pass around."""

@@ -24,7 +24,7 @@ MAX_AGE_MS = HOUR_MS
 """An older copy counts as a problem."""
 GAP_NOTICE_MS = 14 * DAY_MS
 BRANCHES_MERGED_KEY = "backup_branches_merged_ms"
-"""Key in `meta`: when the other branches of the continuous backup were last merged."""
+"""Key in `meta`: when the other branches of the continuous backup were last merged or dismissed."""
 _MAX_LISTED_ORDERS = 50
 
 
@@ -57,13 +57,25 @@ def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -
     period_ms = periods_ms[-1] if periods_ms else None
     if period_ms is not None and now_ms < period_ms[1] + GAP_NOTICE_MS:
         findings += (describe_missing_period(*period) for period in periods_ms if now_ms < period[1] + GAP_NOTICE_MS)
-        places = ", ".join(copy.label for copy in copies if copy.has_unrestored_changes)
-        if places and tx.meta.get_int(BRANCHES_MERGED_KEY) < period_ms[1]:
-            text = Message("Changes that the restore did not get are kept by {places}.", places=places)
-            advice = Message("To add them, run `coopnode recover --from backup` with your recovery sheet.")
-            findings.append(BackupFinding("unrestored_changes", "note", text, advice))
+    if (text := describe_unrestored_changes(tx, copies)) is not None:
+        advice = Message("To add them, run `coopnode recover --from backup` with your recovery sheet.")
+        findings.append(BackupFinding("unrestored_changes", "note", text, advice))
     findings += _describe_suspect_orders(tx, now_ms)
     return BackupReport(copies, max((copy.current_at_ms for copy in remote), default=None), findings, period_ms)
+
+
+def are_branches_settled(tx: Transaction) -> bool:
+    """Return whether the operator has added or dismissed what the latest restore did not get."""
+    settled_ms = tx.meta.get_int(BRANCHES_MERGED_KEY)
+    return all(until_ms <= settled_ms for _, until_ms in restore_detection.list_missing_periods(tx))
+
+
+def describe_unrestored_changes(tx: Transaction, copies: Iterable[BackupCopy]) -> Message | None:
+    """Name the stores that keep what the latest restore did not get. They do so until the operator has decided."""
+    places = ", ".join(copy.label for copy in copies if copy.has_unrestored_changes)
+    if not places or are_branches_settled(tx):
+        return None
+    return Message("Changes that the restore did not get are kept by {places}.", places=places)
 
 
 def build_shop_report(tx: Transaction, context: NodeContext) -> BackupReport:

@@ -6,7 +6,7 @@ import asyncio
 import hashlib
 import os
 import struct
-from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Collection, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import islice
@@ -91,8 +91,8 @@ class BackupStore(Protocol):
     async def append(self, name: str, offset: int, data: bytes, *, is_complete: bool) -> None:
         """Add up to CHUNK_BYTES durably. *offset* must be the current size."""
 
-    async def prune(self) -> None:
-        """Delete the generations whose retention has ended."""
+    async def prune(self, kept: Collection[str] = ()) -> None:
+        """Delete the generations whose retention has ended, but none of those named in *kept*."""
 
 
 class GenerationDirectory:
@@ -153,12 +153,12 @@ class GenerationDirectory:
         except (OSError, ValueError):
             return 0
 
-    def claim(self, now_ms: int) -> None:
-        """Note that the owner still relies on these generations, and keep those that no later one has replaced."""
+    def claim(self, now_ms: int, kept: Collection[str]) -> None:
+        """Note that the owner still relies on the generations in *kept*, and on those that no later one replaces."""
         generations = self.list_generations()
         latest_ms = max((stored.created_ms for stored in generations if stored.is_complete), default=0)
         for stored in generations:
-            if stored.retired_ms and stored.created_ms >= latest_ms:
+            if stored.retired_ms and (stored.created_ms >= latest_ms or stored.name in kept):
                 self._describe(replace(stored, retired_ms=0))
         if generations and abs(now_ms - self.get_claimed_ms()) > DAY_MS:
             write_durably(self.path / _CLAIM_FILE, b"%d" % now_ms)
@@ -203,8 +203,10 @@ class MemberStore:
         """See `BackupStore`."""
         await self._request(f"/{name}?offset={offset}&complete={is_complete:d}", data)
 
-    async def prune(self) -> None:
-        """Do nothing: only the holder deletes."""
+    async def prune(self, kept: Collection[str] = ()) -> None:
+        """Only the holder deletes, so just tell it what to keep."""
+        if kept:
+            await self._request(f"?before=0&keep={','.join(sorted(kept))}")
 
     async def _request(self, suffix: str, body: bytes | None = None) -> bytes:
         for target in list(self.targets):

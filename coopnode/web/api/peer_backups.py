@@ -36,9 +36,8 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
 
     async def list_backups(request: web.Request) -> web.Response:
         """Return the requester's generations."""
-        listing = await node.read(
-            holder.build_listing, context, identify_owner(request), _parse_number(request, "before")
-        )
+        owner_id, kept = identify_owner(request), request.query.get("keep", "").split(",")
+        listing = await node.read(holder.build_listing, context, owner_id, _parse_number(request, "before"), kept)
         return web.Response(body=msgspec.msgpack.encode(listing), content_type=MSGPACK_CONTENT_TYPE)
 
     async def read_backup(request: web.Request) -> web.Response:

@@ -36,7 +36,7 @@ from coopnode.node.backups.status import build_backup_report, describe_missing_p
 from coopnode.node.backups.stores import MAX_GENERATIONS, StoreError, rank_holders
 from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.node.recovery.rpc_schemas import DiagnoseNode
-from coopnode.node.rpc_schemas import MergeOtherCopy, SnapshotDatabase
+from coopnode.node.rpc_schemas import DismissOtherCopy, MergeOtherCopy, SnapshotDatabase
 from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.protocol.backups import format_name
 from coopnode.protocol.catalog.head import StreamId
@@ -399,6 +399,42 @@ async def test_holder_keeps_the_last_backup_while_its_owner_asks_for_it(
         if is_asked_for:
             await bert.node.read(holder.build_listing, bert.context, anna_id, 0)
     assert bool(directory.list_generations()) == is_asked_for
+
+
+@pytest.mark.parametrize("is_dismissed", [False, True])
+async def test_sale_that_a_restore_missed_is_kept_until_its_owner_decides(
+    shop: BackedUpShop, *, is_dismissed: bool
+) -> None:
+    await shop.anna.node.execute(AddListing("flour", FLOUR, quantity_milli=10_000))
+    await shop.back_up()
+    sizes = {file: file.stat().st_size for file in shop.list_held()}
+    lost = (await shop.anna.node.execute(CreateOrder([OrderItemInput(sku="flour", quantity=3)]))).id
+    await shop.back_up()
+    await shop.cluster.stop("anna")
+    complete = {file: file.read_bytes() for file in sizes}
+    for file, size in sizes.items():  # as if the holder with the sale were off
+        file.write_bytes(complete[file][:size])
+    await shop.restore()
+    for file, data in complete.items():
+        file.write_bytes(data)
+    shop.anna = await shop.cluster.start(shop.target.path.name)
+    shop.service = ContinuousBackup(shop.anna.node)
+    await wait_until(lambda: len(shop.anna.get_open_connections()) == 2, "for the holders to accept the new key")
+    await shop.save(b"restored")
+    assert (len(shop.list_held()), [copy.problem for copy in shop.get_report().copies]) == (4, ["", ""])
+    assert [accident.code for accident in (await shop.anna.node.execute(DiagnoseNode())).accidents] == ["outdated_copy"]
+    if is_dismissed:
+        await shop.anna.node.execute(DismissOtherCopy())
+    for _ in range(4):
+        await shop.back_up()
+        shop.advance_clocks(13)
+        for name in ("bert", "cora"):
+            await shop.cluster[name].node.read(holder.prune, shop.cluster[name].context)
+    assert [file.exists() for file in sizes] == [not is_dismissed] * 2
+    if not is_dismissed:
+        assert "unrestored_changes" in [finding.code for finding in shop.get_report().findings]
+        assert (await shop.anna.node.execute(MergeOtherCopy(secret=SHEET))).orders == [lost]
+    assert "unrestored_changes" not in [finding.code for finding in shop.get_report().findings]
 
 
 async def test_old_image_adds_the_sales_in_its_backup_and_then_resumes_it(shop: BackedUpShop) -> None:
