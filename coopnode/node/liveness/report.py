@@ -115,7 +115,7 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
     )
     is_waiting = stall is not None or tellers.spare < 0 or bool(reconvene.callers) or not sees_quorum
     plan = _plan_continuation(ctx, context, reconvene, missing, is_waiting=is_waiting, is_connected=bool(connected))
-    if connected is not None and not connected and _is_waiting_sole_teller(ctx, context):
+    if context.consensus.heartbeats.is_node_running and not connected and _is_waiting_sole_teller(ctx, context):
         plan = continuation.plan_resuming(_name_members(tx, context, set(state.current) - {context.member_id}))
         summary = [structs.replace(item, text=plan.text) if item.code == "stalled" else item for item in summary]
     return models.LivenessReport(summary, tellers, reconvene, stall, plan)
