@@ -80,11 +80,11 @@ def build_order_summary(
     )
 
 
-def _build_payment(mailbox: MessageBox, order: OrderState) -> OrderPaymentSchema:
-    """Return the payment instructions, without an account that a thief may have signed with this member's keys."""
+def _build_payment(mailbox: MessageBox, order: OrderState, side: OrderSide) -> OrderPaymentSchema:
+    """Return the payment instructions. This shop's own guests do not see an account that a thief may have signed."""
     payment = payment_views.build_payment_view(order, mailbox.context.env.now_ms())
-    is_own_sale = get_party_member_id(order.seller) == mailbox.context.member_id
-    if payment.account and is_own_sale and is_suspect_account(mailbox, order, payment.account.iban):
+    is_own_guest = side is OrderSide.BUYER and get_party_member_id(order.seller) == mailbox.context.member_id
+    if payment.account and is_own_guest and is_suspect_account(mailbox, order, payment.account.iban):
         return replace(payment, account=None)
     return payment
 
@@ -144,7 +144,7 @@ def build_order_view(
         paid=build_optional_price(order.paid_minor, currency),
         refunded=build_optional_price(order.refunded_minor, currency),
         balance_due=build_optional_price(order.balance_due_minor, currency),
-        payment=_build_payment(mailbox, order),
+        payment=_build_payment(mailbox, order, side),
         stripe=None if provider is None else provider.build_status(mailbox.tx, thread_id, order),
         on_statement=order.is_centrally_billed,
         is_expired=any(map(expiry.is_expiry_event, order.history)),
