@@ -96,7 +96,7 @@ class BackupReplica:
             if size > generation.position.offset or (size and not await self._spot_check(generation.name, size)):
                 self.has_wrong_data, self.copy = True, replace(self.copy, current_at_ms=0)
                 raise StoreRefusedError("its copy is damaged")
-        if self._unrestored and self._context.database.read(status.are_branches_settled):
+        if len(self._unrestored) > 0 and self._context.database.read(status.are_branches_settled):
             self._unrestored.clear()
         self.copy = replace(self.copy, has_unrestored_changes=bool(self._unrestored))
         await self.store.prune(self._unrestored)

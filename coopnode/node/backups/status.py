@@ -57,9 +57,9 @@ def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -
     period_ms = periods_ms[-1] if periods_ms else None
     if period_ms is not None and now_ms < period_ms[1] + GAP_NOTICE_MS:
         findings += (describe_missing_period(*period) for period in periods_ms if now_ms < period[1] + GAP_NOTICE_MS)
-    if (text := describe_unrestored_changes(tx, copies)) is not None:
+    if (unrestored := describe_unrestored_changes(tx, copies)) is not None:
         advice = Message("To add them, run `coopnode recover --from backup` with your recovery sheet.")
-        findings.append(BackupFinding("unrestored_changes", "note", text, advice))
+        findings.append(BackupFinding("unrestored_changes", "note", unrestored, advice))
     findings += _describe_suspect_orders(tx, now_ms)
     return BackupReport(copies, max((copy.current_at_ms for copy in remote), default=None), findings, period_ms)
 
