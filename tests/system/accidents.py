@@ -171,7 +171,7 @@ def _steal_keys(coop: Coop, victim: Machine) -> None:
     _copy_disk(victim, thief)
     thief.start()
     thief.cli("key", "rotate")
-    thief.cli("stock", "set", BOX_SKU, "100")  # With none, it would rightly refuse the orders that are under way.
+    thief.cli("stock", "set", BOX_SKU, "0")
     if victim is not coop.left_behind:
         thief.cli("coop", "leave", "--yes")
     victim.start()
