@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Mapping
+from typing import NamedTuple
 
 import msgspec
 from msgspec import Struct
@@ -28,8 +29,10 @@ _FLOOR_PREFIX = "own_head_floor/"
 """Keys in `meta`, by stream: the version up to which every head counts as known, though it is not in the log."""
 _MIN_EPOCH_KEY = "min_branch_epoch"
 _DERIVED_KEY = "derived_edits"
-_CONTACT_KEY = "last_connected_instance"
-"""Key in `meta`: the latest instance that has caught up with a peer, followed by the ID of its last head before."""
+_CONTACT_INSTANCE_KEY = "last_connected_instance"
+"""Key in `meta`: the latest instance that has caught up with a peer."""
+_CONTACT_HEAD_KEY = "last_connected_head"
+"""Key in `meta`: the ID of the last head before that."""
 
 
 class StockMovement(Struct, frozen=True, array_like=True):
@@ -56,6 +59,16 @@ class CatalogChanges(Struct, omit_defaults=True):
             self.edited.setdefault(collection, set()).update(keys)
         self.imported |= later.imported
         self.movements += later.movements
+
+
+class ChangesSinceFork(NamedTuple):
+    """The published changes of this database, as compared with another branch."""
+
+    missing: CatalogChanges
+    """Those that the branch does not include."""
+    doubtful: CatalogChanges
+    """Those that are earlier than the branch's head but reached no peer. They precede the fork if the branch is our own
+    lost future, and follow it if the branch is a copy that ran alongside."""
 
 
 class DerivedEdits(Struct):
@@ -135,32 +148,29 @@ def forget_stream(tx: Transaction, number: int) -> None:
 
 def record_contact(tx: Transaction, instance: bytes) -> None:
     """Note that a peer has caught up with all heads so far, and will get those that *instance* signs."""
-    if not (tx.meta.get(_CONTACT_KEY) or b"").startswith(instance):
-        tx.meta.set(_CONTACT_KEY, instance + (tx.own_heads.get_last_id() or b""))
+    if tx.meta.get(_CONTACT_INSTANCE_KEY) != instance:
+        tx.meta.set(_CONTACT_INSTANCE_KEY, instance)
+        tx.meta.set(_CONTACT_HEAD_KEY, tx.own_heads.get_last_id())
 
 
-def load_changes_since_fork(tx: Transaction, head: SignedHead) -> tuple[CatalogChanges, CatalogChanges]:
-    """Return the published changes that another branch's *head* does not include, and those that it may not include.
-
-    The second are earlier than *head* but reached no peer. They precede the fork if the branch is our own lost future,
-    and follow it if the branch is a copy that ran alongside.
-    """
+def load_changes_since_fork(tx: Transaction, head: SignedHead) -> ChangesSinceFork:
+    """Return the published changes that another branch's *head* does not include, or may not."""
     heads = tx.own_heads
     position = (
         heads.find_before(*head.version, head.instance)  # we are a snapshot of that very instance
         or heads.find_by_prefix(head.instance[-PARENT_BYTES:])
     )
     if position:
-        return _load_changes(tx, position), CatalogChanges()
+        return ChangesSinceFork(_load_changes(tx, position), doubtful=CatalogChanges())
     position = heads.find_before(*head.version)
-    return _load_changes(tx, position), _load_changes(tx, _find_last_shared(tx) or position, until=position)
+    doubtful = _load_changes(tx, _find_last_shared(tx) or position, until=position)
+    return ChangesSinceFork(_load_changes(tx, position), doubtful)
 
 
 def _find_last_shared(tx: Transaction) -> int:
     """Return the position of the last head that was probably passed to a peer, or 0 if that is unknown."""
-    contact = tx.meta.get(_CONTACT_KEY) or b""
-    instance, head_id = contact[: instance_ids.ID_BYTES], contact[instance_ids.ID_BYTES :]
-    position = tx.own_heads.find_before(MAX_SEQ, MAX_SEQ, instance)
+    position = tx.own_heads.find_before(MAX_SEQ, MAX_SEQ, tx.meta.get(_CONTACT_INSTANCE_KEY) or b"")
+    head_id = tx.meta.get(_CONTACT_HEAD_KEY)
     return position if position or not head_id else tx.own_heads.find_by_prefix(head_id)
 
 
