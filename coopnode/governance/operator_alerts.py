@@ -92,12 +92,8 @@ def _iter_fork_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operato
 
 def _iter_chain_alerts(tx: Transaction, context: NodeContext) -> Iterator[OperatorAlert]:
     for fork in chain_forks.load_forks(tx, context.require_roster())[:1]:
-        name = context.get_trading_names(tx).get_name(fork.member_id)
-        if fork.replacement:
-            text = _("Your minutes differ from those of {name}: run `coopnode recover`.", name=name)
-            yield OperatorAlert(text, code="other_minutes")
-        else:
-            yield OperatorAlert(_("{name} has other minutes: ask them to run `coopnode recover`.", name=name))
+        text = chain_forks.describe_fork(fork, context.get_trading_names(tx).get_name(fork.member_id)).translate()
+        yield OperatorAlert(text, code="other_minutes") if fork.replacement else OperatorAlert(text)
 
 
 def _iter_version_alerts(tx: Transaction, state: CoopState) -> Iterator[OperatorAlert]:
@@ -176,8 +172,8 @@ def _iter_membership_alerts(tx: Transaction, context: NodeContext) -> Iterator[O
     state = context.require_roster()
     if (leaves_at_ms := state.departures.get(context.member_id)) is not None:
         text = _(
-            "Notice was given in your name: your membership ends on {time}. To stay, run `coopnode coop reactivate`. "
-            "If you did not give it, run `coopnode key rotate --recovery`, which also cancels it.",
+            "Your membership ends on {time}. To stay, run `coopnode coop reactivate`. If you did not give notice, run "
+            "`coopnode key rotate --recovery`, which also cancels it.",
             time=format_datetime(leaves_at_ms),
         )
         yield OperatorAlert(text, code="leaving")

@@ -26,7 +26,7 @@ from coopnode.governance.members import rpc_schemas
 ACCEPTANCE_TIMEOUT_S = 30.0
 _AFTER_RECOVERY = (
     "Keep the previous sheet for 30 days: it opens your earlier backups. If the keys were stolen, check your products, "
-    "payment details and ballots, and change the passwords that this node stores."
+    "stock, payment details and ballots, and change the passwords that this node stores."
 )
 
 

@@ -13,6 +13,7 @@ from contextlib import suppress
 import msgspec
 from msgspec import Struct
 
+from coopnode.common.i18n import Message
 from coopnode.core import local_coop_state
 from coopnode.core.consensus import missed_counts
 from coopnode.core.consensus.statement_pruning import ARCHIVED_KINDS, iter_included_statements
@@ -116,6 +117,13 @@ def load_forks(tx: Transaction, roster: CoopState) -> list[ChainFork]:
     data = tx.meta.get(_FORKS_KEY)
     forks = [] if data is None else msgspec.msgpack.decode(data, type=list[ChainFork])
     return sorted((fork for fork in forks if roster.is_member(fork.member_id)), key=lambda fork: not fork.replacement)
+
+
+def describe_fork(fork: ChainFork, name: str) -> Message:
+    """Say who has to act. *name* is that of the member who holds the other chain."""
+    if fork.replacement:
+        return Message("Your minutes differ from those of {name}: run `coopnode recover`.", name=name)
+    return Message("{name} has other minutes: ask them to run `coopnode recover`.", name=name)
 
 
 def save_fork(tx: Transaction, roster: CoopState, member_id: bytes, fork: ChainFork | None) -> None:

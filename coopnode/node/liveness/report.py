@@ -1,7 +1,7 @@
 """Builds the liveness report of a running or stopped node from stored statements and blocks.
 
-Everything is read from one database snapshot, so it survives restarts and needs no access to the consensus engine,
-which belongs to the writer thread.
+It is read from one database snapshot, so it survives restarts. The consensus engine belongs to the writer thread, and
+is asked only what no database can tell: whether this run has met another member yet.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from msgspec import structs
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import NamedMember
-from coopnode.core.consensus import block_dates, mempool
+from coopnode.core.consensus import block_dates, chain_forks, mempool
 from coopnode.core.consensus.engine import RECOVERY_NONCE_KEY, RECOVERY_REVISION_KEY
 from coopnode.core.consensus.heartbeats import find_silent_members
 from coopnode.core.consensus.statement_pruning import iter_included_statements
@@ -142,7 +142,7 @@ def _plan_continuation(
     if postponed is not None and postponed.needs_consent:
         return continuation.plan_following(_name_members(ctx.tx, context, postponed.signers), postponed.time_ms)
     if not is_waiting or ctx.roster.tellers == (context.member_id,):
-        return continuation.plan_nothing()
+        return _plan_without_absentees(ctx, context)
     rule = get_rule(ctx.roster)
     missing_members = _name_members(ctx.tx, context, missing)
     remaining = rule.electorate - missing
@@ -151,6 +151,15 @@ def _plan_continuation(
     # To a node that is cut off, everybody seems to be gone.
     are_gone = is_connected and not rule.is_majority(rule.electorate - find_silent_members(ctx, missing))
     return continuation.plan_successor(missing_members, are_gone=are_gone)
+
+
+def _plan_without_absentees(ctx: ValidationContext, context: NodeContext) -> models.Continuation:
+    """Return the plan for a co-op in which nobody is missing, but the members' minutes may differ."""
+    forks = chain_forks.load_forks(ctx.tx, ctx.roster)
+    if not forks:
+        return continuation.plan_nothing()
+    name = context.get_trading_names(ctx.tx).get_name(forks[0].member_id)
+    return models.Continuation("none", chain_forks.describe_fork(forks[0], name))
 
 
 def describe_calls(

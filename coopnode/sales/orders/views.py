@@ -172,8 +172,8 @@ def _iter_warnings(
     thread_id = order.history[0].message.thread_id
     if suspect_threads.is_suspect(mailbox.tx, thread_id):
         yield Message(
-            "A thief may have changed this order with your keys. Check its prices and bank account, compare its "
-            "payments with your bank statement, and warn the other side if something is wrong."
+            "A thief may have changed this order with your keys. Check its prices, its bank account and the stock of "
+            "its goods, compare its payments with your bank statement, and warn the other side if something is wrong."
         )
     if side is OrderSide.SELLER:
         yield from repricing.list_unmet_minimums(mailbox, order)

@@ -15,6 +15,7 @@ from coopnode.core.consensus import chain_forks
 from coopnode.governance.members.rpc_schemas import CallToReconvene, FollowOtherChain, JoinCoop
 from coopnode.governance.operator_alerts import get_alerts
 from coopnode.governance.rpc_schemas import CastBallot, CreateProposal
+from coopnode.node.liveness.report import get_report
 from coopnode.node.recovery.rpc_schemas import DiagnoseNode
 from coopnode.protocol.governance.statements import BALLOT, decode_statement
 from tests.support.members import corrupt_signature
@@ -79,6 +80,9 @@ async def test_lost_minutes_prevail_and_later_proposals_and_ballots_are_kept(
     await wait_until(lambda: list_alerts(anna) and list_alerts(bert), "for both to notice")
     assert list_alerts(anna) == ["Your minutes differ from those of bert: run `coopnode recover`."]
     assert list_alerts(bert) == ["anna has other minutes: ask them to run `coopnode recover`."]
+    plan = (await get_report(anna.node)).continuation
+    assert plan is not None
+    assert [plan.text.translate()] == list_alerts(anna)
     await bert.add_listing("rye", "Rye bread")
     await wait_until(lambda: anna.get_roots() == bert.get_roots(), "for catalogs to converge despite the fork")
     with pytest.raises(NodeError, match="No member has minutes that should replace"):
