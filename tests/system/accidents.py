@@ -165,11 +165,20 @@ def _take_stock(coop: Coop, victim: Machine) -> None:
 
 
 def _steal_keys(coop: Coop, victim: Machine) -> None:
+    """A thief runs a copy of the disk, and empties the stock before or after it answers a waiting buyer."""
     thief = coop.spare
+    sites = [member for member in _pick_others(coop, victim) if member.is_reachable]
     with trade.crowd(coop, coop.find_group(victim), victim):
         victim.kill()
+    waiting = trade.create_order(coop, victim, sites[0])
+    trade.check_out(coop, waiting)
+    coop.sales.record_theft(victim.name, [site.name for site in sites])
     _copy_disk(victim, thief)
+    does_refuse = coop.rng.random() < 0.5
+    if does_refuse:
+        thief.cli("stock", "set", BOX_SKU, "0")
     thief.start()
+    trade.wait_for_answer(coop, waiting, "rejected" if does_refuse else "accepted")
     thief.cli("key", "rotate")
     thief.cli("stock", "set", BOX_SKU, "0")
     if victim is not coop.left_behind:
@@ -181,6 +190,7 @@ def _steal_keys(coop: Coop, victim: Machine) -> None:
     thief.kill()
     operators.dismiss_thief(coop, victim)
     checks.check_shop(coop, victim)
+    trade.sort_out_theft(coop, victim)
     votes.void_ballots(coop, victim)
 
 

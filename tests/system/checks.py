@@ -161,7 +161,8 @@ def _get_names(members: Any) -> set[str]:
 def check_books(coop: Coop, seller: Machine) -> None:
     """A node has each of its sales once, with its numbers and payment, and no other. No number was used twice."""
     sales = {order.customer: order for order in coop.sales.list_sales(seller.name)}
-    summaries = trade.list_accepted_orders(seller)
+    refused_ids = {order.refused_id for order in coop.sales.orders}
+    summaries = [summary for summary in trade.list_answered_orders(seller) if summary["id"] not in refused_ids]
     booked = Counter(summary["customer_name"] for summary in summaries)
     assert booked == Counter(sales.keys()), (
         f"{seller} lacks {[sales[name] for name in sales.keys() - booked]} and adds {booked - Counter(sales.keys())}"

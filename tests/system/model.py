@@ -74,6 +74,10 @@ class Order:
     may_be_lost: bool = False
     is_lost: bool = False
     """Whether it was allowed to be lost, and was."""
+    is_exposed: bool = False
+    """Whether a thief can answer it in the seller's name."""
+    refused_id: str = ""
+    """Its ID if a thief has refused it."""
 
 
 def may_be_lost(order: Order, victim: str, lost_s: float) -> bool:
@@ -108,6 +112,11 @@ class SalesModel:
     def record_data_loss(self, victim: str, lost_s: float) -> None:
         for order in self.orders:
             order.may_be_lost |= may_be_lost(order, victim, lost_s)
+
+    def record_theft(self, victim: str, sites: Collection[str]) -> None:
+        """Until the keys are replaced, the other members' *sites* cannot tell a thief's answer from the seller's."""
+        for order in self.orders:
+            order.is_exposed = order.seller == victim and order.site in sites and not order.numbers
 
     def list_sales(self, seller: str) -> list[Order]:
         """Return the paid orders that must be in a member's books."""

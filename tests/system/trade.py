@@ -16,7 +16,7 @@ from tests.system.model import BOX_SKU, INITIAL_STOCK, PRICE_MINOR, Order
 from tests.system.network import PUBLIC_PREFIX
 
 CROWD_SIZE = 4
-UNACCEPTED_STATES = ("requested", "quoted", "ordered")
+UNANSWERED_STATES = ("requested", "quoted", "ordered")
 BILLING = {"address": {"name": "Gil Guest", "street": "Elm 3", "postcode": "10115", "city": "Berlin", "country": "DE"}}
 
 
@@ -64,16 +64,18 @@ def crowd(coop: Coop, group: Sequence[Machine], seller: Machine | None = None) -
         buyer.result()
 
 
-def _wait_for_acceptance(coop: Coop, order: Order) -> None:
+def wait_for_answer(coop: Coop, order: Order, *answers: str) -> Any:
+    """Wait until the buyer sees one of these statuses, and return their view of the order."""
     page = _visit(coop, order, f"/api/v1/orders/{_get_token(order)}")
     if page is None:
         check_out(coop, order)
 
-    def check() -> None:
+    def check() -> Any:
         (view,) = _visit(coop, order, f"/api/v1/orders/{_get_token(order)}")["orders"]
-        assert view["status"] == "accepted", f"the buyer sees {order} as {view['status']}"
+        assert view["status"] in answers, f"the buyer sees {order} as {view['status']}"
+        return view
 
-    coop.clock.retry(check)
+    return coop.clock.retry(check)
 
 
 def _visit(coop: Coop, order: Order, path: str, body: object = None) -> Any:
@@ -100,7 +102,7 @@ def sell_at_counter(coop: Coop, seller: Machine, *, copy: Machine | None = None,
         is_paid=True,
         is_handed_over=True,
     )
-    assert view["status"] not in UNACCEPTED_STATES, f"{order} is only {view['status']}"
+    assert view["status"] not in UNANSWERED_STATES, f"{order} is only {view['status']}"
     order.numbers = get_numbers(view)
 
 
@@ -117,11 +119,12 @@ def complete_orders(coop: Coop, group: Sequence[Machine]) -> None:
     """Wait until the open orders within a group are accepted, then invoice them and confirm their payment."""
     for order in coop.sales.orders:
         seller = coop.members[order.seller]
-        if order.numbers or order.is_lost or seller not in group or coop.members[order.site] not in group:
+        is_open = not (order.numbers or order.is_lost or order.refused_id)
+        if not is_open or seller not in group or coop.members[order.site] not in group:
             continue
         if not order.may_be_lost:
-            _wait_for_acceptance(coop, order)
-        order_id = coop.clock.wait_for(partial(_find_accepted, seller, order), f"the seller to have {order}")
+            wait_for_answer(coop, order, "accepted")
+        order_id = coop.clock.wait_for(partial(_find_answered, seller, order), f"the seller to have {order}")
         seller.call("invoice.issue", order=order_id, billing=BILLING)
         coop.interrupt()
         order.numbers = get_numbers(seller.call("order.submit_action", order=order_id, action="confirm_payment"))
@@ -131,7 +134,7 @@ def sort_out_losses(coop: Coop, group: Sequence[Machine]) -> None:
     """Find out which of the orders that may be lost are. Complete the others, which must stay from now on."""
     for order in coop.sales.orders:
         seller = coop.members[order.seller]
-        if order.may_be_lost and not _find_accepted(seller, order):
+        if order.may_be_lost and not _find_answered(seller, order):
             coop.log(f"lost, as the model allows: {order.customer} at {order.seller} on {order.site}'s site")
             order.is_lost = True
     complete_orders(coop, group)
@@ -139,18 +142,46 @@ def sort_out_losses(coop: Coop, group: Sequence[Machine]) -> None:
         order.may_be_lost = False
 
 
+def sort_out_theft(coop: Coop, seller: Machine) -> None:
+    """Go through the orders that a thief could answer, and correct the stock for those that it accepted."""
+    exposed = [order for order in coop.sales.orders if order.is_exposed]
+    for order in exposed:
+        view = wait_for_answer(coop, order, "accepted", "rejected")
+        if view["status"] == "rejected":
+            coop.log(f"refused by the thief: {order.customer} on {order.site}'s site")
+            coop.clock.retry(partial(_check_refusal, seller, view["id"]))
+            order.refused_id = view["id"]
+        order.is_exposed = False
+    complete_orders(coop, coop.find_group(seller))
+    excess = _read_stock(seller) - coop.sales.get_stock(seller.name)
+    max_excess = sum(order.quantity for order in exposed if order.numbers)
+    assert 0 <= excess <= max_excess, f"{seller}'s stock is off by {excess}"
+    count_stock(coop, seller)
+
+
+def _check_refusal(seller: Machine, order_id: str) -> None:
+    """The owner sees the answer that the buyer got, and is warned of it."""
+    view = seller.call("order.show", order=order_id, side="seller")
+    assert view["status"] == "rejected", f"the buyer was refused, but {seller} sees {view['status']}"
+    assert "A thief may have changed" in str(view["warnings"]), f"{seller} is not warned of the refusal"
+
+
+def _read_stock(seller: Machine) -> int:
+    return int(seller.http(f"/api/v1/listings/{seller.member_id}/{BOX_SKU}")["stock"][0]["quantity"])
+
+
 def count_stock(coop: Coop, seller: Machine) -> None:
     """Count the shelf, as a node asks after a restore. Its own figure must not contain a sale twice."""
-    shown = int(seller.http(f"/api/v1/listings/{seller.member_id}/{BOX_SKU}")["stock"][0]["quantity"])
-    ordered = sum(order.quantity for order in coop.sales.orders if order.seller == seller.name)
+    shown = _read_stock(seller)
+    ordered = sum(order.quantity for order in coop.sales.orders if order.seller == seller.name and not order.refused_id)
     assert shown >= INITIAL_STOCK - ordered, f"{seller} has {shown} left, though only {ordered} were ever ordered"
     seller.call("stock.set", sku=BOX_SKU, quantity_milli=coop.sales.get_stock(seller.name) * 1_000)
 
 
-def list_accepted_orders(seller: Machine) -> list[Any]:
-    """Return the summaries of all sales that a node has made."""
+def list_answered_orders(seller: Machine) -> list[Any]:
+    """Return the summaries of all orders that a seller has accepted or rejected."""
     summaries = seller.call("order.list", limit=1_000)["orders"]
-    return [summary for summary in summaries if summary["status"] not in (*UNACCEPTED_STATES, "expired")]
+    return [summary for summary in summaries if summary["status"] not in (*UNANSWERED_STATES, "expired")]
 
 
 def get_numbers(view: Any) -> tuple[str, ...]:
@@ -158,6 +189,6 @@ def get_numbers(view: Any) -> tuple[str, ...]:
     return view["number"], *(invoice["number"] for invoice in view["invoices"])
 
 
-def _find_accepted(seller: Machine, order: Order) -> str | None:
-    summaries = list_accepted_orders(seller)
+def _find_answered(seller: Machine, order: Order) -> str | None:
+    summaries = list_answered_orders(seller)
     return next((summary["id"] for summary in summaries if summary["customer_name"] == order.customer), None)
