@@ -326,8 +326,8 @@ class NodeContext:
         roster_proof = tx.meta.get(local_coop_state.ROSTER_PROOF_KEY)
         if roster_proof is not None:  # blocks apply to the genesis, not to the preview
             self._set_roster_proof(tx, None)
-        for data in identity_statements:
-            self.ingest.ingest_received(tx, ItemKind.IDENTITY, data)
+        results = [self.ingest.ingest_received(tx, ItemKind.IDENTITY, data) for data in identity_statements]
+        self._handle_ingest_results(tx, results)
         try:
             for data in blocks:
                 has_new_blocks |= self._import_certificate(tx, data)

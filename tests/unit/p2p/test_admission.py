@@ -40,13 +40,17 @@ async def test_member_that_leaves_loses_its_open_connection(tmp_path: Path, monk
         await wait_until(lambda: not anna.get_open_connections(), "for the connection to close")
 
 
-async def test_session_ends_when_its_key_is_replaced(tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_gossip", [True, False])
+async def test_session_ends_when_its_key_is_replaced(tmp_path: Path, is_gossip: bool) -> None:
     async with run_cluster(tmp_path) as cluster:
         anna, bert = await cluster.create_coop("anna", "bert")
         await wait_until(anna.node.get_connections, "for the connection")
         (connection,) = anna.node.get_connections().values()
         # bert's node does not get the new key, so it stands for the thief.
         rotation = keystore.rotate_keys(bert.context.keys, 1, bert.context.env.random_bytes).identity_log[-1]
-        await anna.node.ingest_items([(ItemKind.IDENTITY, rotation)], connection)
+        if is_gossip:
+            await anna.node.ingest_items([(ItemKind.IDENTITY, rotation)], connection)
+        else:  # as from a restored member's link, before any block records the key
+            await anna.node.import_blocks([], [rotation])
+        assert not connection.is_open  # A block would close it too, but there may be no quorum for one.
         await wait_until(lambda: not anna.node.get_connections(), "for the session to close")
-        assert not connection.is_open
