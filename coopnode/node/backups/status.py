@@ -111,7 +111,7 @@ def _describe_copies(tx: Transaction, copies: Sequence[BackupCopy], now_ms: int)
     text = Message(
         "The newest backup off this machine is {age} old and is kept by {places}.",
         age=format_duration(age_ms - age_ms % unit_ms),
-        places=", ".join(sorted(copy.label for copy in copies if copy.current_at_ms > newest_ms - 60_000)),
+        places=", ".join(sorted(copy.label for copy in copies if copy.current_at_ms == newest_ms)),
     )
     return (
         BackupFinding("current", "ok", text) if age_ms < MAX_AGE_MS else BackupFinding("outdated", "note", text, advice)

@@ -658,3 +658,11 @@ async def test_coop_of_one_uses_its_own_storage(tmp_path: Path, request: pytest.
 def test_missing_period_within_one_minute_does_not_look_empty() -> None:
     assert "00:00 UTC and 1 Jan 1970, 00:01 UTC" in str(describe_missing_period(10_000, 40_000).text)
     assert "without a backup on 2 Jan 1970" in str(describe_missing_period(0, 86_400_000).text)
+
+
+async def test_holder_that_has_just_gone_off_is_not_said_to_have_the_newest_backup(shop: BackedUpShop) -> None:
+    await shop.save(b"first")
+    assert "kept by bert, cora." in str(shop.get_report().findings[0].text)
+    await shop.cluster.stop("bert")
+    await shop.save(b"second")
+    assert "kept by cora." in str(shop.get_report().findings[0].text)
