@@ -218,8 +218,8 @@ def _recover_membership(state: CliContext, options: RecoveryOptions) -> None:
     output.exit_if_json(result)
     output.print_line(f"Created new keys for '{result.name}' ({result.member}) of '{result.coop}'.")
     print_recovery_key(result.recovery_key, options.sheet)
-    output.print_line("The recovery keys on older sheets are no longer valid.")
     if result.claim is None:
+        output.print_line("The recovery keys on older sheets are no longer valid.")
         output.print_line("Next: `coopnode run`. The node recovers your catalog from its peers.")
         return
     key_commands.print_rekey_instructions(result.claim)
