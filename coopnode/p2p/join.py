@@ -416,12 +416,19 @@ async def _fetch_blocks(context: NodeContext, peer: _BootstrapPeer, host: PeerHo
         data = response.require_ok().body
         check_value_count(data)
         has_more, blocks, identity_statements = validation.check_row(unpack(data), _BLOCKS_RESPONSE_SHAPE)
-        if host is not None:
-            await host.import_blocks(blocks, identity_statements)
-        elif (rejection := context.write(context.import_blocks, blocks, identity_statements)) is not None:
-            raise rejection
+        await import_blocks(context, blocks, identity_statements, host)
         if not has_more or context.require_roster().slot == slot:
             return
+
+
+async def import_blocks(
+    context: NodeContext, blocks: Sequence[bytes], identity_statements: Sequence[bytes], host: PeerHost | None
+) -> None:
+    """Import blocks and key changes, through *host* if the node is running. Raises ProtocolError for invalid blocks."""
+    if host is not None:
+        await host.import_blocks(blocks, identity_statements)
+    elif (rejection := context.write(context.import_blocks, blocks, identity_statements)) is not None:
+        raise rejection
 
 
 async def poll_for_admission(host: PeerHost, client: PeerClient) -> None:

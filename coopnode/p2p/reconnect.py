@@ -75,8 +75,8 @@ async def _check(
         return Message("No node answers at {url}.", url=address.url)
     if proof.member_id == context.member_id:
         return Message("{url} is your own address.", url=address.url)
-    if host is not None:  # New keys end the connection to their old machine, which would keep us from dialing this one.
-        await host.import_blocks([], [statement.signed.to_bytes() for statement in proof.log])
+    # New keys shut out their old machine, whose connection would keep us from dialing this one.
+    await join.import_blocks(context, [], [statement.signed.to_bytes() for statement in proof.log], host)
     return replace(address, member_id=proof.member_id, last_seen_ms=context.env.now_ms())
 
 

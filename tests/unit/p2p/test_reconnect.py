@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from coopnode.common.environment import Environment
 from coopnode.core.context import open_context
-from coopnode.governance.members.rpc_schemas import CreateInvitation, JoinCoop
+from coopnode.governance.members.rpc_schemas import CreateInvitation, JoinCoop, RotateKey
 from coopnode.p2p import join
 from coopnode.p2p.address_policy import AddressSource, parse_address_source
 from coopnode.p2p.reconnect import reconnect
@@ -30,6 +30,18 @@ async def test_member_who_joined_during_our_absence_can_reconnect_us(tmp_path: P
             assert emil.context.member_id not in context.require_roster().members
             (address,) = await reconnect(context, f" {emil.node.url}/admin/health?done=1 ")
         assert (address.url, address.member_id) == (emil.node.url, emil.context.member_id)
+
+
+async def test_stopped_node_learns_a_members_new_key_from_their_link(tmp_path: Path) -> None:
+    async with run_cluster(tmp_path) as cluster:
+        anna, bert = await cluster.create_coop("anna", "bert")
+        await cluster.stop("bert")
+        await anna.node.execute(RotateKey())
+        context, lock = open_context(bert.data_dir, Environment(), None)
+        with lock, closing(context.database):
+            await reconnect(context, anna.node.url)
+            known = context.require_membership().identities[anna.context.member_id]
+        assert known.current.key == anna.context.keys.identity.current.key
 
 
 async def test_used_up_invitation_reconnects_and_vouches_only_for_its_author(tmp_path: Path) -> None:
