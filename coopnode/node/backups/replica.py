@@ -34,7 +34,13 @@ MAX_UPLOAD_MS = 5_000
 
 
 class OutdatedCopyError(Exception):
-    """A store has entries that another copy of this node wrote. The argument is their generation's name."""
+    """A store has entries that another copy of this node wrote."""
+
+    def __init__(self, generation: str, offset: int) -> None:
+        super().__init__(generation, offset)
+        self.generation = generation
+        self.offset = offset
+        """Of the first such entry, in bytes."""
 
 
 class BackupReplica:
@@ -114,7 +120,7 @@ class BackupReplica:
         if entry is None or entry.offset != offset or await asyncio.to_thread(self._has_written, entry):
             return
         if era == identity.current.era:
-            raise OutdatedCopyError(stored.name)
+            raise OutdatedCopyError(stored.name, offset)
         self._unrestored.add(stored.name)
 
     def _has_written(self, entry: BackupEntry) -> bool:

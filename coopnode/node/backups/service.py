@@ -128,10 +128,15 @@ class ContinuousBackup:
             await replica.sync(self._generations, time_ms, self._known_sizes)
         except OutdatedCopyError as error:
             log.warning("%s holds a newer backup than this node's data", replica.store.label)
-            self._known_sizes = self._known_sizes | {error.args[0]: UNLIMITED_SIZE}
+            self._known_sizes = self._known_sizes | {error.generation: UNLIMITED_SIZE}
             self._generations = []
-            await self._node.write(self._context.notice_newer_backup, error.args[0])
+            await self._node.write(self._report_newer_backup, error)
             self._outdated_count += 1
+
+    def _report_newer_backup(self, tx: Transaction, error: OutdatedCopyError) -> None:
+        # The operator may have merged that copy while the store was answering.
+        if not load_state(tx).has_accepted(error.generation, error.offset):
+            self._context.notice_newer_backup(tx, error.generation)
 
     def _list_candidates(self, tx: Transaction) -> list[BackupReplica]:
         """Return the operator's own stores, then the members who could hold the backup in their ranked order."""

@@ -67,6 +67,11 @@ class BackupState(Struct, frozen=True):
     known_sizes: dict[str, int] = {}
     """The recent generations that this database accounts for. Anything newer comes from another copy."""
 
+    def has_accepted(self, name: str, offset: int) -> bool:
+        """Return whether the entry at *offset* lies in the accounted part of a generation that is no longer open."""
+        is_open = any(generation.name == name for generation in self.generations)
+        return not is_open and self.known_sizes.get(name, 0) > offset
+
 
 def load_state(tx: Transaction) -> BackupState:
     """Return the stored progress."""

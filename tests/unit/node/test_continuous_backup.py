@@ -534,7 +534,10 @@ async def test_recover_asks_who_replaced_the_key(
     assert [accident.code for accident in (await image.node.execute(DiagnoseNode())).accidents] == codes
 
 
-async def test_copy_that_was_merged_from_its_files_is_not_reported_again_by_a_holder(shop: BackedUpShop) -> None:
+@pytest.mark.parametrize("is_compared_before", [False, True])
+async def test_copy_that_was_merged_from_its_files_is_not_reported_again_by_a_holder(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch, is_compared_before: bool
+) -> None:
     await shop.save(b"old")
     await shop.cluster.stop("anna")
     shutil.copytree(shop.anna.data_dir.path, shop.target.path)
@@ -546,6 +549,8 @@ async def test_copy_that_was_merged_from_its_files_is_not_reported_again_by_a_ho
     service = ContinuousBackup(image.node)
     await image.node.execute(MergeOtherCopy(str(shop.anna.data_dir.path)))
     held = set(shop.list_held())
+    if is_compared_before:  # The comparison read the database just before the merge was committed.
+        monkeypatch.setattr("coopnode.node.backups.replica.BackupReplica._has_written", lambda *_: False)
     await service.run_round()
     assert not image.context.database.read(fork_report.load_report).newer_backups
     assert len(set(shop.list_held()) - held) == 2, "each holder has a new generation"
