@@ -79,6 +79,10 @@ class Order:
     refused_id: str = ""
     """Its ID if a thief has refused it."""
 
+    @property
+    def is_open(self) -> bool:
+        return not (self.numbers or self.is_lost or self.refused_id)
+
 
 def may_be_lost(order: Order, victim: str, lost_s: float) -> bool:
     """The rule for what a member's lost data may cost: what no holder could have had yet.
@@ -116,7 +120,7 @@ class SalesModel:
     def record_theft(self, victim: str, sites: Collection[str]) -> None:
         """Until the keys are replaced, the other members' *sites* cannot tell a thief's answer from the seller's."""
         for order in self.orders:
-            order.is_exposed = order.seller == victim and order.site in sites and not order.numbers
+            order.is_exposed = order.is_open and order.seller == victim and order.site in sites
 
     def list_sales(self, seller: str) -> list[Order]:
         """Return the paid orders that must be in a member's books."""

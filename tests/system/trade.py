@@ -119,8 +119,7 @@ def complete_orders(coop: Coop, group: Sequence[Machine]) -> None:
     """Wait until the open orders within a group are accepted, then invoice them and confirm their payment."""
     for order in coop.sales.orders:
         seller = coop.members[order.seller]
-        is_open = not (order.numbers or order.is_lost or order.refused_id)
-        if not is_open or seller not in group or coop.members[order.site] not in group:
+        if not order.is_open or seller not in group or coop.members[order.site] not in group:
             continue
         if not order.may_be_lost:
             wait_for_answer(coop, order, "accepted")
