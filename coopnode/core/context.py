@@ -98,7 +98,9 @@ class NodeContext:
         self.scope_resolver = ReplicaScopeResolver(self.member_id, config)
         self.ingest = IngestPipeline(self.member_id, env.now_ms, has_publisher=True)
         self.publisher = CatalogPublisher(data_dir, keys, env)
-        self.consensus = ConsensusEngine(self.ingest, self.publisher, env, lambda: self.config.teller)
+        self.consensus = ConsensusEngine(
+            self.ingest, self.publisher, env, wants_seat=lambda: self.config.teller, is_clock_ahead=self.is_clock_ahead
+        )
         self.publish_due_ms: int | None = None
         """Monotonic time at which edits held back by our quota may be published."""
         self.consensus_due_ms: int | None = None

@@ -6,7 +6,7 @@ votes. Catching up brings back both. See protocol/spec/consensus.md, sections 9.
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.simplex import quorum_size
@@ -19,14 +19,15 @@ ENOUGH_PEERS = 3
 class TellerCatchUp:
     """Tracks the peers that have sent this node all their gossip. Writer thread only, except `list_awaited`."""
 
-    def __init__(self, member_id: bytes) -> None:
+    def __init__(self, member_id: bytes, is_clock_ahead: Callable[[], bool]) -> None:
         self._member_id = member_id
+        self._is_clock_ahead = is_clock_ahead
         self._synced_peers: frozenset[bytes] = frozenset()
         self._awaited_tellers: frozenset[bytes] = frozenset()
         self.is_complete = False
         """Whether three teller candidates have synced, or all that this node can reach. It then stays set."""
         self.has_given_up = False
-        """Whether this node's member has asked to go on without the others since it started."""
+        """Whether this node's member has asked to go on without the others, and has not met one since."""
 
     def record_peer(self, member_id: bytes) -> None:
         """Record that a peer has sent everything that it holds."""
@@ -38,7 +39,9 @@ class TellerCatchUp:
         self.is_complete = self.has_given_up = False
 
     def update(self, tx: Transaction, roster: CoopState) -> None:
-        """Set `is_complete` if that is due."""
+        """Set `is_complete` if that is due, and end `has_given_up` once it is no longer needed."""
+        if self._synced_peers and not self._is_clock_ahead():
+            self.has_given_up = False
         if not self.is_complete:
             others = self._get_reachable(tx, roster.members.teller_candidates)
             self.is_complete = len(self._synced_peers & others) >= min(ENOUGH_PEERS, len(others))
@@ -49,10 +52,10 @@ class TellerCatchUp:
         A quorum suffices, because a restart must not stall a co-op that still has one. So does a majority of the
         candidates, because the tellers may never be online together.
         """
-        if self.is_complete:
-            return True
         if state.tellers == (self._member_id,):
             return not self.is_waiting_alone(state)
+        if self.is_complete:
+            return True
         candidates = state.members.teller_candidates
         if 2 * len(candidates & {self._member_id, *self._synced_peers}) > len(candidates):
             return True
@@ -63,11 +66,13 @@ class TellerCatchUp:
     def is_waiting_alone(self, state: CoopState) -> bool:
         """Return whether this node is the only teller, and has yet to meet one of the members who rely on it.
 
-        Nobody else would notice that it has forgotten ballots or blocks. Any thread may call this.
+        Nobody else would notice that it has forgotten ballots or blocks, or that its clock closes polls too early. Any
+        thread may call this.
         """
         if state.tellers != (self._member_id,) or len(state.members.teller_candidates) == 1:
             return False
-        return not (self.is_complete or self.has_given_up or self._synced_peers)
+        is_confirmed = (self.is_complete or bool(self._synced_peers)) and not self._is_clock_ahead()
+        return not (is_confirmed or self.has_given_up)
 
     def await_tellers(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
         """Ask for a sync with every reachable teller, and return whether each has had one."""

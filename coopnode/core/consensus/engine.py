@@ -88,7 +88,13 @@ class ConsensusEngine:
     """Runs consensus on behalf of this node's member."""
 
     def __init__(
-        self, ingest: IngestPipeline, publisher: CatalogPublisher, env: Environment, wants_seat: Callable[[], bool]
+        self,
+        ingest: IngestPipeline,
+        publisher: CatalogPublisher,
+        env: Environment,
+        *,
+        wants_seat: Callable[[], bool],
+        is_clock_ahead: Callable[[], bool],
     ) -> None:
         self._ingest = ingest
         self._publisher = publisher
@@ -109,7 +115,7 @@ class ConsensusEngine:
         self._early_counts_cache: tuple[CoopState | None, int, list[Action]] = (None, 0, [])
         self._deadline_cache: tuple[CoopState | None, tuple[int, ...]] = (None, (NEVER_MS, NEVER_MS))
         self._calls_cache: tuple[object, dict[bytes, ReconveneCalls]] = (None, {})
-        self.catch_up = TellerCatchUp(self._member_id)
+        self.catch_up = TellerCatchUp(self._member_id, is_clock_ahead)
         self.ballot_counter = BallotCounter(self.publish_statement)
         self.heartbeats = HeartbeatMonitor(self._member_id, self.publish_statement, wants_seat)
         self.trustee_service = TrusteeService(self.publish_statement, env.random_bytes)

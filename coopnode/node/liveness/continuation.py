@@ -36,6 +36,15 @@ def plan_resuming(others: list[NamedMember]) -> Continuation:
     return Continuation("call", text)
 
 
+def plan_overruling_clocks(others: list[NamedMember]) -> Continuation:
+    """Return the plan for a sole teller whose clock is far ahead of those of the connected *others*."""
+    text = Message(
+        "Decisions wait because this computer's clock is ahead of that of {names}. Go on only if this one is right.",
+        names=join_names(others),
+    )
+    return Continuation("call", text)
+
+
 def plan_reconvening(missing: list[NamedMember], progress: ReconveneProgress, remaining_count: int) -> Continuation:
     """Return the plan for a co-op in which a majority may remain. `missing` is empty if this node cannot tell."""
     names = join_names(missing) if missing else Message("the members who are offline")

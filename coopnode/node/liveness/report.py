@@ -115,7 +115,10 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
     )
     is_waiting = stall is not None or tellers.spare < 0 or bool(reconvene.callers) or not sees_quorum
     plan = _plan_continuation(ctx, context, reconvene, missing, is_waiting=is_waiting, is_connected=bool(connected))
-    if context.consensus.heartbeats.is_node_running and not connected and _is_waiting_sole_teller(ctx, context):
+    is_held_up = context.consensus.heartbeats.is_node_running and _is_waiting_sole_teller(ctx, context)
+    if is_held_up and clocks.is_outvoted:
+        plan = continuation.plan_overruling_clocks(_name_members(tx, context, clocks.lead_minutes))
+    elif is_held_up and not connected:
         plan = continuation.plan_resuming(_name_members(tx, context, set(state.current) - {context.member_id}))
         summary = [structs.replace(item, text=plan.text) if item.code == "stalled" else item for item in summary]
     return models.LivenessReport(summary, tellers, reconvene, stall, plan)

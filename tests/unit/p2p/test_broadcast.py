@@ -121,7 +121,7 @@ async def test_waiting_node_visits_teller_candidates_that_are_no_neighbors(
     anti_entropy = AntiEntropy(bert.context, Mock(get_connections=dict), visit)
     with monkeypatch.context() as patch:
         patch.setattr("coopnode.p2p.anti_entropy.is_full_mesh", lambda _: False)
-        catch_up = TellerCatchUp(bert.context.member_id)
+        catch_up = TellerCatchUp(bert.context.member_id, bert.context.is_clock_ahead)
         patch.setattr(bert.context.consensus, "catch_up", catch_up)
         await anti_entropy.visit_awaited_peer()
         catch_up.record_peer(anna.context.member_id)

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import msgspec
 import pytest
 
 from coopnode.governance.members.rpc_schemas import CallToReconvene, RotateKey
 from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.node.liveness import report as liveness_report
+from coopnode.p2p import peer_clocks
 from coopnode.protocol.governance.statements import HEARTBEAT, RECONVENE
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
@@ -242,6 +244,30 @@ def test_sole_teller_on_an_old_disk_image_counts_nothing_alone(net: InMemoryCoop
         net.run_operation("anna", rpc(CallToReconvene))
     advance_time(net, 20)
     assert get_vote_counts(net, poll) == ((1, 2, 0) if is_met else (1, 0, 0))
+
+
+@pytest.mark.parametrize("is_confirmed", [False, True])
+def test_sole_teller_whose_clock_has_jumped_closes_no_poll(net: InMemoryCoop, *, is_confirmed: bool) -> None:
+    net.create_coop(*NAMES[:2])
+    set_teller(net, "bert", is_willing=False)
+    poll = open_poll(net)
+    cast_ballots(net, poll, anna="yes")
+    context = net["anna"].context
+    own_base_ms = context.env.now_ms() - context.env.monotonic_ms()
+    context.peer_clock_base_ms = own_base_ms - 48 * HOUR_MS
+    advance_time(net, 40)
+    assert not get_coop_state(net).outcomes
+    if is_confirmed:
+        context.peer_clock_base_ms = own_base_ms
+    else:
+        comparison = peer_clocks.ClockComparison({net["bert"].member_id: 48 * 60}, is_outvoted=True, has_peers=True)
+        context.write(lambda tx: tx.meta.set("clock_comparison", msgspec.msgpack.encode(comparison)))
+        plan = context.database.read(liveness_report.build_report, context, [net["bert"].member_id]).continuation
+        assert plan is not None
+        assert (plan.step, "clock is ahead of that of bert" in str(plan.text)) == ("call", True)
+        net.run_operation("anna", rpc(CallToReconvene))
+    advance_time(net, 20)
+    assert get_vote_counts(net, poll) == (1, 0, 0)
 
 
 def test_restored_sole_teller_can_go_on_without_the_others(net: InMemoryCoop) -> None:
