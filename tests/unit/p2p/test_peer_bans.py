@@ -303,7 +303,10 @@ async def test_head_with_unknown_key_triggers_identity_request(
             await wait_until(
                 lambda: anna.context.database.read(lambda tx: tx.gossip_items.contains(head_id)), "for the head"
             )
-            await assert_connection_alive(peer)
+            # The sender opened this session with the key that it has replaced, and may reconnect with the new one.
+            await wait_until(lambda: peer.closed is not None, "for the old key's session to end")
+            assert peer.closed is not None
+            assert "not the member's latest key" in peer.closed.detail
             assert not anna.node.peer_bans.get_active_bans()
         else:
             await wait_until(lambda: peer.closed is not None, "for the disconnect")
