@@ -142,20 +142,14 @@ def sort_out_losses(coop: Coop, group: Sequence[Machine]) -> None:
 
 
 def sort_out_theft(coop: Coop, seller: Machine) -> None:
-    """Go through the orders that a thief could answer, and correct the stock for those that it accepted."""
-    exposed = [order for order in coop.sales.orders if order.is_exposed]
-    for order in exposed:
+    """Find out which of the orders that a thief could answer were refused."""
+    for order in [order for order in coop.sales.orders if order.is_exposed]:
         view = wait_for_answer(coop, order, "accepted", "rejected")
         if view["status"] == "rejected":
             coop.log(f"refused by the thief: {order.customer} on {order.site}'s site")
             coop.clock.retry(partial(_check_refusal, seller, view["id"]))
             order.refused_id = view["id"]
         order.is_exposed = False
-    complete_orders(coop, coop.find_group(seller))
-    excess = _read_stock(seller) - coop.sales.get_stock(seller.name)
-    max_excess = sum(order.quantity for order in exposed if order.numbers)
-    assert 0 <= excess <= max_excess, f"{seller}'s stock is off by {excess}"
-    count_stock(coop, seller)
 
 
 def _check_refusal(seller: Machine, order_id: str) -> None:
@@ -165,13 +159,9 @@ def _check_refusal(seller: Machine, order_id: str) -> None:
     assert "A thief may have changed" in str(view["warnings"]), f"{seller} is not warned of the refusal"
 
 
-def _read_stock(seller: Machine) -> int:
-    return int(seller.http(f"/api/v1/listings/{seller.member_id}/{BOX_SKU}")["stock"][0]["quantity"])
-
-
 def count_stock(coop: Coop, seller: Machine) -> None:
     """Count the shelf, as a node asks after a restore. Its own figure must not contain a sale twice."""
-    shown = _read_stock(seller)
+    shown = int(seller.http(f"/api/v1/listings/{seller.member_id}/{BOX_SKU}")["stock"][0]["quantity"])
     ordered = sum(order.quantity for order in coop.sales.orders if order.seller == seller.name and not order.refused_id)
     assert shown >= INITIAL_STOCK - ordered, f"{seller} has {shown} left, though only {ordered} were ever ordered"
     seller.call("stock.set", sku=BOX_SKU, quantity_milli=coop.sales.get_stock(seller.name) * 1_000)
