@@ -435,6 +435,8 @@ class CatalogPublisher:
         is_thief = is_recovery and self.halt_reason is HaltReason.DUPLICATE_NODE
         if can_resume:
             self.take_over(tx)
+        elif is_recovery:  # a thief may have answered buyers without being noticed
+            self._start_recovery(tx)
         if is_recovery and fork_report.load_report(tx).has_other_copy:
             fork_report.record_other_copy(tx, is_shut_out=True)
             with fork_report.edit_report(tx) as report:
