@@ -42,6 +42,12 @@ class StockMovement(Struct, frozen=True, array_like=True):
     change_milli: int
     """Negative for a sale."""
     order_id: bytes = b""
+    repeats_ms: int = 0
+    """When another branch made this change, if it was repeated here because that branch had not been merged."""
+
+    def is_included_in(self, head: SignedHead) -> bool:
+        """Return whether another branch's quantity already reflects this change."""
+        return 0 < self.repeats_ms <= head.version.rev // 1_000
 
 
 class CatalogChanges(Struct, omit_defaults=True):

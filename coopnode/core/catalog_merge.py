@@ -39,6 +39,7 @@ _OFFER_COLLECTIONS = (
 """What a thief would change. Stock, accounts and closings record what has happened, and orders depend on them."""
 _MAX_REPORTED_RECORDS = 100
 _DISTRUSTED_UNTIL_KEY = "offers_distrusted_until_ms"
+_STOCK_MERGED_UNTIL_KEY = "stock_merged_until_ms"
 
 
 class BranchDownload:
@@ -115,12 +116,20 @@ def merge_branch(tx: Transaction, head: SignedHead, branch: BranchRecords, now_m
         and not _is_edited(tx, head.stream, local, collection, key)
     }
     _report_doubtful(tx, merged, doubtful)
-    for key, movements in _group_by_key(local.movements).items():
+    missing = (movement for movement in local.movements if not movement.is_included_in(head))
+    for key, movements in _group_by_key(missing).items():
         if (value := merged.get((STOCK, key))) is not None:
             merged[STOCK, key] = _apply_movements(tx, key, value, movements, now_ms)
     _keep_stock_limits(tx, head.stream, merged, now_ms)
     catalog_history.queue_derived_edits(tx, [(collection, key, value) for (collection, key), value in merged.items()])
     catalog_history.accept_until(tx, head.stream.number, head.version)
+    if head.stream.number == records.get_stream_number(STOCK):
+        tx.meta.set_int(_STOCK_MERGED_UNTIL_KEY, max(get_stock_merged_until_ms(tx), head.version.rev // 1_000))
+
+
+def get_stock_merged_until_ms(tx: Transaction) -> int:
+    """Return the time up to which the stock reflects the sales of other branches, or 0 if none was merged."""
+    return tx.meta.get_int(_STOCK_MERGED_UNTIL_KEY)
 
 
 def _report_doubtful(tx: Transaction, merged: BranchRecords, doubtful: CatalogChanges) -> None:

@@ -22,7 +22,7 @@ class OversoldProduct(Struct, frozen=True):
     missing_milli: int
     """Thousandths of a unit."""
     orders: list[str]
-    """The hex IDs of the orders that this node took without knowing of the other branch's sales."""
+    """The hex IDs of the orders that one branch took without knowing of the other's sales."""
 
 
 class ForkReport(Struct, omit_defaults=True):
@@ -86,6 +86,12 @@ def record_other_copy(tx: Transaction, *, is_shut_out: bool = False) -> None:
 
 
 def record_oversold(tx: Transaction, sku: str, missing_milli: int, orders: Iterable[str]) -> None:
-    """Report that a product was oversold."""
+    """Report that a product was oversold, by this much in total."""
     with edit_report(tx) as report:
         report.oversold[sku] = OversoldProduct(missing_milli, list(dict.fromkeys(orders)))
+
+
+def add_oversold(tx: Transaction, sku: str, missing_milli: int, order: str) -> None:
+    """Report one more order for which there are not enough goods."""
+    known = load_report(tx).oversold.get(sku, OversoldProduct(0, []))
+    record_oversold(tx, sku, known.missing_milli + missing_milli, [*known.orders, order])

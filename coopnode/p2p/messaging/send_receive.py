@@ -10,9 +10,10 @@ from __future__ import annotations
 
 import logging
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import lru_cache
+from itertools import takewhile
 from typing import Any
 
 from msgspec import Struct
@@ -31,7 +32,6 @@ from coopnode.protocol.messaging import envelopes, messages
 from coopnode.protocol.messaging.envelopes import ENVELOPE, RECEIPT, RECEIVED, STORED, MessagePacket
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.storage import Transaction
-from coopnode.storage.tables.messages import MAX_INT64
 
 log = logging.getLogger(__name__)
 DeliveryResult = tuple[str, bytes]
@@ -59,6 +59,17 @@ class MessageThread(Struct, frozen=True):
     def has_gaps(self) -> bool:
         """Whether messages are missing, because they are in transit or being recovered after a restore."""
         return any(len(self.by_author[author]) < number for author, number in self.next_numbers.items())
+
+    def without(self, message_ids: Container[bytes]) -> MessageThread:
+        """Return the thread as it was before some messages, and so before their authors' later ones."""
+        by_author = {
+            author: tuple(takewhile(lambda message: message.message_id not in message_ids, sent))
+            for author, sent in self.by_author.items()
+        }
+        first = self.first_message
+        is_started = first is not None and first.message_id not in message_ids
+        next_numbers = {author: len(sent) for author, sent in by_author.items()}
+        return MessageThread(by_author, next_numbers, first if is_started else None)
 
 
 class MessageHandler(Struct, frozen=True):
@@ -145,14 +156,12 @@ class MessageBox:
 
     # Sending
 
-    def load_thread(
-        self, thread_id: bytes, received_before_ms: int = MAX_INT64, before: int = MAX_INT64
-    ) -> MessageThread:
-        """Load a conversation's messages, optionally only those stored before a given time and row ID."""
+    def load_thread(self, thread_id: bytes) -> MessageThread:
+        """Load a conversation's messages."""
         by_author: defaultdict[bytes, list[DirectMessage]] = defaultdict(list)
         next_numbers: dict[bytes, int] = {}
         first: DirectMessage | None = None
-        for data in self.tx.messages.list_thread(thread_id, received_before_ms, before):
+        for data in self.tx.messages.list_thread(thread_id):
             message = decode_stored_message(data)
             if message.number == len(by_author[message.author]):
                 by_author[message.author].append(message)

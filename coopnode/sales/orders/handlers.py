@@ -11,7 +11,6 @@ from collections.abc import Iterator
 from coopnode.common import features
 from coopnode.common.money import format_amount
 from coopnode.common.unicode import normalize_unicode
-from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -46,7 +45,6 @@ from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.sales.payments import status as payment_status
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage import Transaction
-from coopnode.storage.tables.messages import MAX_INT64
 from coopnode.storage.tables.orders import GUEST_SIDE, STAFF_CONTACT, OrderRow
 
 log = logging.getLogger(__name__)
@@ -102,11 +100,7 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         return
     recovered = tx.orders.pop_deferred(thread_id)
     if recovered is not None and is_seller:
-        restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
-        before, after = (
-            reduce_thread(mailbox.load_thread(thread_id, restored_ms, count)) for count in (recovered, MAX_INT64)
-        )
-        reservations.reconcile_after_restore(mailbox, thread_id, before, after)
+        reservations.reconcile_recovered_order(mailbox, thread_id, order, recovered)
         numbering.report_duplicates(tx, thread_id, order)
     for side, _ in sides:
         try:

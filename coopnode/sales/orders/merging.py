@@ -74,7 +74,7 @@ def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> b
         order_rows.copy_order_rows(tx, source.tx, thread_id)
     if get_party_member_id(theirs.seller) == mailbox.context.member_id:
         if not is_new:
-            reservations.reconcile_after_restore(mailbox, thread_id, _reduce_without(thread, missing), theirs)
+            reservations.record_as_deducted(mailbox, thread_id, _reduce_without(thread, missing), theirs)
         numbering.report_duplicates(tx, thread_id, theirs)
     return True
 
@@ -114,7 +114,7 @@ def _is_only_answered_twice(mailbox: MessageBox, source: MessageBox, thread_id: 
         return _are_automatic(only_ours)  # The buyer returns theirs, as after a restore.
     if _has_reached(tx, only_ours, buyer_id) and _are_automatic(only_theirs):
         # Stock that both copies have deducted goes back on the shelf.
-        reservations.reconcile_after_restore(mailbox, thread_id, _reduce_without(their_thread, only_theirs), theirs)
+        reservations.record_as_deducted(mailbox, thread_id, _reduce_without(their_thread, only_theirs), theirs)
         for message in only_theirs:
             tx.meta.set(_REPLAYED_PREFIX + message.message_id.hex(), b"1")
         mailbox.dispatch(ORDER_MESSAGE_KIND, thread_id)
@@ -151,8 +151,4 @@ def _replay_events(
 
 
 def _reduce_without(thread: MessageThread, left_out: Sequence[DirectMessage]) -> OrderState | None:
-    by_author = {
-        author: tuple(message for message in sent if message not in left_out)
-        for author, sent in thread.by_author.items()
-    }
-    return reduce_thread(MessageThread(by_author, thread.next_numbers, thread.first_message))
+    return reduce_thread(thread.without({message.message_id for message in left_out}))

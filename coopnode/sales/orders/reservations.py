@@ -7,13 +7,15 @@ the order's state, so updates are idempotent. The single writer thread prevents 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
+from types import MappingProxyType
 
 from coopnode.common.schemas import Json
-from coopnode.core import own_records
+from coopnode.core import catalog_merge, fork_report, own_records
 from coopnode.core.catalog_history import StockMovement
 from coopnode.core.context import NodeContext
+from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.inventory.hooks import find_stock_source
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
@@ -27,6 +29,7 @@ from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests import limits as guest_limits
+from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.payments.status import iter_events
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage import Transaction
@@ -132,25 +135,56 @@ def _get_requester(order: OrderState) -> bytes:
     return GUEST_REQUESTER if order.buyer[-1] else order.buyer
 
 
-def reconcile_after_restore(
+def reconcile_recovered_order(mailbox: MessageBox, thread_id: bytes, order: OrderState, first_seq: int) -> None:
+    """Account for the goods of an order whose messages a lost copy or a thief handled, and peers have sent back.
+
+    *first_seq* is the local sequence number of the first of them. The stock reflects those that precede the last
+    merged head of that copy. The rest are applied now, because its later heads may be lost or shut out.
+    """
+    tx, thread = mailbox.tx, mailbox.load_thread(thread_id)
+    restored_ms, merged_ms = tx.meta.get_int(RESTORED_AT_KEY), catalog_merge.get_stock_merged_until_ms(tx)
+    newer = {message_id for message_id, at_ms in tx.messages.get_times_ms(thread_id).items() if at_ms >= restored_ms}
+    recovered = tx.messages.get_times_ms(thread_id, first_seq)
+
+    def replay_until(until_ms: int) -> OrderState | None:
+        later = {message_id for message_id, at_ms in recovered.items() if at_ms > until_ms}
+        return reduce_thread(thread.without(newer | later))
+
+    record_as_deducted(mailbox, thread_id, replay_until(-1), replay_until(restored_ms))
+    unmerged: defaultdict[str, list[StockMovement]] = defaultdict(list)
+    for at_ms in sorted({at_ms for at_ms in recovered.values() if merged_ms < at_ms < restored_ms}):
+        for sku, sold_milli in _compare_sold(replay_until(at_ms - 1), replay_until(at_ms)).items():
+            unmerged[sku].append(StockMovement(records.make_stock_key(sku), -sold_milli, thread_id, repeats_ms=at_ms))
+    if unmerged:
+        sync_order_stock(mailbox, thread_id, order, unmerged)
+
+
+def record_as_deducted(
     mailbox: MessageBox, thread_id: bytes, before: OrderState | None, after: OrderState | None
 ) -> None:
-    """Update the stock deductions recorded for an order whose messages were recovered after a backup restore.
+    """Record that another copy has deducted what an order sold between two of its states. Changes no stock level."""
+    deducted = Counter(_load_deducted(mailbox.tx, thread_id))
+    deducted.update(_compare_sold(before, after))
+    mailbox.tx.orders.set_reservations(thread_id, _build_rows(deducted, 0))
 
-    *before* is the order's state without the recovered messages, and *after* its state with them. Stock levels are not
-    changed: they were recovered from peers and already reflect those messages.
+
+def _compare_sold(before: OrderState | None, after: OrderState | None) -> dict[str, int]:
+    """Return how much more an order has sold in a later state, for each SKU that differs, in thousandths."""
+    change = Counter({} if after is None else _get_sold_quantities(after))
+    change.subtract({} if before is None else _get_sold_quantities(before))
+    return {sku: milli for sku, milli in change.items() if milli}
+
+
+def sync_order_stock(
+    mailbox: MessageBox,
+    thread_id: bytes,
+    order: OrderState,
+    unmerged: Mapping[str, Sequence[StockMovement]] = MappingProxyType({}),
+) -> None:
+    """Bring reservations and published stock in line with the order's state. Seller side only.
+
+    *unmerged* lists, by SKU, another copy's changes that our stock lacks. That copy has told the source system.
     """
-    sold_before, sold_after = ({} if state is None else _get_sold_quantities(state) for state in (before, after))
-    deducted = _load_deducted(mailbox.tx, thread_id)
-    corrected = {
-        sku: deducted.get(sku, 0) + sold_after.get(sku, 0) - sold_before.get(sku, 0)
-        for sku in sorted({*deducted, *sold_after, *sold_before})
-    }
-    mailbox.tx.orders.set_reservations(thread_id, _build_rows(corrected, 0))
-
-
-def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
-    """Bring reservations and published stock in line with the order's state. Seller side only."""
     if is_group_buy_share(order):  # its SKUs and its goods are the supplier's
         return
     tx, context = mailbox.tx, mailbox.context
@@ -158,16 +192,20 @@ def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
     sold, expires_at_ms = _get_sold_quantities(order), _get_reservation_expiry(mailbox, terms, thread_id, order)
     deducted = _load_deducted(tx, thread_id)
     levels: dict[bytes, Json] = {}
-    movements = []
-    for sku in sorted({*sold, *deducted}):
-        change = sold.get(sku, 0) - deducted.get(sku, 0)
-        if not change:
+    movements: list[StockMovement] = []
+    for sku in sorted({*sold, *deducted, *unmerged}):
+        key, sku_movements = records.make_stock_key(sku), list(unmerged.get(sku, ()))
+        if change_milli := deducted.get(sku, 0) - sold.get(sku, 0):
+            sku_movements.append(StockMovement(key, change_milli, thread_id))
+        if not sku_movements:
             continue
         stock, now_ms = terms.get_stock(sku), context.env.now_ms()
         if "quantity_milli" in stock:
-            key = records.make_stock_key(sku)
-            levels[key] = {"quantity_milli": max(0, stock["quantity_milli"] - change), "updated_at_ms": now_ms}
-            movements.append(StockMovement(key, -change, thread_id))
+            left_milli = stock["quantity_milli"] + sum(movement.change_milli for movement in sku_movements)
+            if left_milli < 0 and sku in unmerged:
+                fork_report.add_oversold(tx, sku, -left_milli, thread_id.hex())
+            levels[key] = {"quantity_milli": max(0, left_milli), "updated_at_ms": now_ms}
+            movements += sku_movements
         # Queued for the source system. The event count in the key makes a replay idempotent.
         sale_key = f"order {thread_id.hex()} {len(order.history)} {sku}"
         whole_units = deducted.get(sku, 0) // 1_000 - sold.get(sku, 0) // 1_000  # shop systems count no fractions

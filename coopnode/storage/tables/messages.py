@@ -90,20 +90,18 @@ class MessageTable(Table):
         """Return a direct message together with its erasable personal data, or None."""
         return self._get(StoredMessage, "SELECT data, private, at_ms FROM messages WHERE message_id = ?", (message_id,))
 
-    def list_thread(
-        self, thread_id: bytes, stored_before_ms: int = MAX_INT64, before_seq: int = MAX_INT64
-    ) -> list[bytes]:
-        """Return the direct messages of a thread, ordered by author and message number.
+    def list_thread(self, thread_id: bytes) -> list[bytes]:
+        """Return the direct messages of a thread, ordered by author and message number."""
+        return [data for _, data in self._load_thread(thread_id)]
 
-        The optional *stored_before_ms* and *before_seq* leave out messages stored at or after that time or local
-        sequence number.
-        """
-        rows = self._load_thread(thread_id)
-        return [data for seq, at_ms, data in rows if at_ms < stored_before_ms and seq < before_seq]
-
-    def _load_thread(self, thread_id: bytes) -> list[tuple[int, int, bytes]]:
-        sql = "SELECT /* cached */ id, at_ms, data FROM messages WHERE thread = ? ORDER BY author, number"
+    def _load_thread(self, thread_id: bytes) -> list[tuple[int, bytes]]:
+        sql = "SELECT /* cached */ at_ms, data FROM messages WHERE thread = ? ORDER BY author, number"
         return self._execute(sql, (thread_id,)).fetchall()
+
+    def get_times_ms(self, thread_id: bytes, first_seq: int = 0) -> dict[bytes, int]:
+        """Return when a thread's messages were first sent or received, by ID, from a local sequence number on."""
+        sql = "SELECT message_id, at_ms FROM messages WHERE thread = ? AND id >= ?"
+        return dict(self._execute(sql, (thread_id, first_seq)).fetchall())
 
     def list_after(self, thread_id: bytes, seq: int) -> list[tuple[int, bytes]]:
         """Return (sequence number, message) for a thread's messages stored after *seq*."""
@@ -117,11 +115,11 @@ class MessageTable(Table):
 
     def get_first_activity_ms(self, thread_id: bytes) -> int:
         """Return when a thread's earliest message was first stored, even before a restore, or 0 if it has none."""
-        return min((at_ms for _, at_ms, _ in self._load_thread(thread_id)), default=0)
+        return min((at_ms for at_ms, _ in self._load_thread(thread_id)), default=0)
 
     def get_last_activity_ms(self, thread_id: bytes) -> int:
         """Return when a thread's latest message was stored, or 0 if it has none."""
-        return max((at_ms for _, at_ms, _ in self._load_thread(thread_id)), default=0)
+        return max((at_ms for at_ms, _ in self._load_thread(thread_id)), default=0)
 
     def list_ids_with_member(self, member_id: bytes, since_ms: int) -> list[bytes]:
         """Return the IDs of messages since *since_ms* in all threads that involve a member, grouped by thread.

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.core import fork_report
+from coopnode.core import fork_report, keystore
 from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.governance.operator_alerts import get_alerts
@@ -35,7 +35,7 @@ from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import CreateOrder, SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
-from tests.support.members import sign_head
+from tests.support.members import seeded_random_bytes, sign_head
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import CUSTOMER, FLOUR, OrderEnvironment, create_environment
 
@@ -499,3 +499,99 @@ def test_order_that_both_copies_accepted_counts_once(market: OrderEnvironment, *
 
     assert market.view_order("anna", order)["history"] == market.view_order("bert", order)["history"]
     assert (get_stock(market)["flour"], list_alerts(market)) == (47, set())
+
+
+# A copy whose catalog is not merged
+
+
+def start_thief(market: OrderEnvironment) -> None:
+    """Let the image take anna's place. Her own disk is kept in "owner"."""
+    market.net.back_up("anna", "owner")
+    market.net.restore("anna", "image")
+    start(market, "anna")
+    meet_peers(market)
+
+
+def buy_flour(market: OrderEnvironment, quantity: int) -> str:
+    market.net.clock.tick(1)
+    order = market.buy(("flour", quantity))
+    assert market.view_order("bert", order)["status"] == "accepted"
+    return order
+
+
+def stop_thief(market: OrderEnvironment) -> None:
+    """Start anna's own disk, which reaches nobody yet. The thief's is kept in "thief"."""
+    market.net.back_up("anna", "thief")
+    market.net.restore("anna", "owner")
+    start(market, "anna")
+
+
+def shut_out_thief(market: OrderEnvironment) -> None:
+    recovery_seed = keystore.generate_keys(seeded_random_bytes("keys of anna"))[1]
+    market.net.run_operation("anna", rpc(RotateKey), recovery_key=keystore.format_recovery_key(recovery_seed))
+    meet_peers(market)
+    meet_peers(market)
+
+
+def test_thiefs_sales_are_deducted_but_their_count_is_ignored(market: OrderEnvironment) -> None:
+    start_thief(market)
+    order = buy_flour(market, 3)
+    act(market, buy_flour(market, 5), "cancel")
+    market.net.run_operation("anna", rpc(SetStock), sku="flour", quantity_milli=0)
+    stop_thief(market)
+    shut_out_thief(market)
+    assert (market.view_order("anna", order)["status"], get_stock(market)["flour"]) == ("accepted", 47)
+    act(market, order, "cancel")
+    assert get_stock(market)["flour"] == 50
+
+
+def test_thiefs_cancellation_returns_the_goods(market: OrderEnvironment) -> None:
+    order = buy_flour(market, 3)
+    shutil.rmtree(market.net.path / "image")
+    market.net.back_up("anna", "image")
+    start(market, "anna")
+    start_thief(market)
+    act(market, order, "cancel")
+    stop_thief(market)
+    shut_out_thief(market)
+    assert (market.view_order("anna", order)["status"], get_stock(market)["flour"]) == ("canceled", 50)
+
+
+def test_goods_that_the_owner_and_a_thief_have_sold_are_reported(market: OrderEnvironment) -> None:
+    start_thief(market)
+    orders = [buy_flour(market, 3), buy_flour(market, 5)]
+    stop_thief(market)
+    sell(market, 49)
+    shut_out_thief(market)
+    oversold = market.net["anna"].context.database.read(fork_report.load_report).oversold["flour"]
+    assert (oversold.missing_milli, sorted(oversold.orders)) == (7_000, sorted(orders))
+    assert get_stock(market).get("flour", 0) == 0
+
+
+def test_sale_that_was_merged_before_the_key_recovery_counts_once(market: OrderEnvironment) -> None:
+    start_thief(market)
+    order = buy_flour(market, 3)
+    stop_thief(market)
+    market.net.offline.discard("anna")
+    market.net.connect("anna", "bert")
+    assert (market.list_orders("anna")["orders"], get_stock(market)["flour"]) == ([], 47)
+    shut_out_thief(market)
+    assert (market.view_order("anna", order)["status"], get_stock(market)["flour"]) == ("accepted", 47)
+
+
+@pytest.mark.parametrize(("source", "left"), [("thief", 50 - 3 - 2 - 5 - 4), ("earlier", 50 - 3 - 5 - 4)])
+def test_sale_counts_once_if_the_shut_out_copy_is_added_later(market: OrderEnvironment, source: str, left: int) -> None:
+    start_thief(market)
+    buy_flour(market, 3)
+    market.net.back_up("anna", "earlier")
+    start(market, "anna")
+    meet_peers(market)
+    sell(market, 2)
+    buy_flour(market, 5)
+    stop_thief(market)
+    shut_out_thief(market)
+    sell(market, 4)
+    assert get_stock(market)["flour"] == 50 - 3 - 5 - 4
+    merge(market, source)
+    meet_peers(market)
+    assert get_stock(market)["flour"] == left

@@ -36,14 +36,14 @@ def test_duplicate_message_position_is_rejected(tmp_path: Path) -> None:
     db.close()
 
 
-def test_thread_can_be_read_as_of_earlier_time(tx: Transaction) -> None:
+def test_recovered_message_keeps_its_time(tx: Transaction) -> None:
     for number, at_ms in enumerate((10, 20, 30)):
         put_message(tx, number, at_ms=at_ms)
     count = tx.messages.get_last_seq()
-    put_message(tx, 3, at_ms=15)  # Received earlier, lost and now recovered.
+    recovered_id = put_message(tx, 3, at_ms=15)  # Received earlier, lost and now recovered.
     assert tx.messages.list_thread(THREAD) == [b"0", b"1", b"2", b"3"]
-    assert tx.messages.list_thread(THREAD, stored_before_ms=21) == [b"0", b"1", b"3"]
-    assert tx.messages.list_thread(THREAD, stored_before_ms=21, before_seq=count + 1) == [b"0", b"1"]
+    assert sorted(tx.messages.get_times_ms(THREAD).values()) == [10, 15, 20, 30]
+    assert tx.messages.get_times_ms(THREAD, count + 1) == {recovered_id: 15}
     assert tx.messages.get_last_activity_ms(THREAD) == 30
 
 
