@@ -56,8 +56,11 @@ def is_valid_cursor(tx: Transaction, cursor: int) -> bool:
 
 
 def record_missing_period(tx: Transaction, since_ms: int, until_ms: int) -> None:
-    """Record the period whose changes a restore may have lost, for the operator."""
-    periods_ms = [*list_missing_periods(tx), (min(since_ms, until_ms), until_ms)]
+    """Record the period whose changes a restore may have lost, for the operator. One that it overlaps is extended."""
+    periods_ms, since_ms = list_missing_periods(tx), min(since_ms, until_ms)
+    while periods_ms and since_ms <= periods_ms[-1][1] <= until_ms:
+        since_ms = min(since_ms, periods_ms.pop()[0])
+    periods_ms.append((since_ms, until_ms))
     tx.meta.set(_MISSING_KEY, msgspec.json.encode(periods_ms[-_MAX_MISSING_PERIODS:]))
 
 

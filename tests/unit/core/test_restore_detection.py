@@ -114,3 +114,9 @@ def test_only_latest_gaps_are_kept(store: Database, monkeypatch: pytest.MonkeyPa
         return [restore_detection.is_valid_cursor(tx, cursor) for cursor in skipped]
 
     assert store.write(restart_repeatedly) == [True, False, False]
+
+
+def test_overlapping_missing_periods_are_reported_as_one(store: Database) -> None:
+    for period_ms in ((10, 20), (30, 40), (30, 45), (50, 60)):
+        store.write(restore_detection.record_missing_period, *period_ms)
+    assert store.read(restore_detection.list_missing_periods) == [(10, 20), (30, 45), (50, 60)]
