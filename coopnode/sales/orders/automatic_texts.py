@@ -37,10 +37,13 @@ OUT_OF_AREA = Message("This address is outside the delivery radius.").id
 CHECKING_AREA = Message("The shop will check whether this address is within its delivery radius.").id
 CODE_NOT_APPLIED = Message("Your discount code has been used up or no longer applies. This price is without it.").id
 REPRICED = Message("Quantity prices and shipping were recalculated after your cancellation.").id
+PAYMENT_DETAILS_REVOKED = Message(
+    "Do not pay with the details given so far, which may not be the shop's. If you have paid, contact your bank."
+).id
 EXPIRY_MESSAGES = frozenset({NOT_ACCEPTED, NOT_PAID, NOT_COLLECTED})
 AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {CREDIT_HOLD, REFUSED, NOT_RESERVED, TOO_MANY_QUOTES}
 AUTOMATIC_MESSAGES |= {UNAVAILABLE, RESERVED, UNDELIVERABLE, OFFER_UNAVAILABLE, REPRICED, NO_DELIVERY, CODE_NOT_APPLIED}
-AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA}
+AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA, PAYMENT_DETAILS_REVOKED}
 AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in module.order_texts}
 
 

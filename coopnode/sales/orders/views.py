@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from msgspec import convert
-from msgspec.structs import replace
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
@@ -47,8 +46,6 @@ from coopnode.sales.orders import rpc_schemas as schemas
 from coopnode.sales.orders.tax_exemptions import has_tax_added
 from coopnode.sales.payments import providers
 from coopnode.sales.payments import views as payment_views
-from coopnode.sales.payments.methods import is_suspect_account
-from coopnode.sales.payments.schemas import OrderPaymentSchema
 from coopnode.sales.payments.status import is_awaiting_payment, mark_overdue
 from coopnode.sales.schemas import DeliveryDaysSchema, QuoteSchema, ShipmentSchema, ShippingOptionSchema
 from coopnode.sales.shipping import delivery_days
@@ -78,15 +75,6 @@ def build_order_summary(
         created_at_ms=row.created_at_ms,
         updated_at_ms=row.updated_at_ms,
     )
-
-
-def _build_payment(mailbox: MessageBox, order: OrderState, side: OrderSide) -> OrderPaymentSchema:
-    """Return the payment instructions. This shop's own guests do not see an account that a thief may have signed."""
-    payment = payment_views.build_payment_view(order, mailbox.context.env.now_ms())
-    is_own_guest = side is OrderSide.BUYER and get_party_member_id(order.seller) == mailbox.context.member_id
-    if payment.account and is_own_guest and is_suspect_account(mailbox, order, payment.account.iban):
-        return replace(payment, account=None)
-    return payment
 
 
 def build_order_view(
@@ -144,7 +132,7 @@ def build_order_view(
         paid=build_optional_price(order.paid_minor, currency),
         refunded=build_optional_price(order.refunded_minor, currency),
         balance_due=build_optional_price(order.balance_due_minor, currency),
-        payment=_build_payment(mailbox, order, side),
+        payment=payment_views.build_payment_view(order, mailbox.context.env.now_ms()),
         stripe=None if provider is None else provider.build_status(mailbox.tx, thread_id, order),
         on_statement=order.is_centrally_billed,
         is_expired=any(map(expiry.is_expiry_event, order.history)),

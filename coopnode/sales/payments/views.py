@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from itertools import takewhile
+
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import _, ngettext
 from coopnode.protocol.orders import payments
 from coopnode.protocol.orders.bodies import PayeeAccount, QuotedPayment
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
-from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.models import OrderEvent, OrderState
+from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.invoices import bank_details
+from coopnode.sales.orders.automatic_texts import PAYMENT_DETAILS_REVOKED
 from coopnode.sales.payments import schemas, status
 from coopnode.sales.payments.methods import is_secure_url
 
@@ -21,6 +25,8 @@ def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSc
     amount_minor, due_ms = status.get_amount_due_minor(order), status.get_due_ms(order)
     method, account = order.payment_method or {}, get_payee_account(order)
     link_status, url = _get_link(order, now_ms)
+    if not any(_names_account(event) for event in _list_since_revocation(order)):
+        account = None
     return schemas.OrderPaymentSchema(
         status=status.mark_overdue(status.get_payment_status(order), due_ms, now_ms),
         method=build_payment_option(method) if method else None,
@@ -93,15 +99,26 @@ def _build_account(account: PayeeAccount) -> schemas.BankAccountSchema:
     return schemas.BankAccountSchema(name=account["name"], iban=account["iban"], bic=account.get("bic", ""))
 
 
+def _list_since_revocation(order: OrderState) -> list[OrderEvent]:
+    """Return the seller's events since they last revoked their payment details, or all of them; latest first."""
+    events = (event for event in reversed(order.history) if event.side is OrderSide.SELLER and event.reason is None)
+    return list(takewhile(lambda event: event.body.get("text") != PAYMENT_DETAILS_REVOKED, events))
+
+
+def _names_account(event: OrderEvent) -> bool:
+    return event.kind is OrderEventKind.QUOTE or (event.kind is OrderEventKind.INVOICE and "account" in event.body)
+
+
 def _get_link(order: OrderState, now_ms: int) -> tuple[schemas.PaymentLinkStatus, str]:
+    valid_kinds = {event.kind for event in _list_since_revocation(order)}
     if status.get_payment_kind(order) is not PaymentKind.STRIPE:
-        return "", (order.payment_method or {}).get("url", "")
+        return "", (order.payment_method or {}).get("url", "") if OrderEventKind.QUOTE in valid_kinds else ""
     request = status.get_link_request(order)
     if request is not None:
         return "delayed" if now_ms - request.message.sent_at_ms > LINK_DELAY_MS else "preparing", ""
     for link in status.list_payment_links(order)[-1:]:
         is_current = link.amount_minor == order.balance_due_minor and not payments.has_payment(order, link.payment_id)
-        if is_current and now_ms < link.until_ms:
+        if is_current and now_ms < link.until_ms and OrderEventKind.PAYMENT_LINK in valid_kinds:
             return "ready", link.url
     return "expired", ""
 

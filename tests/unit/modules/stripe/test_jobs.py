@@ -11,6 +11,7 @@ from typing import Any, TypeVar, cast
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.core import suspect_threads
 from coopnode.core.context import NodeContext
 from coopnode.modules.stripe import gateway as stripe_gateway
 from coopnode.modules.stripe import service as stripe_account
@@ -194,6 +195,22 @@ async def test_page_is_closed_when_the_amount_changes(card: CardShop) -> None:
     card.shop.send_event("bert", card.order, "cancel")
     await card.poll(0)
     assert card.stripe.last_session["status"] == "expired"
+
+
+async def test_page_from_before_a_theft_is_revoked_and_can_be_renewed(card: CardShop) -> None:
+    def mark_as_returned(tx: Transaction) -> None:
+        now_ms = card.context.env.now_ms()
+        suspect_threads.start_watch(tx, now_ms)
+        suspect_threads.record_recovered_message(tx, bytes.fromhex(card.order), now_ms)
+        card.context.publisher.advance_epoch(tx)
+
+    await card.poll(0)
+    await card.write(mark_as_returned)
+    card.shop.send_event("anna", card.order, "comment", text="Checking.")
+    assert (card.payment["link_status"], card.payment["url"]) == ("expired", "")
+    card.shop.send_event("bert", card.order, "request_payment_link")
+    await card.poll(0)
+    assert card.payment["link_status"] == "ready"
 
 
 async def test_expired_page_ends_polling_and_can_be_renewed(card: CardShop) -> None:

@@ -2,27 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import pytest
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.core import suspect_threads
-from coopnode.core.context import NodeContext
 from coopnode.node.backups.status import build_backup_report
-from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.invoices.rpc_schemas import IssueInvoice
-from coopnode.sales.orders.loading import reduce_thread
-from coopnode.sales.orders.views import build_order_view
+from coopnode.sales.orders.automatic_texts import PAYMENT_DETAILS_REVOKED
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
-from coopnode.storage import Transaction
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import INVOICE_SETTINGS, OrderEnvironment, create_environment
 
 THIEFS_IBAN = "DE02120300000000202051"
+THIEFS_TRANSFER = {"kind": "transfer", "iban": THIEFS_IBAN}
 
 
 @pytest.fixture
@@ -32,15 +27,17 @@ def shop(tmp_path: Path) -> Iterator[OrderEnvironment]:
     shop.net.close()
 
 
-def sell_and_restore(shop: OrderEnvironment, *, is_theft: bool) -> tuple[str, str]:
-    """Return an order from before anna's backup, and a later one that names another account and is partly paid."""
+def sell_and_restore(
+    shop: OrderEnvironment, *, is_theft: bool, method: Mapping[str, str] = THIEFS_TRANSFER
+) -> tuple[str, str]:
+    """Return an order from before anna's backup, and a later one that uses *method* and is partly paid."""
     net, post = shop.net, shop.post
     earlier = shop.buy()
     net.back_up("anna", "backup")
     net.start("anna")
     net.connect("anna")
-    post.execute("anna", rpc(AddPaymentMethod), method={"kind": "transfer", "iban": THIEFS_IBAN})
-    later = shop.buy(payment_method="transfer")
+    post.execute("anna", rpc(AddPaymentMethod), method=method)
+    later = shop.buy(payment_method=method["kind"])
     shop.send_event("anna", later, "confirm_payment", amount_minor=100)
     net.stop("anna")
     net.restore("anna", "backup")
@@ -56,12 +53,8 @@ def sell_and_restore(shop: OrderEnvironment, *, is_theft: bool) -> tuple[str, st
     return earlier, later
 
 
-def get_guests_account(tx: Transaction, context: NodeContext, order_id: str) -> object:
-    """Return the account that the shop's own site would show to the buyer."""
-    mailbox, thread_id = MessageBox(tx, context), bytes.fromhex(order_id)
-    order = reduce_thread(mailbox.load_thread(thread_id))
-    assert order is not None
-    return build_order_view(mailbox, thread_id, order, OrderSide.BUYER, CatalogReader(tx, context)).payment.account
+def count_revocations(shop: OrderEnvironment, order: str) -> int:
+    return sum("Do not pay with the details" in event["text"] for event in shop.view_order("bert", order)["history"])
 
 
 def list_findings(shop: OrderEnvironment) -> list[str]:
@@ -74,8 +67,8 @@ def test_thiefs_orders_are_marked_and_their_account_is_not_billed(shop: OrderEnv
     earlier, later = sell_and_restore(shop, is_theft=True)
     view = shop.view_order("anna", later)
     assert "A thief may have changed this order" in str(view["warnings"])
-    assert view["payment"]["account"]["iban"] == THIEFS_IBAN
-    assert shop.net["anna"].context.database.read(get_guests_account, shop.net["anna"].context, later) is None
+    assert shop.view_order("bert", later)["payment"]["account"] is None
+    assert (count_revocations(shop, earlier), count_revocations(shop, later)) == (0, 1)
     assert shop.view_order("anna", earlier)["warnings"] == []
     assert list_findings(shop) == [f"A thief may have changed these orders with your keys: {view['number']}."]
     with pytest.raises(NodeError, match=f"{THIEFS_IBAN}, which is not your account"):
@@ -92,3 +85,22 @@ def test_ordinary_restore_marks_nothing(shop: OrderEnvironment) -> None:
     assert (shop.view_order("anna", later)["warnings"], list_findings(shop)) == ([], [])
     shop.post.execute("anna", rpc(IssueInvoice), order=later)
     assert shop.view_order("bert", later)["payment"]["account"]["iban"] == THIEFS_IBAN
+
+
+def test_thiefs_payment_page_stays_hidden_after_an_invoice(shop: OrderEnvironment) -> None:
+    _, later = sell_and_restore(shop, is_theft=True, method={"kind": "link", "url": "https://pay.example.org/thief"})
+    assert shop.view_order("bert", later)["payment"]["url"] == ""
+    shop.post.execute("anna", rpc(IssueInvoice), order=later)
+    assert (shop.view_order("bert", later)["payment"]["url"], count_revocations(shop, later)) == ("", 1)
+
+
+def test_own_account_is_not_revoked(shop: OrderEnvironment) -> None:
+    _, later = sell_and_restore(shop, is_theft=True, method={"kind": "transfer"})
+    assert shop.view_order("bert", later)["payment"]["account"]["iban"] == INVOICE_SETTINGS["iban"]
+    assert count_revocations(shop, later) == 0
+
+
+def test_buyer_cannot_revoke_the_sellers_account(shop: OrderEnvironment) -> None:
+    _, later = sell_and_restore(shop, is_theft=False)
+    shop.send_event("bert", later, "comment", text=PAYMENT_DETAILS_REVOKED)
+    assert shop.view_order("anna", later)["payment"]["account"]["iban"] == THIEFS_IBAN
