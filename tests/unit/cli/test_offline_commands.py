@@ -225,7 +225,7 @@ def test_key_rotation_keeps_member_id_and_inventory(member: NodeCli) -> None:
     assert second.invoke("key", "rotate", "--recovery", stdin=f"{recovery.lower()}\n").exit_code == 0
     after = second.run_json("status")
     assert after["member"] == before["member"]
-    assert after["published_version"]["epoch"] == EPOCHS_PER_ERA
+    assert after["published_version"]["epoch"] == EPOCHS_PER_ERA + 1  # asking for lost messages starts an epoch
     assert second.list_skus() == ["A1", "B2"]
     assert "Check the recovery sheet" in second.run_failing("key", "rotate", "--recovery", stdin=f"{recovery[:-1]}2\n")
     assert "Check the recovery sheet" in second.run_failing(

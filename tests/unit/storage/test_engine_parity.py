@@ -64,7 +64,7 @@ ROW_ID_METHODS = {
     "own_heads.find_by_prefix",
 }
 """Methods that expose row IDs. PostgreSQL skips the IDs of rolled-back rows."""
-FIXED_ARGUMENTS = {"before_seq": MAX_INT64, "seq": 0, "position": 0, "notification_id": 2**40, "pair": (b"a", b"b")}
+FIXED_ARGUMENTS = {"first_seq": 0, "seq": 0, "position": 0, "notification_id": 2**40, "pair": (b"a", b"b")}
 """Fixed values for parameters that take row IDs or a fixed number of items."""
 SORT_ORDERS = {"orders.search": orders.SORT_ORDERS, "inventory.search": inventory.SORT_ORDERS}
 
@@ -174,6 +174,8 @@ def test_sqlite_and_postgres_return_same_results(tmp_path: Path, seed: int) -> N
         if has_draft:
             draft = arguments["draft"] = ImportDraft(tmp_path / f"draft{step}")
             draft.add(("listing", key, b"") for key in random_value(list[bytes], rng))
+        if name == "own_heads.list_changes":  # a range of row IDs
+            arguments = {"after": 0, "until": MAX_INT64}
         if name in SORT_ORDERS:
             arguments["sort"] = rng.choice(list(SORT_ORDERS[name]))
         sqlite_result, postgres_result = (call_method(store, name, arguments) for store in stores)
