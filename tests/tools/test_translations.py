@@ -15,6 +15,7 @@ from coopnode.governance import labels
 from coopnode.web.rendering import filters
 from tests.tools.translations import (
     TRANSLATED_LANGUAGES,
+    MessageId,
     compile_catalog,
     extract_messages,
     get_catalog_path,
@@ -24,12 +25,16 @@ from tests.tools.translations import (
 PLACEHOLDER = re.compile(r"\{[^}]+\}")
 
 
+@pytest.fixture(scope="module")
+def extracted() -> set[MessageId]:
+    return {message_id for message_id, _ in extract_messages()}
+
+
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("language", TRANSLATED_LANGUAGES)
-def test_every_message_is_translated(language: str) -> None:
+def test_every_message_is_translated(language: str, extracted: set[MessageId]) -> None:
     """`make translations` adds new messages, which must then be translated by hand."""
     translations = {entry.id: entry.string for entry in load_catalog(language) if entry.id}
-    extracted = {message_id for message_id, _ in extract_messages()}
     singular_ids = {entry if isinstance(entry, str) else entry[0] for entry in extracted}
     assert {entry if isinstance(entry, str) else entry[0] for entry in translations} == singular_ids
     for message_id, translation in translations.items():

@@ -838,12 +838,14 @@ def is_connected(net: SimulatedGossipNetwork) -> bool:
 
 
 @pytest.mark.parametrize("seed", range(4))
+@pytest.mark.batch
 def test_broken_tree_is_repaired(seed: int) -> None:
     net = make_network(40, seed)
     break_tree(net)
     assert net.missing_count == 0
 
 
+@pytest.mark.batch
 def test_broken_tree_is_not_repaired_without_announcements() -> None:
     nets = [make_network(40, seed, announces=False) for seed in range(4)]
     for net in nets:
