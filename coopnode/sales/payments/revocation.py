@@ -1,4 +1,4 @@
-"""Revoke the bank account or payment page that a thief has given a buyer in this shop's name.
+"""Revoke the bank account, payment page or instructions that a thief has given a buyer in this shop's name.
 
 Only the seller's node knows its own details, so it says so in a comment, which a buyer on any release can read.
 See protocol/spec/orders.md, section 2.3.
@@ -20,10 +20,16 @@ from coopnode.sales.payments.views import build_payment_view
 def revoke_foreign_details(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
     """Tell the buyer not to pay if a thief may have signed what they are shown, and return whether it did."""
     payment = build_payment_view(order, mailbox.context.env.now_ms())
-    if not (payment.account or payment.url) or not suspect_threads.is_suspect(mailbox.tx, thread_id):
+    text = payment.method.text if payment.method and payment.amount_due else ""
+    if not (payment.account or payment.url or text) or not suspect_threads.is_suspect(mailbox.tx, thread_id):
         return False
-    has_foreign_account = payment.account and methods.is_suspect_account(mailbox, order, payment.account.iban)
-    if not has_foreign_account and (not payment.url or _is_own_url(mailbox, order, payment.url)):
+    is_foreign = (
+        (payment.account and methods.is_suspect_account(mailbox, order, payment.account.iban))
+        or (payment.url and not _is_own_url(mailbox, order, payment.url))
+        # Where there is no IBAN, the account is in the text.
+        or (text and all(method.text != text for method in methods.load_payment_methods(mailbox.tx)))
+    )
+    if not is_foreign:
         return False
     body: EventBody = {"event": OrderEventKind.COMMENT.value, "text": automatic_texts.PAYMENT_DETAILS_REVOKED}
     sending.send_event(mailbox, order, OrderSide.SELLER, body)

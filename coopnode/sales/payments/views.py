@@ -27,6 +27,8 @@ def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSc
     link_status, url = _get_link(order, now_ms)
     if not any(_names_account(event) for event in _list_since_revocation(order)):
         account = None
+    if method and not _is_in_force(order, OrderEventKind.QUOTE):
+        method = {**method, "text": ""}
     return schemas.OrderPaymentSchema(
         status=status.mark_overdue(status.get_payment_status(order), due_ms, now_ms),
         method=build_payment_option(method) if method else None,
@@ -105,20 +107,25 @@ def _list_since_revocation(order: OrderState) -> list[OrderEvent]:
     return list(takewhile(lambda event: event.body.get("text") != PAYMENT_DETAILS_REVOKED, events))
 
 
+def _is_in_force(order: OrderState, kind: OrderEventKind) -> bool:
+    """Return whether the seller has sent an event of this kind whose payment details are not revoked."""
+    return any(event.kind is kind for event in _list_since_revocation(order))
+
+
 def _names_account(event: OrderEvent) -> bool:
     return event.kind is OrderEventKind.QUOTE or (event.kind is OrderEventKind.INVOICE and "account" in event.body)
 
 
 def _get_link(order: OrderState, now_ms: int) -> tuple[schemas.PaymentLinkStatus, str]:
-    valid_kinds = {event.kind for event in _list_since_revocation(order)}
     if status.get_payment_kind(order) is not PaymentKind.STRIPE:
-        return "", (order.payment_method or {}).get("url", "") if OrderEventKind.QUOTE in valid_kinds else ""
+        url = (order.payment_method or {}).get("url", "")
+        return "", (url if _is_in_force(order, OrderEventKind.QUOTE) else "")
     request = status.get_link_request(order)
     if request is not None:
         return "delayed" if now_ms - request.message.sent_at_ms > LINK_DELAY_MS else "preparing", ""
     for link in status.list_payment_links(order)[-1:]:
         is_current = link.amount_minor == order.balance_due_minor and not payments.has_payment(order, link.payment_id)
-        if is_current and now_ms < link.until_ms and OrderEventKind.PAYMENT_LINK in valid_kinds:
+        if is_current and now_ms < link.until_ms and _is_in_force(order, OrderEventKind.PAYMENT_LINK):
             return "ready", link.url
     return "expired", ""
 

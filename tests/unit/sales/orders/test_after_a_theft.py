@@ -94,6 +94,11 @@ def test_thiefs_payment_page_stays_hidden_after_an_invoice(shop: OrderEnvironmen
     assert (shop.view_order("bert", later)["payment"]["url"], count_revocations(shop, later)) == ("", 1)
 
 
+def test_thiefs_instructions_are_revoked(shop: OrderEnvironment) -> None:
+    _, later = sell_and_restore(shop, is_theft=True, method={"kind": "invoice", "text": "Pay by ACH to account 12345."})
+    assert (shop.view_order("bert", later)["payment"]["method"]["text"], count_revocations(shop, later)) == ("", 1)
+
+
 def test_own_account_is_not_revoked(shop: OrderEnvironment) -> None:
     _, later = sell_and_restore(shop, is_theft=True, method={"kind": "transfer"})
     assert shop.view_order("bert", later)["payment"]["account"]["iban"] == INVOICE_SETTINGS["iban"]
