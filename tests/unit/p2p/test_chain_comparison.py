@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 import time
 from collections.abc import AsyncIterator
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -47,12 +48,16 @@ async def propose(member: LiveNode, title: str) -> str:
     return poll_id
 
 
-async def boot_image_alone(cluster: LiveCluster) -> LiveNode:
+async def boot_image(cluster: LiveCluster) -> LiveNode:
     for name in list(cluster.nodes):
         await cluster.stop(name)
     shutil.rmtree(cluster.path / "anna")
     shutil.copytree(cluster.path / "image", cluster.path / "anna")
-    anna = await cluster.start("anna")
+    return await cluster.start("anna")
+
+
+async def boot_image_alone(cluster: LiveCluster) -> LiveNode:
+    anna = await boot_image(cluster)
     await anna.node.execute(CallToReconvene())  # or she would wait for bert
     return anna
 
@@ -126,6 +131,36 @@ async def test_count_that_lacked_a_forgotten_ballot_is_made_again(
         return {decode_statement(ballot).member_id for ballot in ballots}
 
     await wait_until(lambda: len(list_voters(anna)) == len(list_voters(bert)) == 2, "for both ballots to be counted")
+
+
+async def test_member_who_was_as_outdated_as_the_teller_follows_the_true_minutes_too(tmp_path: Path) -> None:
+    """The limitation `-DOUTDATED` of protocol/models/sole_teller.pml, and its repair."""
+    async with run_cluster(tmp_path) as cluster:
+        settings = {name: {"teller": False} for name in ("bert", "carl")}
+        anna, bert, _ = await cluster.create_coop("anna", "bert", "carl", settings=settings)
+        for name in ("carl", "anna"):
+            await cluster.stop(name)
+        shutil.copytree(tmp_path / "anna", tmp_path / "image")
+        await connect(await cluster.start("anna"), bert)
+        lost = await propose(bert, "Lost")
+        anna = await boot_image(cluster)
+        carl = await cluster.start("carl")
+        await connect(carl, anna)
+        later = await propose(carl, "Later")
+
+        bert = await cluster.start("bert")
+        for member in (anna, carl):
+            await connect(bert, member)
+        for member in (anna, carl):
+            await wait_until(partial(list_alerts, member), "for the member to notice")
+            assert list_alerts(member)[0] == "Your minutes differ from those of bert: run `coopnode recover`."
+            await member.node.execute(FollowOtherChain())
+        members = (anna, bert, carl)
+        poll_ids = {bytes.fromhex(lost), bytes.fromhex(later)}
+        await wait_until(
+            lambda: all(set(member.context.require_roster().polls) == poll_ids for member in members), "for both polls"
+        )
+        await wait_until(lambda: not any(map(list_alerts, members)), "for the alerts to end")
 
 
 async def test_only_a_valid_chain_with_a_past_date_is_a_fork(cluster: LiveCluster) -> None:
