@@ -13,17 +13,20 @@ import signal
 import tempfile
 import threading
 from collections.abc import Generator, Iterator
+from contextlib import closing
 from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
 from hypothesis import settings
 
 from coopnode.common.garbage_collector import reduce_collections
 
+if TYPE_CHECKING:
+    from tests.support.members import CoopTemplates
+
 TESTS_DIR = Path(__file__).resolve().parent
-E2E_DIR = TESTS_DIR / "e2e"
 SHARED_DIR = Path(__file__).resolve().parents[2] / "shared"
 """Optional directory next to the repository with published vectors and real exports."""
 REQUIRE_ALL = os.environ.get("REQUIRE_ALL") == "1"
@@ -145,7 +148,12 @@ BATCH_PATHS = (
     "conformance/test_model_check.py",
     "faults/consensus",
     "faults/orders",
+    "faults/test_power_loss.py",
+    "mutation/protocol",
     "system/test_month_end.py",
+    "unit/cli/test_inventory_import.py",
+    "unit/cli/test_vote.py",
+    "unit/cli/test_vote_procedure.py",
     "unit/core",
     "unit/governance",
     "unit/modules/bank/direct_debits/test_operations.py",
@@ -162,9 +170,14 @@ BATCH_PATHS = (
     "unit/modules/goal_rooms/test_selling.py",
     "unit/modules/goal_rooms/test_testimonials.py",
     "unit/modules/goal_rooms/test_what_if_tables.py",
+    "unit/modules/group_buys/test_service.py",
+    "unit/modules/group_buys/test_suppliers.py",
     "unit/modules/guides/test_brands.py",
     "unit/modules/guides/test_operations.py",
+    "unit/modules/pickup_routes/test_consolidation.py",
     "unit/modules/simulator",
+    "unit/modules/storefronts/test_operations.py",
+    "unit/node/test_other_copy.py",
     "unit/storage/tables",
     "unit/storage/trie",
     "unit/treasury",
@@ -231,6 +244,34 @@ def cache_signatures() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("coopnode.protocol.crypto.keys.Ed25519PublicKey", CachingPublicKey)
         yield
+
+
+@pytest.fixture(scope="session", autouse=True)
+def copy_schema() -> Iterator[None]:
+    """Spare each new database in this process from running all migrations."""
+    from tests.support.schema_template import SchemaTemplate
+
+    with closing(SchemaTemplate()) as template, pytest.MonkeyPatch.context() as patch:
+        patch.setattr("coopnode.storage.versions.upgrade_schema", template.upgrade_schema)
+        yield
+
+
+@pytest.fixture(scope="session")
+def coop_templates(tmp_path_factory: pytest.TempPathFactory) -> CoopTemplates:
+    from tests.support.members import CoopTemplates
+
+    return CoopTemplates(tmp_path_factory.mktemp("coops"))
+
+
+@pytest.fixture(autouse=True)
+def copy_coops(request: pytest.FixtureRequest, coop_templates: CoopTemplates) -> Iterator[None]:
+    """Let a test copy its in-memory co-op, unless a patch or another storage engine could change the founding."""
+    from tests.support.members import InMemoryCoop
+
+    if "monkeypatch" not in request.fixturenames and not request.config.getoption("--postgresql"):
+        InMemoryCoop.templates = coop_templates
+    yield
+    InMemoryCoop.templates = None
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -303,7 +344,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker(marker)])
             items[:] = [item for item in items if not item.get_closest_marker(marker)]
     for item in items:
-        if E2E_DIR in item.path.parents:
+        if _is_under(item.path, ("e2e",)):
             item.add_marker(pytest.mark.e2e)
         if _is_under(item.path, LONG_PATHS):
             item.add_marker(pytest.mark.long)
@@ -317,7 +358,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 @cache
 def _is_under(path: Path, names: tuple[str, ...]) -> bool:
-    return any(path.is_relative_to(TESTS_DIR / name) for name in names)
+    directory = f"{path.relative_to(TESTS_DIR).as_posix()}/"
+    return directory.startswith(tuple(f"{name}/" for name in names))
 
 
 @pytest.hookimpl(wrapper=True)

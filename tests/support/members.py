@@ -7,12 +7,15 @@ from __future__ import annotations
 
 import hashlib
 import shutil
+import tempfile
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass, field
 from functools import partial
+from itertools import combinations
 from pathlib import Path
-from typing import Any, Concatenate, ParamSpec, TypeVar, cast
+from typing import Any, ClassVar, Concatenate, ParamSpec, TypeVar, cast
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -236,6 +239,9 @@ def make_listing_row(sku: str, title: str) -> tuple[str, bytes, bytes]:
 class InMemoryCoop:
     """A co-op whose online members receive each other's items immediately."""
 
+    templates: ClassVar[CoopTemplates | None] = None
+    """Set by tests/conftest.py for the tests that patch nothing."""
+
     path: Path
     clock: FakeClock = field(default_factory=FakeClock)
     members: dict[str, MemberNode] = field(default_factory=dict)
@@ -340,7 +346,24 @@ class InMemoryCoop:
         self.run_operation(name, publish)
 
     def create_coop(self, *names: str) -> None:
-        """Create a co-op. The first member founds it and the others join one by one."""
+        """Create a co-op. The first member founds it and the others join one by one.
+
+        While `templates` is set, each co-op is founded only once, and the nodes restart from a copy of it.
+        """
+        if self.templates is None or self._runs or self.offline:
+            self._found_coop(names)
+            return
+        template = self.templates.get_or_found(names, self.clock.now_us)
+        shutil.copytree(template.path, self.path, dirs_exist_ok=True)
+        self.recovery_seeds.update(template.recovery_seeds)
+        self.sent.extend(template.sent)
+        self._runs = template._runs
+        for name in names:
+            self.start(name)
+        for first, second in combinations(names, 2):
+            self.connect(first, second)
+
+    def _found_coop(self, names: Sequence[str]) -> None:
         self.create_member(names[0])
         self.run_operation(names[0], _create_coop)
         for name in names[1:]:
@@ -413,9 +436,12 @@ class InMemoryCoop:
                 context = self.members[name].context
                 if name == source or source in self.offline or context.membership is None or not context.is_member:
                     continue
-                delivered = [(item.kind, item.data) for item in items if not self.is_lost(source, name, item)]
-                if delivered:
-                    _, post_commit = context.commit(context.ingest_items, delivered)
+                delivered = [item for item in items if not self.is_lost(source, name, item)]
+                # Every node forwards to every other, so most deliveries bring nothing new. Plumtree prunes those.
+                if not context.database.read(_holds_all, delivered):
+                    _, post_commit = context.commit(
+                        context.ingest_items, [(item.kind, item.data) for item in delivered]
+                    )
                     self.run_post_commit(name, post_commit)
 
     def run_post_commit(self, name: str, post_commit: PostCommit) -> None:
@@ -519,6 +545,23 @@ class InMemoryCoop:
             self.deliver_all()
 
 
+@dataclass
+class CoopTemplates:
+    """Stopped co-ops to copy from. Founding takes a third of the time of most tests, and always has the same result."""
+
+    path: Path
+    _coops: dict[tuple[tuple[str, ...], int], InMemoryCoop] = field(default_factory=dict)
+
+    def get_or_found(self, names: tuple[str, ...], now_us: int) -> InMemoryCoop:
+        """Return the co-op that these members have founded at that time."""
+        if (names, now_us) not in self._coops:
+            path = Path(tempfile.mkdtemp(dir=self.path))
+            with closing(InMemoryCoop(path, FakeClock(now_us))) as coop:
+                coop._found_coop(names)
+            self._coops[names, now_us] = coop
+        return self._coops[names, now_us]
+
+
 def set_initial_policy(monkeypatch: pytest.MonkeyPatch, policy: Mapping[str, PolicyValue]) -> None:
     """Give every newly created co-op these policy parameters."""
     fast = CHARTER_PRESETS["fast"]
@@ -529,6 +572,10 @@ def set_initial_policy(monkeypatch: pytest.MonkeyPatch, policy: Mapping[str, Pol
 
 def _create_coop(tx: Transaction, context: NodeContext) -> None:
     context.create_coop(tx, "North", CHARTER_PRESETS["fast"])
+
+
+def _holds_all(tx: Transaction, items: Iterable[GossipItem]) -> bool:
+    return all(tx.gossip_items.get_by_slot(item.kind, item.slot) == item.data for item in items)
 
 
 def _get_heads(tx: Transaction, member_id: bytes) -> list[bytes]:

@@ -64,10 +64,11 @@ Responder = Callable[[WireMessage], WireMessage | None]
 async def wait_until(condition: Callable[[], Any], description: str = "") -> None:
     """Wait until `condition` is true. Fail after TIMEOUT_S."""
     loop = asyncio.get_running_loop()
-    deadline = loop.time() + TIMEOUT_S
+    started_s = loop.time()
     while not condition():
-        assert loop.time() < deadline, f"timed out waiting {description}"
-        await asyncio.sleep(0.01)
+        waited_s = loop.time() - started_s
+        assert waited_s < TIMEOUT_S, f"timed out waiting {description}"
+        await asyncio.sleep(min(0.01 + waited_s / 20, 0.05))  # Polling takes CPU time from the nodes.
 
 
 @dataclass

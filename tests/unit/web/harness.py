@@ -168,8 +168,7 @@ class LocalCoop:
                 for target in self.shops:
                     if source is not target and source.context.membership and target.context.membership:
                         self._copy_blocks(source, target)
-                        items = source.context.database.read(lambda tx: tx.gossip_items.list_after(0, 100_000))
-                        target.context.write(target.context.ingest_items, [(item.kind, item.data) for item in items])
+                        self._copy_items(source, target)
                         target.context.write(target.context.record_peer_synced, source.context.member_id)
         for source in self.shops:
             for target in self.shops:
@@ -177,9 +176,18 @@ class LocalCoop:
                     copy_streams(source.context, target.context)
 
     @staticmethod
+    def _copy_items(source: MemberNode, target: MemberNode) -> None:
+        known_ids = set(target.context.database.read(lambda tx: tx.gossip_items.list_ids()))
+        items = source.context.database.read(lambda tx: tx.gossip_items.list_after(0, 100_000))
+        if missing := [(item.kind, item.data) for item in items if item.item_id not in known_ids]:
+            target.context.write(target.context.ingest_items, missing)
+
+    @staticmethod
     def _copy_blocks(source: MemberNode, target: MemberNode) -> None:
         slot = target.context.require_membership().roster.slot
         blocks = source.context.database.read(lambda tx: tx.blocks.list_after(slot, 1000))
+        if not blocks:
+            return
         log = source.context.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.IDENTITY))
         error = target.context.write(target.context.import_blocks, blocks, [item.data for item in log])
         assert error is None
