@@ -89,6 +89,7 @@ async def reload_until(page: Page, text: str | re.Pattern[str], count: int = 1) 
     deadline = time.monotonic() + 60
     while await page.get_by_text(text, exact=True).count() < count:
         assert time.monotonic() < deadline, await page.get_by_role("main").inner_text()
+        await page.wait_for_timeout(250)  # Reloading takes CPU time from the nodes.
         await page.reload()
 
 

@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, TypeVar
@@ -58,9 +59,11 @@ T = TypeVar("T")
 RECORDS = 30_000
 
 
-def make_large_catalog(count: int = RECORDS) -> MemoryCatalog:
+@cache
+def get_large_catalog() -> MemoryCatalog:
+    """Return a catalog that all tests share, with the summaries that it has computed. None may change it."""
     value = encode({"title": "one of many"})
-    return MemoryCatalog({"listing": {b"%06d" % index: value for index in range(count)}})
+    return MemoryCatalog({"listing": {b"%06d" % index: value for index in range(RECORDS)}})
 
 
 @dataclass
@@ -154,7 +157,7 @@ async def build_scenario(cluster: LiveCluster, peers: AsyncExitStack) -> SyncSce
         peers.callback(lock.release)
         peers.callback(context.database.close)
         contexts[name] = context
-    source_catalog = make_large_catalog()
+    source_catalog = get_large_catalog()
     signer = _as_signer(contexts["bert"])
     coop_id = anna.context.require_membership().coop_id
     built = SyncScenario(
