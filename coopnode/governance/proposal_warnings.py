@@ -46,8 +46,8 @@ def iter_warnings(
     for other in unfinished:
         if other.statement_id != proposal.statement_id and _get_subject(other.effect) == subject:
             yield _(
-                "This conflicts with the proposal '{title}' ({id}), which {effect}. If both pass, one can override "
-                "the other.",
+                "This conflicts with the proposal '{title}' ({id}), which {effect}. Whichever takes effect later can "
+                "override the other.",
                 title=other.fields["title"],
                 id=other.statement_id.hex()[:8],
                 effect=labels.serialize_effect(other.effect, get_name).text,

@@ -11,7 +11,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import CoverageSchema, MemberSchema, ProfileSchema
 from coopnode.common import regions
-from coopnode.common.i18n import _
+from coopnode.common.i18n import Message, _
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.hooks import list_warnings
@@ -24,6 +24,7 @@ from coopnode.node.backups import holder
 from coopnode.node.backups.status import build_shop_report
 from coopnode.node.connectivity.report import get_stored_report
 from coopnode.node.liveness import report as liveness
+from coopnode.node.liveness.findings import MAX_NAMES
 from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, decode_record
 from coopnode.protocol.governance.state import DORMANT
@@ -65,7 +66,7 @@ def get_status(tx: Transaction, context: NodeContext, request: rpc_schemas.GetSt
             *publication_status.list_quota_warnings(context, head),
             *(f"'{ballot.title}': {ballot.text}" for ballot in list_unconfirmed_ballots(tx, context)),
             *chain(*list_warnings.run(tx)),
-            *_list_membership_warnings(context),
+            *_list_membership_warnings(tx, context),
         ],
         faults=publication_status.list_author_faults(tx, catalog),
         connectivity=get_stored_report(tx, context),
@@ -74,8 +75,8 @@ def get_status(tx: Transaction, context: NodeContext, request: rpc_schemas.GetSt
     )
 
 
-def _list_membership_warnings(context: NodeContext) -> list[str]:
-    """Return warnings if this member is dormant (cannot vote) or the tellers' elected term is ending."""
+def _list_membership_warnings(tx: Transaction, context: NodeContext) -> list[str]:
+    """Return warnings if this member is dormant (cannot vote), others are leaving or the tellers' term is ending."""
     if context.membership is None:
         return []
     state, warnings = context.membership.roster, []
@@ -84,6 +85,12 @@ def _list_membership_warnings(context: NodeContext) -> list[str]:
         warnings.append(
             _("Your membership is dormant, so you cannot vote. Run `coopnode coop reactivate` to reactivate it.")
         )
+    departures = sorted((time_ms, member_id) for member_id, time_ms in state.departures.items())
+    for time_ms, member_id in departures[:MAX_NAMES]:
+        if context.is_member and member_id != context.member_id:  # Our own notice is an alert.
+            name = context.get_trading_names(tx).get_name(member_id)
+            text = Message("{member} gives notice to leave on {time:datetime}.", member=name, time=time_ms)
+            warnings.append(text.translate())
     if term_warning := get_term_end_warning(state, context.env.now_ms()):
         warnings.append(term_warning)
     return warnings

@@ -96,7 +96,8 @@ def _describe_copies(tx: Transaction, copies: Sequence[BackupCopy], now_ms: int)
         text = Message("New orders are not backed up until you have run `coopnode recover`.")
         return BackupFinding("paused", "note", text, Message("The backup holds another copy's changes."))
     advice = Message(
-        "Keep this node and another member's running, or set a backup directory on another disk or S3 storage."
+        "Set a backup directory on another disk or S3 storage. As a member of a co-op, it is enough to keep this node "
+        "and another member's running."
     )
     if not copies:
         return BackupFinding(

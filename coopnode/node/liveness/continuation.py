@@ -89,8 +89,8 @@ def plan_reconvening(missing: list[NamedMember], progress: ReconveneProgress, re
         )
         return Continuation("wait", text)
     text = Message(
-        "{callers} asked to go on without {names}: {count} of the {required} members needed. Keep this node running. "
-        "The other nodes join within {delay}, or at once if their members run `coopnode coop continue`.",
+        "{callers}, or their node, asked to go on without {names}: {count} of the {required} members needed. Keep this "
+        "node running. The other nodes join within {delay}, or at once if their members run `coopnode coop continue`.",
         callers=join_names(progress.callers),
         names=names,
         count=len(progress.callers),

@@ -103,7 +103,8 @@ def describe_calls(reconvene: models.ReconveneProgress) -> models.LivenessFindin
         )
     elif reconvene.resumes_at_ms is None:
         text = Message(
-            "{names} asked to go on without the members who are offline: keep your node running.", names=names
+            "{names}, or their node, asked to go on without the members who are offline: keep your node running.",
+            names=names,
         )
     else:
         text = Message(

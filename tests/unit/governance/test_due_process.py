@@ -16,6 +16,7 @@ from coopnode.governance.members.rpc_schemas import (
 from coopnode.governance.rpc_schemas import CreateProposal, SecondProposal
 from coopnode.governance.views import GovernanceView
 from coopnode.node.notifications.scheduler import get_due_reminders, mark_reminder_sent
+from coopnode.node.rpc_schemas import GetStatus
 from coopnode.protocol.durations import DAY_MS
 from tests.support.dashboard import get_tasks
 from tests.support.members import InMemoryCoop, set_initial_policy
@@ -89,6 +90,8 @@ def test_notice_to_leave_can_be_undone(coop: InMemoryCoop, reaction: str, status
     coop.run_operation("cora", rpc(LeaveCoop))
     assert "your membership ends on" in take_notifications(coop, "cora")
     assert "cora gives notice" in take_notifications(coop, "anna")
+    [warning] = coop.run_operation("anna", rpc(GetStatus))["warnings"]
+    assert warning.startswith("cora gives notice to leave on ")
     if reaction == "stay":
         coop.run_operation("cora", rpc(ReactivateMembership))
     elif reaction == "recover":
@@ -97,6 +100,7 @@ def test_notice_to_leave_can_be_undone(coop: InMemoryCoop, reaction: str, status
         )
     wait(coop)
     assert get_status(coop, "cora") == status
+    assert coop.run_operation("anna", rpc(GetStatus))["warnings"] == []
 
 
 def test_subject_of_an_expulsion_is_told_at_each_step(coop: InMemoryCoop) -> None:
