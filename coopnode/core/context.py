@@ -671,7 +671,7 @@ class NodeContext:
         tx.meta.set_int("own_epoch", identity.decode_identity_statement(new_keys.identity_log[-1]).epoch)
         tx.post_commit.own_items.append(result.item)
         if self.publisher.resume_with_new_key(tx, is_recovery=is_recovery):
-            self.consensus.catch_up.reset()
+            self.consensus.catch_up.reset(tx)
         self.process_pending(tx)
 
     # Helpers

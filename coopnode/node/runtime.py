@@ -29,7 +29,7 @@ from coopnode.common.config import HTTPS_AUTO
 from coopnode.common.inline_work import InlineRunner
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.common.rpc import RpcRequest, get_operation_name
-from coopnode.core.consensus import block_dates
+from coopnode.core.consensus import block_dates, catch_up
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.publisher import HaltReason, PublisherPhase
@@ -428,9 +428,14 @@ class NodeRuntime:
         if error is not None:
             raise error
 
-    async def record_peer_synced(self, member_id: bytes) -> None:
-        """Record that a peer has sent all its gossip, which may allow this node to sign as a teller."""
-        await self.run_action(lambda tx: self.context.record_peer_synced(tx, member_id))
+    async def record_peer_synced(self, member_id: bytes, generation: int) -> None:
+        """Record that a peer has sent all its gossip, unless catching up has started over since `generation`."""
+
+        def record(tx: Transaction) -> None:
+            if generation == catch_up.get_generation(tx):
+                self.context.record_peer_synced(tx, member_id)
+
+        await self.run_action(record)
 
     async def halt_publishing(self, reason: str, instance: bytes | None, key: bytes) -> None:
         """Stop publishing if another node, identified by `instance`, signs with our `key`. `reason` is logged."""

@@ -142,8 +142,6 @@ class GossipService:
         except (NoResponseError, InternalError) as error:
             log.debug("Catch-up with %r failed: %s", connection, error)
             return False
-        if connection.is_open and connection.peer is not None:
-            await self._host.record_peer_synced(connection.peer)
         return connection.is_open
 
     async def broadcast_status(self) -> None:
@@ -305,7 +303,6 @@ class GossipService:
             await self._ingest_received(connection, ReceivedItems(heads=status.your_heads))
             # Catch-up also returns our own earlier statements, which a restored teller must know before it signs again.
             await self._catch_up(connection)
-            await self._host.record_peer_synced(connection.peer)
             if await self._host.read(key_acceptance.needs_confirmation, self._context):
                 await self._host.write(key_acceptance.record_acceptance, connection.own_key)
             if connection.is_visit:
@@ -361,15 +358,17 @@ class GossipService:
                 return
 
     async def _catch_up(self, connection: PeerConnection) -> None:
-        """Fetch all gossip that the peer has received since the last catch-up."""
+        """Fetch all gossip that the peer has received since the last catch-up, and record that it has sent it."""
+        assert connection.peer is not None
         try:
-            await catch_up_with_peer(
+            generation = await catch_up_with_peer(
                 self._host, connection, self._context.env.random_bytes(16), partial(self._ingest_received, connection)
             )
         except ProtocolError as rejection:
             connection.close(rejection.reason, rejection.detail)
             return
         await self._sync_lagging_streams(connection)
+        await self._host.record_peer_synced(connection.peer, generation)
 
     async def _sync_lagging_streams(self, connection: PeerConnection) -> None:
         """Schedule a sync for every catalog whose latest known version is ahead of the local copy."""

@@ -60,8 +60,8 @@ class PeerHost(NodeHost, Protocol):
     async def import_blocks(self, blocks: Sequence[bytes], identity_statements: Sequence[bytes]) -> None:
         """Import finalized blocks. Raises ProtocolError for an invalid block."""
 
-    async def record_peer_synced(self, member_id: bytes) -> None:
-        """Record that a peer has sent all its gossip."""
+    async def record_peer_synced(self, member_id: bytes, generation: int) -> None:
+        """Record that a peer has sent all its gossip, unless catching up has started over since `generation`."""
 
     async def halt_publishing(self, reason: str, instance: bytes | None, key: bytes) -> None:
         """Stop publishing because another running node uses this member's keys."""

@@ -14,6 +14,12 @@ from coopnode.protocol.governance.state import CoopState
 from coopnode.storage import Transaction
 
 ENOUGH_PEERS = 3
+_GENERATION_KEY = "catch_up_generation"
+
+
+def get_generation(tx: Transaction) -> int:
+    """Return how often catching up has started over. An exchange that began in an earlier generation proves nothing."""
+    return tx.meta.get_int(_GENERATION_KEY)
 
 
 class TellerCatchUp:
@@ -33,8 +39,9 @@ class TellerCatchUp:
         """Record that a peer has sent everything that it holds."""
         self._synced_peers |= {member_id}
 
-    def reset(self) -> None:
-        """Start over, because another holder of our keys may have voted since."""
+    def reset(self, tx: Transaction) -> None:
+        """Start over, because another holder of our keys may have voted since, or our chain was replaced."""
+        tx.meta.set_int(_GENERATION_KEY, get_generation(tx) + 1)
         self._synced_peers = frozenset()
         self.is_complete = self.has_given_up = False
 

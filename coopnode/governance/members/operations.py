@@ -197,7 +197,7 @@ def follow_other_chain(tx: Transaction, context: NodeContext, request: FollowOth
     _reload_shorter_chain(tx, context)
     # The other branch may have grown since it was fetched, and signing at its old end would fork it again.
     context.consensus.suspend_voting(tx)
-    context.consensus.catch_up.reset()
+    context.consensus.catch_up.reset(tx)
     if (rejection := context.import_blocks(tx, fork.replacement, [])) is not None:
         raise rejection
     context.ingest_items(tx, [(ItemKind.STATEMENT, data) for data in used_statements])

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 
+from coopnode.core.consensus.catch_up import get_generation
 from coopnode.core.host import NodeHost
 from coopnode.p2p.connection import PeerConnection
 from coopnode.protocol.limits import MAX_ITEMS, MAX_RESPONSE_BYTES
@@ -20,15 +21,18 @@ ReceiveCallback = Callable[[ReceivedItems], Awaitable[None]]
 
 async def catch_up_with_peer(
     host: NodeHost, connection: PeerConnection, salt: bytes, on_received: ReceiveCallback
-) -> None:
+) -> int:
     """Fetch all gossip items that we lack from the peer, and send it any that it is found to lack.
 
-    Our position in the peer's gossip is saved only after the items are stored. Raises ProtocolError (unsolicited) for
-    unrequested items and NoResponseError if the connection closes.
+    Our position in the peer's gossip is saved only after the items are stored. Returns the generation in which the
+    exchange began (see `get_generation`). Raises ProtocolError (unsolicited) for unrequested items and NoResponseError
+    if the connection closes.
     """
     peer = connection.peer
     assert peer is not None
-    exchange = await host.read(start_catch_up, peer, connection.store_nonce, salt)
+    generation, exchange = await host.read(
+        lambda tx: (get_generation(tx), start_catch_up(tx, peer, connection.store_nonce, salt))
+    )
     saved_cursor = exchange.checkpoint
     while requests := exchange.next_requests():
         for request in requests:
@@ -41,14 +45,15 @@ async def catch_up_with_peer(
                 await on_received(received)
         if exchange.checkpoint is not None and exchange.checkpoint != saved_cursor:
             saved_cursor = exchange.checkpoint
-            await host.write(_set_cursor, peer, *saved_cursor)
+            await host.write(_set_cursor, generation, peer, *saved_cursor)
     # Send last, so that items superseded during this exchange are not sent.
     for start in range(0, len(exchange.local_only_ids), MAX_ITEMS):
         for put in await host.read(build_put_messages, exchange.local_only_ids[start : start + MAX_ITEMS]):
             await connection.drain()  # backpressure: a slow peer must not exhaust our memory
             connection.send(put)
     if exchange.checkpoint is not None and exchange.checkpoint != saved_cursor:
-        await host.write(_set_cursor, peer, *exchange.checkpoint)
+        await host.write(_set_cursor, generation, peer, *exchange.checkpoint)
+    return generation
 
 
 def start_catch_up(tx: Transaction, peer: bytes, peer_nonce: bytes | None, salt: bytes) -> CatchUpExchange:
@@ -59,8 +64,10 @@ def start_catch_up(tx: Transaction, peer: bytes, peer_nonce: bytes | None, salt:
     return CatchUpExchange(cursor, tx.gossip_items.get_frontier(), ids, salt)
 
 
-def _set_cursor(tx: Transaction, peer: bytes, nonce: bytes, cursor: int) -> None:
-    tx.peers.set_cursor(peer, nonce, cursor)
+def _set_cursor(tx: Transaction, generation: int, peer: bytes, nonce: bytes, cursor: int) -> None:
+    # What was rejected before the chain was replaced, such as a ballot, may be valid now and must be fetched again.
+    if generation == get_generation(tx):
+        tx.peers.set_cursor(peer, nonce, cursor)
 
 
 def build_put_messages(tx: Transaction, ids: Sequence[bytes]) -> list[PushMessage]:

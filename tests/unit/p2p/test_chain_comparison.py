@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
+import asyncio
 import shutil
 import time
 from collections.abc import AsyncIterator
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import pytest
 import pytest_asyncio
 
 from coopnode.common.errors import NodeError
 from coopnode.core.consensus import chain_forks
+from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.governance.members.rpc_schemas import CallToReconvene, FollowOtherChain, JoinCoop
 from coopnode.governance.operator_alerts import get_alerts
 from coopnode.governance.rpc_schemas import CastBallot, CreateProposal
 from coopnode.node.liveness.report import get_report
 from coopnode.node.recovery.rpc_schemas import DiagnoseNode
+from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance.statements import BALLOT, decode_statement
 from tests.support.members import corrupt_signature
 from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
@@ -107,6 +111,7 @@ async def test_lost_minutes_prevail_and_later_proposals_and_ballots_are_kept(
 async def test_count_that_lacked_a_forgotten_ballot_is_made_again(
     cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """The repair overtakes a catch-up that has just rejected the ballot, and so must not count."""
     poll_id = await propose(cluster["anna"], "Open on Sundays?")
     await cluster.stop("anna")
     shutil.rmtree(cluster.path / "image")
@@ -120,10 +125,23 @@ async def test_count_that_lacked_a_forgotten_ballot_is_made_again(
     monkeypatch.setattr(time, "time_ns", lambda: real_time_ns() + 2 * 3_600 * 10**9)
     await propose(anna, "Later")
     await wait_until(lambda: anna.context.require_roster().outcomes, "for the count")
+    ingest_items, has_rejected, may_finish = anna.node.ingest_items, asyncio.Event(), asyncio.Event()
+
+    async def ingest_slowly(*arguments: Any, **options: Any) -> list[IngestResult]:
+        results = await ingest_items(*arguments, **options)
+        if any(result.reason is RejectionReason.POLL_CLOSED for result in results):
+            has_rejected.set()
+            await may_finish.wait()
+        return results
+
+    monkeypatch.setattr(anna.node, "ingest_items", ingest_slowly)
     bert = await cluster.start("bert")
     await connect(bert, anna)
-    await wait_until(lambda: list_alerts(anna), "for anna to notice")
-    await anna.node.execute(FollowOtherChain())
+    await wait_until(lambda: list_alerts(anna) and has_rejected.is_set(), "for anna to notice, and reject the ballot")
+    repair = asyncio.create_task(anna.node.execute(FollowOtherChain()))
+    await wait_until(lambda: not list_alerts(anna), "for the repair")
+    may_finish.set()
+    await repair
 
     def list_voters(member: LiveNode) -> set[bytes]:
         poll = bytes.fromhex(poll_id)
