@@ -121,6 +121,7 @@ def test_voter_who_keeps_changing_their_ballot_gets_the_full_period(coop: InMemo
     poll = propose(coop)
     for choice in ("no", "yes") * 3:
         cast_ballots(coop, poll, cora=choice)
+        coop.run_checks("cora")  # Her own node, which may be the leader, counts a ballot at its next check.
     cast_ballots(coop, poll, anna="yes", bert="yes")
     assert get_state(coop, poll) == "notice"
     coop.clock.tick(minutes=10 * 24 * 60)

@@ -200,7 +200,7 @@ def count_hits(live_node: LiveNode, text: str) -> dict[bytes, int]:
 async def test_narrowing_scope_frees_disk_space(tmp_path: Path) -> None:
     async with run_cluster(tmp_path) as cluster:
         anna, bert = await cluster.create_coop("anna", "bert")
-        await publish(anna, 16_000)  # the empty tables alone take almost a megabyte
+        await publish(anna, 20_000)  # the empty tables alone take 1.2 MB
         await wait_for_sync(cluster)
         large = get_database_size(bert)
         bert = await cluster.restart("bert", replica="light")
