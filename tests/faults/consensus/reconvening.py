@@ -309,7 +309,9 @@ class ReconveneRun:
         survivors = {member.member_id for member in self._members if member.crash_step == TOTAL_STEPS}
         if self._takeovers or self._byzantine or self._proposal_step < TOTAL_STEPS:
             return
-        if self._is_unattended and self._first_call_step == TOTAL_STEPS:
+        # A call that was lost with its author, before it reached anyone, obliges nobody.
+        is_called = any(member.calls.calls for member in self._members if member.member_id in survivors)
+        if self._is_unattended and not is_called:
             has_quorum = len(survivors.intersection(self._state.tellers)) >= quorum_size(len(self._state.tellers))
             is_unprompted = self._rule.is_partition_safe and len(self._state.tellers) <= 3
             if is_unprompted and not has_quorum and 2 * len(survivors) > len(self._state.members):
