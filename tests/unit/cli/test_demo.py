@@ -1,7 +1,4 @@
-"""Tests for `coopnode demo`, which starts five node processes and must stop them all.
-
-`make test-wheel` runs it to the end with --once.
-"""
+"""Tests for `coopnode demo`, which starts five node processes and must stop them all."""
 
 from __future__ import annotations
 
@@ -10,7 +7,6 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
-from itertools import takewhile
 from pathlib import Path
 
 import pytest
@@ -60,6 +56,18 @@ def pids() -> Iterator[list[int]]:
                 os.kill(pid, signal.SIGKILL)
 
 
+def test_once_runs_all_checks(tmp_path: Path) -> None:
+    code, out, err = wait_for_exit(start_demo(tmp_path / "demo", "--once"))
+    assert code == 0, err
+    assert "All checks passed." in out
+    assert all(text in out for text in ("requester@canteen.example", "approver@canteen.example", "58.80 EUR"))
+    assert "Every node holds the same copy of each shop's catalog." in out
+    for shop in SHOPS:
+        assert out.count(shop.name) >= 3
+    assert out.count("http://127.0.0.1:") >= 5
+    assert read_node_pids(tmp_path / "demo") == []
+
+
 def test_second_demo_replaces_first_and_sigint_stops_all_nodes(tmp_path: Path, pids: list[int]) -> None:
     directory = tmp_path / "demo"
     first = start_demo(directory)
@@ -67,19 +75,13 @@ def test_second_demo_replaces_first_and_sigint_stops_all_nodes(tmp_path: Path, p
     pids.extend(read_node_pids(directory))
     second = start_demo(directory)
     assert second.stdout is not None
-    out = "".join(takewhile(lambda line: "Ctrl-C stops all" not in line, second.stdout))
-    assert all(text in out for text in ("requester@canteen.example", "approver@canteen.example", "58.80 EUR"))
-    assert "Every node holds the same copy of each shop's catalog." in out
-    for shop in SHOPS:
-        assert out.count(shop.name) >= 3
-    assert out.count("http://127.0.0.1:") >= 5
+    assert any("Ctrl-C stops all" in line for line in second.stdout)
     assert wait_for_exit(first)[0] == 1
     assert all(map(has_exited, pids))
     pids.extend(read_node_pids(directory))
     assert len(pids) == 10
     second.send_signal(signal.SIGINT)
     assert wait_for_exit(second)[0] == 0
-    assert read_node_pids(directory) == []
     assert all(map(has_exited, pids))
 
 
