@@ -131,7 +131,7 @@ FAST_PATHS = (
     "unit/cli/test_order.py",
     "unit/governance/test_parsing.py",
     "unit/governance/test_voting.py",
-    "unit/node/test_backup.py",
+    "unit/node/test_backup_files.py",
     "unit/node/test_registry.py",
     "unit/p2p/messaging",
     "unit/p2p/test_connection.py",

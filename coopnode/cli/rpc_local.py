@@ -30,7 +30,8 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members.rpc_schemas import JoinCoop, JoinResult, RecoveredIdentity, RecoverKeys
 from coopnode.inventory import periodic_tasks as inventory_tasks
-from coopnode.node import registry, upgrade_backup
+from coopnode.node import registry
+from coopnode.node.backups import upgrade
 from coopnode.p2p.join import fetch_chain
 from coopnode.storage import Transaction
 from coopnode.storage.tables.predecessors import SCHEDULED_KEY
@@ -47,7 +48,7 @@ class LocalRpcClient:
     is_running = False
 
     def __init__(self, data_dir: DataDirectory, passphrase: str | None) -> None:
-        upgrade_notice = upgrade_backup.backup_before_upgrade(data_dir, passphrase, Environment())
+        upgrade_notice = upgrade.backup_before_upgrade(data_dir, passphrase, Environment())
         self.context, self._lock = open_context(data_dir, Environment(), passphrase)
         self.context.consensus.heartbeats.is_node_running = False
         if upgrade_notice:

@@ -182,11 +182,18 @@ class NodeConfig:
         is_live=True,
         is_secret=True,
     )
+    backup_files: bool = SettingSection.BACKUPS.define(
+        False,
+        Message("Also make backup files on a schedule"),
+        Message("Only your recovery sheet opens them."),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+    )
     backup_passphrase: str = SettingSection.BACKUPS.define(
         "",
         Message("Backup passphrase"),
-        Message("Encrypts scheduled backups, which start once it is set. Write it down: you need it to restore."),
-        editor=SettingEditor.TENANT,
+        Message("No longer encrypts anything. As in release 0.3, any value turns scheduled backups on."),
+        editor=SettingEditor.TERMINAL,
         is_live=True,
         is_secret=True,
     )
@@ -357,6 +364,11 @@ class NodeConfig:
     )
     log_format: str = SettingSection.SYSTEM.define("text", Message("Log format"), choices=LOG_FORMATS)
     log_level: str = SettingSection.SYSTEM.define("info", Message("Log level"), choices=LOG_LEVELS)
+
+    @property
+    def schedules_backups(self) -> bool:
+        """Whether the node makes backup files by itself."""
+        return bool(self.backup_interval_hours and (self.backup_files or self.backup_passphrase))
 
     @property
     def uses_port_mapping(self) -> bool:

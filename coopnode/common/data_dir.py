@@ -60,7 +60,7 @@ class DataDirectory:
         self.columns = path / "columns.json"
         self.layouts = path / "confirmed-layouts"
         self.runtime_file = path / "control.json"
-        self.database_copy = path / "snapshot.db"
+        self.single_copy = path / "single-copy"
         self.incoming = path / "incoming"
         self.other_copies = path / "other-copies"
         self.disk_reserve = path / "disk-reserve"
@@ -116,33 +116,27 @@ class DataDirectory:
                 path=self.path,
             )
 
-    def is_copy(self) -> bool:
-        """Return whether the files were copied or imported since the node last started. A disk image goes unnoticed."""
+    def is_duplicate(self) -> bool:
+        """Return whether the files were copied since the node last started. A disk image goes unnoticed."""
         try:
-            return (self.backup_log / "origin").read_bytes() != self._get_origin()
+            # No copying tool preserves either. Some container runtimes change only the first, with the files' owner.
+            is_changed = (self.backup_log / "origin").read_bytes() != self._get_origin()
+            return is_changed and (self.backup_log / "inode").read_bytes() != self._get_inode()
         except OSError:
             return False
 
-    def record_origin(self, *, is_copy: bool = False) -> None:
-        """Set what `is_copy` returns for these files. A full disk is no error."""
+    def record_origin(self) -> None:
+        """Make these files the original for `is_duplicate`. A full disk is no error."""
         with suppress(OSError):
             self.backup_log.mkdir(mode=0o700, exist_ok=True)
             (self.backup_log / "anchor").touch()
-            (self.backup_log / "origin").write_bytes(b"" if is_copy else self._get_origin())
+            (self.backup_log / "origin").write_bytes(self._get_origin())
             (self.backup_log / "inode").write_bytes(self._get_inode())
-
-    def is_duplicate(self) -> bool:
-        """Like `is_copy`, but false if only the files' owner or mode has changed, as some container runtimes do."""
-        try:
-            return self.is_copy() and (self.backup_log / "inode").read_bytes() != self._get_inode()
-        except OSError:
-            return False
 
     def _get_inode(self) -> bytes:
         return b"%d" % (self.backup_log / "anchor").stat().st_ino
 
     def _get_origin(self) -> bytes:
-        """Return what no copying tool can preserve."""
         return b"%d" % (self.backup_log / "anchor").stat().st_ctime_ns
 
     def get_used_bytes(self) -> int:
@@ -328,6 +322,14 @@ def write_durably(path: Path, data: bytes, *, mode: int = 0o600) -> None:
         os.close(descriptor)
     temporary.replace(path)
     fsync_path(path.parent)
+
+
+def delete_path(path: Path) -> None:
+    """Delete a file, or a directory with its contents."""
+    if path.is_dir():
+        shutil.rmtree(path)
+    else:
+        path.unlink()
 
 
 def fsync_tree(path: Path) -> None:

@@ -21,7 +21,6 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.core import (
-    backup_secret,
     catalog_history,
     charter_presets,
     grace_period,
@@ -145,8 +144,6 @@ class NodeContext:
         self.publisher.start(tx)
         restore_detection.add_sequence_gap(tx, self.publisher.instance)
         self._ingest_own_identity_log(tx)
-        if backup_secret.load_secret(tx) is None:
-            backup_secret.renew_secret(tx, self.env)
         version = __version__.encode()
         if tx.meta.get(DEFERRED_KEY) is not None or tx.meta.get(LAST_VERSION_KEY) != version:
             # Deferred items were lost with the previous process, and this version may accept items that another version
@@ -457,9 +454,9 @@ class NodeContext:
         self.publisher.state.merge_deadline_ms = 0
         self.process_pending(tx)
 
-    def notice_newer_backup(self, tx: Transaction, generation: str) -> None:
-        """Go on under a new number series, because another copy of this shop has extended the continuous backup."""
-        self.publisher.notice_newer_backup(tx, generation)
+    def notice_newer_backup(self, tx: Transaction, generation: str, size: int) -> None:
+        """Report that another copy of this shop has extended a generation of the backup to *size* bytes."""
+        self.publisher.notice_newer_backup(tx, generation, size)
         self.process_pending(tx)
 
     def _is_other_branch(self, tx: Transaction, head: SignedHead) -> bool:
@@ -661,7 +658,6 @@ class NodeContext:
         is_recovery = new_keys.identity.current.era > self.keys.identity.current.era
         self.keys = self.publisher.keys = new_keys
         if is_recovery:
-            backup_secret.renew_secret(tx, self.env)
             suspect_threads.start_watch(tx, self.env.now_ms())
         if self.membership is None:
             return

@@ -30,8 +30,8 @@ class ForkReport(Struct, omit_defaults=True):
 
     other_copy_ms: int = 0
     """When another copy was last known to be active, unless a restore explains that or its orders were added."""
-    newer_backups: list[str] = []
-    """The generations of the continuous backup that hold another copy's changes. None is written meanwhile."""
+    newer_backups: dict[str, int] = {}
+    """The generations of the continuous backup that hold changes which this database lacks, with their sizes."""
     is_shut_out: bool = False
     """Whether a key recovery has shut out the other copy. It may be a thief's, and only the previous sheet opens it."""
     oversold: dict[str, OversoldProduct] = {}
@@ -74,7 +74,7 @@ def edit_report(tx: Transaction) -> Iterator[ForkReport]:
 
 
 def clear_report(tx: Transaction) -> None:
-    """Dismiss the report. The continuous backup then goes on, and supersedes the other copy's."""
+    """Dismiss the report."""
     tx.meta.set(_REPORT_KEY, None)
 
 

@@ -34,6 +34,7 @@ from coopnode.core.high_water_mark import HighWaterMark
 from coopnode.core.ingest.pipeline import get_head_slot
 from coopnode.core.keystore import MemberKeys
 from coopnode.core.local_coop_state import CoopMembership
+from coopnode.protocol.backups import get_era
 from coopnode.protocol.catalog import chunks, records
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.chunks import DeltaSummary
@@ -327,12 +328,14 @@ class CatalogPublisher:
             self._start_recovery(tx)
             self.state.may_have_voted = True
 
-    def notice_newer_backup(self, tx: Transaction, generation: str) -> None:
+    def notice_newer_backup(self, tx: Transaction, generation: str, size: int) -> None:
         """React to a generation of the continuous backup that holds changes which this database lacks."""
         with fork_report.edit_report(tx) as report:
             is_first = not report.newer_backups
-            report.newer_backups = sorted({*report.newer_backups, generation})
-        if is_first and not self.state.has_recovered and self.phase is not PublisherPhase.HALTED:
+            report.newer_backups = report.newer_backups | {generation: size}
+        # A recovery has already shut out the copies of earlier eras, and has begun a new number series.
+        is_current = get_era(generation) == self.keys.identity.current.era
+        if is_first and is_current and not self.state.has_recovered and self.phase is not PublisherPhase.HALTED:
             self._start_recovery(tx)
             self.state.may_have_voted = True
 
@@ -439,9 +442,8 @@ class CatalogPublisher:
             self._start_recovery(tx)
         if is_recovery and fork_report.load_report(tx).has_other_copy:
             fork_report.record_other_copy(tx, is_shut_out=True)
-            with fork_report.edit_report(tx) as report:
-                report.newer_backups = []  # the new key starts a backup of its own
-                if is_thief:
+            if is_thief:
+                with fork_report.edit_report(tx) as report:
                     report.forget_other_copy()
         return can_resume
 

@@ -9,10 +9,16 @@ MANIFEST = Manifest(
         "network_operations": ["coop", "https"],
         "feature_operations": ["feature"],
         "backups.other_copy": ["other_copy"],
+        "backups.own_backup": ["sheet"],
         "job_operations": ["job"],
         "recovery.diagnosis": ["recover"],
     },
-    providers={"offline_operations": {"other_copy.merge": "backups.other_copy:merge_offline"}},
+    providers={
+        "offline_operations": {
+            "other_copy.merge": "backups.other_copy:merge_offline",
+            "sheet.verify": "backups.own_backup:verify_sheet_offline",
+        }
+    },
     jobs={
         "notifications.delivery": ["alert", "email", "notification_email", "notification_webhook", "sign_in_email"],
         "http_jobs": ["webhook"],

@@ -1,4 +1,4 @@
-"""RPC operations on the node itself: status, publishing overrides, the member's profile and database snapshots."""
+"""RPC operations on the node itself: status, publishing overrides, the member's profile and backup files."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import CoverageSchema, MemberSchema, ProfileSchema
 from coopnode.common import regions
+from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message, _
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
@@ -21,11 +22,11 @@ from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
 from coopnode.node import rpc_schemas
 from coopnode.node.backups import holder
+from coopnode.node.backups.models import BackupInfo
 from coopnode.node.backups.status import build_shop_report
 from coopnode.node.connectivity.report import get_stored_report
 from coopnode.node.liveness import report as liveness
 from coopnode.node.liveness.findings import MAX_NAMES
-from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, decode_record
 from coopnode.protocol.governance.state import DORMANT
 from coopnode.storage import Transaction
@@ -133,11 +134,21 @@ def set_profile(tx: Transaction, context: NodeContext, request: rpc_schemas.SetP
     return PublishResult(publication_status.get_publication_status(tx, context))
 
 
+def copy_shop(tx: Transaction, context: NodeContext, request: rpc_schemas.CopyShop) -> BackupInfo:
+    """Write a single copy for a backup file. Its path is fixed, so that RPC callers cannot overwrite other files."""
+    from coopnode.node.backups import files
+
+    try:
+        return files.copy_shop(tx, context)
+    except OSError as error:
+        raise NodeError("Cannot write the backup: {reason}.", reason=error.strerror) from error
+
+
 OPERATIONS = (
     query(rpc_schemas.GetStatus, get_status),
     mutation(rpc_schemas.TakeOverPublishing, take_over_publishing),
     query(rpc_schemas.GetProfile, get_profile),
     mutation(rpc_schemas.SetProfile, set_profile),
-    query(rpc_schemas.SnapshotDatabase, snapshot_database),
+    query(rpc_schemas.CopyShop, copy_shop),
     query(rpc_schemas.ExportHeldBackup, holder.find_held),
 )

@@ -14,7 +14,7 @@ from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import HexHash
 from coopnode.governance.rpc_schemas import OperatorAlert
-from coopnode.node.backups.models import BackupReport
+from coopnode.node.backups.models import BackupInfo, BackupReport
 from coopnode.node.connectivity.models import ConnectivityReport
 from coopnode.node.https.models import CertificateStatus
 from coopnode.node.liveness.models import LivenessReport
@@ -230,6 +230,8 @@ class MergeResult(Struct, frozen=True):
     """The IDs of the orders that were added or extended."""
     conflicts: list[Message]
     """What needs a look, such as a number that both copies have used."""
+    problems: list[Message] = []
+    """The stores that could not be used, and what is missing."""
 
 
 class MergeOtherCopy(RpcRequest[MergeResult], tag="other_copy.merge"):
@@ -240,7 +242,7 @@ class MergeOtherCopy(RpcRequest[MergeResult], tag="other_copy.merge"):
     path: str = ""
     """The copy's data directory or backup file. Empty for its branch of the continuous backup."""
     secret: str | None = None
-    """The file's passphrase or, without a path, the recovery key."""
+    """The recovery key, or the passphrase of a file from release 0.3. A data directory needs neither."""
 
 
 class DismissOtherCopy(RpcRequest[None], tag="other_copy.dismiss"):
@@ -319,20 +321,30 @@ class SendTestNotification(RpcRequest[NotificationTestReport], tag="notify"):
     permission = Permission.SECURITY_WRITE
 
 
-class BackupSource(Struct):
-    """The member and co-op that a backup belongs to."""
-
-    name: str
-    member: str
-    coop: str
-
-
-class SnapshotDatabase(RpcRequest[BackupSource], tag="backup.snapshot"):
-    """Copy the database to a fixed path in the data directory."""
+class CopyShop(RpcRequest[BackupInfo], tag="backup.snapshot"):
+    """Write an encrypted copy of the shop to a fixed path in the data directory, from which a file is then made."""
 
     permission = Permission.SECURITY_WRITE
     sensitive_action = Message("Created a backup")
     is_long_running: ClassVar[bool] = True
+
+
+class SheetTestResult(Struct, frozen=True):
+    """What a trial restore has brought back."""
+
+    last_change_ms: int
+    order_count: int
+    places: list[str]
+    """Who has a copy. Empty if nobody does, so that a new backup file was tried instead."""
+    problems: list[Message]
+
+
+class VerifyRecoverySheet(RpcRequest[SheetTestResult], tag="sheet.verify"):
+    """Restore the shop into a scratch directory with its recovery sheet, and delete the result."""
+
+    permission = Permission.SECURITY_WRITE
+    is_long_running: ClassVar[bool] = True
+    recovery_key: str
 
 
 class HeldBackup(Struct):
@@ -344,7 +356,7 @@ class HeldBackup(Struct):
 
 
 class ExportHeldBackup(RpcRequest[HeldBackup], tag="backup.export_held"):
-    """Find another member's backup, which the caller then writes to a file with `node.backups.export`."""
+    """Find another member's backup, which the caller then writes to a file with `node.backups.files`."""
 
     permission = Permission.SECURITY_WRITE
     sensitive_action = Message("Exported a member's backup")

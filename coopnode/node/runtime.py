@@ -37,12 +37,14 @@ from coopnode.core.supervision import TaskWork, cancel_tasks, contain_errors, id
 from coopnode.inventory import image_gc
 from coopnode.inventory.periodic_tasks import run_inventory_tasks
 from coopnode.node import ballot_catch_up, disk_full, periodic_tasks, registry
+from coopnode.node.backups import holder
+from coopnode.node.backups.schedule import BackupScheduler
+from coopnode.node.backups.service import ContinuousBackup
 from coopnode.node.https.certificates import CERTIFICATES, NodeCertificates, ServedDomains
 from coopnode.node.job_runner import JobRunner
 from coopnode.node.map_servers import Geocoder
 from coopnode.node.module_services import ModuleServices
 from coopnode.node.registry import get_job_kind
-from coopnode.node.scheduled_backups import BackupScheduler
 from coopnode.node.settings import SettingsService
 from coopnode.p2p import peer_clocks
 from coopnode.p2p.address_changes import AddressChangeMonitor
@@ -71,6 +73,7 @@ from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
+from coopnode.protocol.p2p.backup_messages import BackupRequest
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.overlay import is_full_mesh
@@ -134,6 +137,8 @@ class NodeRuntime:
         self.relay_server = CircuitRelayServer(self, self.gossiper, self.reachability, self.peer_bans)
         self.relay_client = CircuitRelayClient(self, self.gossiper, self.reachability)
         self.settings, self.backups = SettingsService(context), BackupScheduler(context)
+        self.continuous_backup = ContinuousBackup(self)
+        self.gossiper.request_handlers[BackupRequest] = partial(holder.serve_append, context)
         self.url = ""
         self.failed: asyncio.Future[None] | None = None
         self._writer = ThreadPoolExecutor(1, "writer")
@@ -351,6 +356,8 @@ class NodeRuntime:
         for published in post_commit.published:
             self.indexer.submit_change(published.head.stream, published.changed, published.change_seq)
             self.recent_changes.record_change(published.head.stream, published.changed)
+        if post_commit.needs_backup:  # before the answer or a message confirms anything
+            await self.continuous_backup.protect_changes()
         if post_commit.has_outgoing_messages:
             self.delivery_loop.wake()
         if post_commit.recovery_requests:

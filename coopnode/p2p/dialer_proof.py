@@ -37,13 +37,8 @@ class ChannelBoundRequest(aiohttp.ClientRequest):
         return await super().send(conn)
 
 
-def identify_dialer(
-    membership: CoopMembership, authorization: str, handshake_hash: bytes, *, allows_rotated: bool = False
-) -> bytes | None:
-    """Return the ID whose latest key an Authorization header proves, or None. The caller checks the roster.
-
-    With *allows_rotated*, any key since the last recovery will do. Whoever has one also has the rotation key.
-    """
+def identify_dialer(membership: CoopMembership, authorization: str, handshake_hash: bytes) -> bytes | None:
+    """Return the ID whose latest key an Authorization header proves, or None. The caller checks the roster."""
     if len(authorization) > _MAX_PROOF_CHARS:
         return None
     try:
@@ -51,8 +46,6 @@ def identify_dialer(
         known = membership.get_identity(proof.member_id)
         log = () if known is None else known.log
         recorded_id = get_recorded_identity_id(membership.roster, proof.member_id)
-        if allows_rotated and proof.log and proof.log[-1] in log and proof.log[-1].era == log[-1].era:
-            log, recorded_id = log[: log.index(proof.log[-1]) + 1], proof.log[-1].statement_id
         tunnel.verify_listener_proof(proof, membership.coop_id, handshake_hash, log, recorded_id, tunnel.DIALER_DOMAIN)
     except (ProtocolError, ValueError):
         return None

@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from functools import partial
 from typing import Any
 
@@ -48,6 +48,7 @@ from coopnode.protocol.p2p.overlay import OverlayConnection, can_accept_connecti
 from coopnode.storage import StorageUnavailableError
 
 log = logging.getLogger(__name__)
+RequestHandler = Callable[[PeerConnection, Any], Awaitable[messages.PeerResponse]]
 
 VISIT_IDLE_TIMEOUT_S = 1.0
 """A visit (a connection for a single exchange) ends once the peer has sent no request for this long."""
@@ -68,6 +69,10 @@ class GossipService:
         self.connections: set[PeerConnection] = set()
         self.message_handlers: dict[type[messages.WireMessage], Callable[[PeerConnection, Any], None]] = {}
         """Handlers for the messages of other services. The peer is authenticated but may not be admitted yet."""
+        self.request_handlers: dict[type[messages.PeerRequest], RequestHandler] = {
+            DialBackRequest: self.dial_back.serve_request
+        }
+        """Handlers for the requests of other services. The peer is a member."""
         self._rejection_log = RejectionLog(host.write)
         self.closed_traffic: Counter[str] = Counter()  # bytes transferred over closed connections
         self._pending_requests: Counter[PeerConnection] = Counter()
@@ -417,8 +422,8 @@ class GossipService:
             return
         if not self._is_member(connection):  # a visit stays admitted after a block has removed the member
             return
-        if isinstance(request, DialBackRequest):
-            connection.send(await self.dial_back.serve_request(connection, request))
+        if not isinstance(request, messages.DataRequest):
+            connection.send(await self.request_handlers[type(request)](connection, request))
             return
         try:
             async with self.request_limiter.acquire(connection):

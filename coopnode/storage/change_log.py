@@ -6,8 +6,9 @@ value is read later, outside the writer's transaction. They are temporary, so th
 
 from __future__ import annotations
 
+import hashlib
 import sqlite3
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -21,7 +22,15 @@ LOCAL_META_KEY = "backup_state"
 """The key in `meta` that is left out, because backing up changes it."""
 MAX_KEY_COLUMNS = 6
 _MEMBER_KEY = "change_log_member"
-_SKIPPED_TABLES = frozenset({LOG_TABLE, "deltas", "inventory_index", "peer_cursors", "rejections", "sessions"})
+MIN_DOCUMENT_BYTES = 8 * 1_024
+"""A message's private part of this size, such as an invoice's files, is a document. Backups store it by its hash."""
+_DOCUMENT_TABLE = "messages"
+_DOCUMENT_COLUMN = '"private"'
+_REFERENCE_PREFIX = b"\0document:"
+"""Followed by the hash, it stands in for a document in its row."""
+_SKIPPED_TABLES = frozenset(
+    {LOG_TABLE, "backup_blobs", "deltas", "inventory_index", "peer_cursors", "rejections", "sessions"}
+)
 """Derived or short-lived data."""
 _IN_OTHERS_COLLECTION = (
     "EXISTS (SELECT 1 FROM collections c JOIN streams s ON s.id = c.stream_id"
@@ -38,7 +47,7 @@ _SKIPPED_ROWS = {
     "gossip_items": f"{{row}}.kind = '{ItemKind.HEAD.value}' AND {{row}}.member_id <> {{member}}",
     "meta": f"{{row}}.name = '{LOCAL_META_KEY}'",
 }
-"""Conditions for other members' catalogs, which peers supply again. Children come before their parents."""
+"""Conditions for other members' catalogs, which peers supply again."""
 
 
 class RowChange(Struct, frozen=True, array_like=True, tag="row"):
@@ -96,6 +105,7 @@ class ChangeLog(Table):
         if not self.is_enabled():
             return
         self._db.execute("PRAGMA recursive_triggers = ON")  # for the rows that REPLACE deletes
+        member_id = self._get(bytes, "SELECT value FROM meta WHERE name = ?", (_MEMBER_KEY,)) or b""
         for table in self._list_tables():
             key = self._get_shape(table).key
             target = f"{LOG_TABLE} (name, {', '.join(f'key{index}' for index in range(len(key)))})"
@@ -103,7 +113,7 @@ class ChangeLog(Table):
                 values = ", ".join(f"('{table}', {', '.join(f'{row}.{column}' for column in key)})" for row in rows)
                 self._db.execute(
                     f"CREATE TEMP TRIGGER IF NOT EXISTS log_{event}_{table} AFTER {event} ON {table}"
-                    f" WHEN NOT ({self._get_skip_condition(table, rows[0])})"
+                    f" WHEN NOT ({_get_skip_condition(table, rows[0], member_id)})"
                     f" BEGIN INSERT INTO {target} VALUES {values}; END"
                 )
 
@@ -130,14 +140,15 @@ class ChangeLog(Table):
         """Return the AUTOINCREMENT counters by table, which no trigger can watch."""
         return dict(self._db.execute("SELECT name, seq FROM sqlite_sequence").fetchall())
 
-    def iter_rows(self) -> Iterator[RowChange]:
-        """Yield every row that belongs in a backup."""
+    def iter_rows(self, member_id: bytes) -> Iterator[RowChange]:
+        """Yield every row that belongs in a member's backup. The log need not be enabled."""
         for table in self._list_tables():
-            key, skipped = self._get_shape(table).key, self._get_skip_condition(table, table)
+            key = self._get_shape(table).key
+            skipped = _get_skip_condition(table, table, member_id)
             for row in self._db.execute(f"SELECT {', '.join(key)}, * FROM {table} WHERE NOT ({skipped})"):
                 yield RowChange(table, row[: len(key)], row[len(key) :])
 
-    def iter_changes(self, after_seq: int) -> Iterator[RowChange]:
+    def iter_changes(self, member_id: bytes, after_seq: int) -> Iterator[RowChange]:
         """Yield each row that has changed since change number *after_seq*, once."""
         keys, queries = ", ".join(f"key{index}" for index in range(MAX_KEY_COLUMNS)), dict[str, str]()
         for table, *padded in self._db.execute(
@@ -145,10 +156,43 @@ class ChangeLog(Table):
         ):
             shape = self._get_shape(table)
             if table not in queries:
-                skipped = self._get_skip_condition(table, table)
+                skipped = _get_skip_condition(table, table, member_id)
                 queries[table] = f"SELECT * FROM {table} WHERE {shape.condition} AND NOT ({skipped})"
             key = tuple(padded[: len(shape.key)])
             yield RowChange(table, key, self._db.execute(queries[table], key).fetchone())
+
+    # Documents
+
+    def hash_documents(self) -> set[bytes]:
+        """Return the SHA-256 of every document."""
+        query = f"SELECT {_DOCUMENT_COLUMN} FROM {_DOCUMENT_TABLE} WHERE {_DOCUMENT_COLUMN} IS NOT NULL"
+        return {hashlib.sha256(value).digest() for (value,) in self._db.execute(query) if _is_document(value)}
+
+    def extract_document(self, change: RowChange, store: Callable[[bytes, bytes], None]) -> RowChange:
+        """Return a row with a reference in place of any document, which goes to *store* after its SHA-256."""
+        if change.table != _DOCUMENT_TABLE or change.values is None:
+            return change
+        values = list(change.values)
+        index = self._get_shape(change.table).columns.index(_DOCUMENT_COLUMN)
+        if values[index] is None or not _is_document(values[index]):
+            return change
+        digest = hashlib.sha256(values[index]).digest()
+        store(digest, values[index])
+        values[index] = _REFERENCE_PREFIX + digest
+        return RowChange(change.table, change.key, tuple(values))
+
+    def list_references(self) -> dict[bytes, list[int]]:
+        """Return the rows that refer to each document, by its SHA-256."""
+        references: dict[bytes, list[int]] = {}
+        query = f"SELECT rowid, {_DOCUMENT_COLUMN} FROM {_DOCUMENT_TABLE} WHERE substr({_DOCUMENT_COLUMN}, 1, ?) = ?"
+        for row_id, reference in self._db.execute(query, (len(_REFERENCE_PREFIX), _REFERENCE_PREFIX)):
+            references.setdefault(reference.removeprefix(_REFERENCE_PREFIX), []).append(row_id)
+        return references
+
+    def insert_document(self, row_ids: Iterable[int], content: bytes | None) -> None:
+        """Replace the references in these rows with their document. None marks it as erased."""
+        sql = f"UPDATE {_DOCUMENT_TABLE} SET {_DOCUMENT_COLUMN} = ? WHERE rowid = ?"
+        self._db.executemany(sql, ((content, row_id) for row_id in row_ids))
 
     # Applying, to a database that no node has open
 
@@ -173,16 +217,8 @@ class ChangeLog(Table):
         """Set the results of `get_counters`, keep what has been applied, and begin the next transaction."""
         self._db.execute("DELETE FROM sqlite_sequence")
         self._db.executemany("INSERT INTO sqlite_sequence VALUES (?, ?)", counters.items())
-
         self._db.execute("COMMIT")
         self._db.execute("BEGIN")
-
-    def delete_skipped(self) -> None:
-        """Reduce a full copy of the database to what a backup holds, so that later changes apply to it."""
-        for table in _SKIPPED_TABLES:
-            self._db.execute(f"DELETE FROM {table}")
-        for table in _SKIPPED_ROWS:
-            self._db.execute(f"DELETE FROM {table} WHERE {self._get_skip_condition(table, table)}")
 
     @cached_property
     def _definitions(self) -> dict[str, str]:
@@ -201,8 +237,11 @@ class ChangeLog(Table):
             self._shapes[table] = _TableShape(key, [f'"{name}"' for name, _ in columns])
         return self._shapes[table]
 
-    def _get_skip_condition(self, table: str, row: str) -> str:
-        if table not in _SKIPPED_ROWS:
-            return "0"
-        member = self._db.execute("SELECT quote(value) FROM meta WHERE name = ?", (_MEMBER_KEY,)).fetchone()
-        return _SKIPPED_ROWS[table].format(row=row, member=member[0] if member else "x''")
+
+def _get_skip_condition(table: str, row: str, member_id: bytes) -> str:
+    return _SKIPPED_ROWS.get(table, "0").format(row=row, member=f"x'{member_id.hex()}'")
+
+
+def _is_document(value: bytes) -> bool:
+    # What only looks like a reference is stored like a document, so that it cannot fetch another one.
+    return len(value) >= MIN_DOCUMENT_BYTES or value.startswith(_REFERENCE_PREFIX)

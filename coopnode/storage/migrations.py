@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 from coopnode.common.features import get_modules
 from coopnode.storage.initial_schema import INITIAL_SCHEMA_SQL
+from coopnode.storage.tables.backup_blobs import BACKUP_BLOBS_SCHEMA_SQL
 from coopnode.storage.tables.own_heads import OWN_HEADS_SCHEMA_SQL
 
 if TYPE_CHECKING:
@@ -65,6 +66,7 @@ def _create_named_migration(name: str, sql: str) -> Callable[[Any], None]:
 MIGRATIONS = [
     _create_migration("v001_baseline", INITIAL_SCHEMA_SQL),
     _create_migration("v002_own_heads", OWN_HEADS_SCHEMA_SQL),
+    _create_migration("v003_backup_blobs", BACKUP_BLOBS_SCHEMA_SQL),
     *(
         _create_migration(f"{name}.{path.stem}", path.read_text("utf-8"))
         for name, module in get_modules().items()

@@ -38,6 +38,8 @@ class PostCommit(Struct):
     """Whether the node now follows another branch of the chain, so that it must sync with every peer anew."""
     has_outgoing_messages: bool = False
     """Whether direct messages are waiting for delivery."""
+    needs_backup: bool = False
+    """Whether an order or an invoice is new, so that nobody should hear of it before it is off this machine."""
     recovery_requests: list[tuple[bytes, int]] = msgspec.field(default_factory=list)
     """(member ID, since_ms) for restored members that request their messages again."""
 
@@ -50,4 +52,5 @@ class PostCommit(Struct):
         self.roster_changed = self.roster_changed or other.roster_changed
         self.chain_replaced = self.chain_replaced or other.chain_replaced
         self.has_outgoing_messages = self.has_outgoing_messages or other.has_outgoing_messages
+        self.needs_backup = self.needs_backup or other.needs_backup
         self.recovery_requests.extend(other.recovery_requests)

@@ -20,12 +20,11 @@ from coopnode.common.garbage_collector import reduce_collections
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import cancel_tasks, idle
-from coopnode.node.backups.service import ContinuousBackup
+from coopnode.node.backups.schedule import MAX_BACKUP_S
 from coopnode.node.connectivity.report import track_access
 from coopnode.node.disk_full import maintain_reserve
 from coopnode.node.https.router_ports import RouterPorts
 from coopnode.node.runtime import NodeRuntime
-from coopnode.node.scheduled_backups import MAX_BACKUP_S
 from coopnode.p2p.secure_socket import CHANNEL_PATH, ConnectionOrigin, accept_websocket
 from coopnode.storage import Transaction
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
@@ -154,7 +153,6 @@ async def serve(
         return ControlOperations(node, shutdown, metrics)
 
     control = ControlServer(node, load_operations)
-    continuous_backup = ContinuousBackup(node)
     background_tasks: list[asyncio.Task[None]] = []
     try:
         node.certificates.load()
@@ -171,7 +169,7 @@ async def serve(
             context.tasks.start("settings trial", partial(node.settings.run_trial, shutdown.restart, idle)),
             context.tasks.start("access history", partial(track_access, node)),
             context.tasks.start("backups", node.backups.run, max_round_s=MAX_BACKUP_S),
-            context.tasks.start("continuous backup", continuous_backup.run, max_round_s=MAX_BACKUP_S),
+            context.tasks.start("continuous backup", node.continuous_backup.run, max_round_s=MAX_BACKUP_S),
             node.certificates.start(),
             context.tasks.start("storefront domains", node.domains.run),
             context.tasks.start("disk reserve", partial(maintain_reserve, context.data_dir)),
@@ -191,7 +189,7 @@ async def serve(
         await runner.app[TUNNEL_SERVER_KEY].stop()  # or draining would wait for idle tunnels
         await drain_connections(runner)
         await runner.cleanup()
-        await continuous_backup.stop()
+        await node.continuous_backup.stop()
         await router_ports.stop(keep_mappings=shutdown.should_restart)
         await control.stop(context.data_dir)
         await node.stop()

@@ -19,10 +19,6 @@ from playwright.async_api import Browser, Page, expect
 from coopnode.common.data_dir import DataDirectory
 from coopnode.core.context import open_context
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList
-from coopnode.node import backup
-from coopnode.node.backups.service import ContinuousBackup
-from coopnode.node.rpc_schemas import SnapshotDatabase
-from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders.rpc_schemas import ExportOrders, ListOrders
@@ -31,6 +27,7 @@ from tests.browser.page_checks import DESKTOP, check_page
 from tests.browser.test_checkout import ShopNetwork
 from tests.browser.test_pages import log_in
 from tests.conformance.einvoices import schematron
+from tests.support.backups import get_sheet, restore_file, write_file
 from tests.support.rpc import rpc
 from tests.unit.modules.shopping.builders import product_records, profile_record
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
@@ -290,8 +287,7 @@ async def test_purchase_and_standing_order_survive_restoring_an_older_file(
     context = home.node.context
     ada, rita = await register(browser, home)
     await get_terms(browser, ada, network.nodes[:2])
-    snapshot = context.database.read(snapshot_database, context, SnapshotDatabase())
-    file = backup.write_backup(context.data_dir, snapshot, tmp_path, context.env, None)
+    file = write_file(context, tmp_path)
 
     await request_order(rita, home)
     await ada.goto(rita.url)
@@ -302,12 +298,12 @@ async def test_purchase_and_standing_order_survive_restoring_an_older_file(
     await rita.locator("main form button").last.click()
     await expect(rita.get_by_role("heading", name="Every week")).to_be_visible()
     standing_path = rita.url.removeprefix(home.url)
-    await ContinuousBackup(home.node).run_round()
+    await home.node.continuous_backup.run_round()
 
     await network.stop(2)
     network.coop.shops[2].close()
     target = DataDirectory(tmp_path / "new machine")
-    await asyncio.to_thread(backup.restore_backup, file, None, target, context.env, get_key_passphrase=lambda _: None)
+    await asyncio.to_thread(restore_file, file, get_sheet(context.config.name), target, context.env)
     network.coop.shops[2] = MemberNode(*open_context(target, context.env, None))
     await network.start(2)
     enable_email(home := network.nodes[2])

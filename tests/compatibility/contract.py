@@ -16,7 +16,7 @@ from coopnode.common.config import SETTINGS
 from coopnode.common.rpc import get_result_type
 from coopnode.modules.api_docs.openapi import build_openapi
 from coopnode.node.archives.archive import ARCHIVED_FILES
-from coopnode.node.backup import INCLUDED_FILES
+from coopnode.node.backups.old_files import INCLUDED_FILES
 from tests.support.operations import load_operations
 
 _ANNOTATIONS = {"description", "summary", "title", "example", "examples", "tags", "discriminator", "deprecated"}

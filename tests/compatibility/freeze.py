@@ -17,7 +17,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 from coopnode import __version__
-from coopnode.node.backup import INCLUDED_FILES
+from coopnode.node.backups.old_files import INCLUDED_FILES
 from coopnode.storage.migrations import MIGRATIONS
 from tests.compatibility import clock
 from tests.compatibility.contract import build_contracts
@@ -52,7 +52,7 @@ def freeze_release(scratch: Path) -> None:
     finally:
         mill.kill()
         bakery.kill()
-    cli.run_json("backup", str(scratch / "mill.backup"), "--passphrase", COOPNODE_PASSPHRASE=PASSPHRASE)
+    cli.run_json("backup", str(scratch / "mill.backup"))
     later = NodeCli(scratch / "later")
     shutil.copytree(cli.home, later.home)
     with clock.fixture_clock(hours_later=1):

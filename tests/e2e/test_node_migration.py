@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import socket
 from collections.abc import Callable
 from pathlib import Path
@@ -26,8 +27,10 @@ def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess],
     create_coop_with_cli(shops)
     old.cli("stock", "import", str(write_stock_csv(tmp_path / "stock.csv", 10)))
     wait_for_same_roots(shops, 3)
-    member, file = old.get_status()["member"], tmp_path / "anna.backup"
-    old.cli("backup", str(file))
+    member = old.get_status()["member"]
+    old.stop()
+    shutil.copytree(old.home, tmp_path / "elsewhere")
+    old.start()
     old.cli("stock", "add", "LATE-1", "Sold since the backup")
     wait_until(lambda: bert.get("/api/v1/listings?q=backup")["total"] == 1, "the latest listing to arrive")
     old.stop()
@@ -35,7 +38,6 @@ def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess],
 
     new = ShopProcess(tmp_path / "elsewhere")
     try:
-        new.cli("restore", str(file), str(new.home))
         new.write_settings(port=str(find_free_port()))
         new.start()
         wait_until(lambda: bert.url in str(new.rpc("peers")["peers"]), "the moved node to find Bert")

@@ -22,9 +22,8 @@ from coopnode.governance.members import keys
 from coopnode.governance.members.rpc_schemas import RecoverKeys
 from coopnode.governance.rpc_schemas import GetProposal
 from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.node import backup
-from coopnode.node.rpc_schemas import SnapshotDatabase, TakeOverPublishing
-from coopnode.node.scheduled_backups import snapshot_database
+from coopnode.node.backups.restore import restore_old_file
+from coopnode.node.rpc_schemas import TakeOverPublishing
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING
@@ -34,6 +33,7 @@ from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from tests.e2e.shop_process import ShopProcess
 from tests.faults.suite import GuaranteeResult, SuiteBudget
+from tests.support.backups import write_old_file
 from tests.support.members import InMemoryCoop, create_data_dir, make_environment, seeded_random_bytes
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, assert_chain_consistent, cast_ballots, open_poll, sync_all
@@ -101,14 +101,8 @@ class RestoreScenario:
         self.polls.append(poll)  # The poll closes later, even if a node is restored meanwhile.
 
     def create_backup(self, name: str) -> None:
-        """Back up a running node."""
-        directory, context = self.net.get_data_dir(name), self.net[name].context
-        with backup.backup_lock(directory):
-            header = context.database.read(snapshot_database, context, SnapshotDatabase())
-            file = backup.write_backup(
-                directory, header, self.net.path, make_environment(self.net.clock, f"backup {self.count}"), None
-            )
-        self.backups[name].append(file)
+        """Back up a running node to a file that has its keys, which is the harder case for a restore."""
+        self.backups[name].append(write_old_file(self.net[name].context, self.net.path))
 
     def run_random_steps(self, steps: int) -> None:
         weighted_steps: list[Callable[[str], None]] = [
@@ -236,7 +230,7 @@ class RestoreScenario:
     def restore_backup(self, file: Path, name: str) -> None:
         self.net.clock.tick()
         self.count += 1
-        backup.restore_backup(
+        restore_old_file(
             file, None, self.net.get_data_dir(name), make_environment(self.net.clock, f"restore {self.count}")
         )
 

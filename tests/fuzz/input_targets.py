@@ -33,7 +33,7 @@ from coopnode.modules.hub.postgres import dsn
 from coopnode.modules.shopping import models as shopping_models
 from coopnode.modules.shopping.match_models import LinePreference
 from coopnode.modules.shopping.parser import parse
-from coopnode.node import backup
+from coopnode.node.backups import old_files
 from coopnode.p2p import join
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import KIB, MIB
@@ -234,7 +234,7 @@ def _parse_database_url(text: str) -> None:
 
 
 def _parse_backup_header(case: FuzzCase) -> None:
-    assert backup._read_header(BytesIO(backup.MAGIC + case["data"]))[0].created_at_text
+    assert old_files._read_header(BytesIO(old_files.MAGIC + case["data"]))[0].created_at_text
 
 
 # Keys

@@ -119,13 +119,14 @@ def _put_back_old_image(coop: Coop, victim: Machine) -> None:
 
 
 def _lose_data(coop: Coop, victim: Machine) -> None:
-    """Kill a node in the midst of trade. It has older sales that a holder must have, and newer ones that none need."""
+    """Kill a node in the midst of trade. A holder must have every order that it has confirmed."""
     checks.check_shop(coop, victim)
     coop.clock.sleep(BACKUP_DELAY_S)
     trade.sell_at_counter(coop, victim)
     with trade.crowd(coop, coop.find_group(victim), victim):
         victim.kill()
-    coop.sales.record_data_loss(victim.name, coop.clock.monotonic_s())
+    is_upgraded = victim is not coop.left_behind
+    coop.sales.record_data_loss(victim.name, coop.clock.monotonic_s(), waits_for_holder=is_upgraded)
 
 
 def _start_on_old_data(coop: Coop, victim: Machine, *, is_noticed: bool) -> None:

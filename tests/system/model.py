@@ -71,6 +71,8 @@ class Order:
     """Of the order and its invoice. Set once it is paid."""
     is_on_fork: bool = False
     """Whether a copy of the node took it before it could know of the other. Its numbers may then be used twice."""
+    is_confirmed: bool = False
+    """Whether its site has answered before it would have given up waiting for a holder."""
     may_be_lost: bool = False
     is_lost: bool = False
     """Whether it was allowed to be lost, and was."""
@@ -84,12 +86,13 @@ class Order:
         return not (self.numbers or self.is_lost or self.refused_id)
 
 
-def may_be_lost(order: Order, victim: str, lost_s: float) -> bool:
-    """The rule for what a member's lost data may cost: what no holder could have had yet.
+def may_be_lost(order: Order, victim: str, lost_s: float, *, waits_for_holder: bool) -> bool:
+    """The rule for what a member's lost data may cost: no confirmed order, while a holder is connected.
 
     The victim has been in contact with a holder for BACKUP_DELAY_S. An order from another member's site is kept there.
     """
-    return order.site == victim and order.placed_s > lost_s - BACKUP_DELAY_S
+    is_recent = order.placed_s > lost_s - BACKUP_DELAY_S
+    return order.site == victim and is_recent and not (waits_for_holder and order.is_confirmed)
 
 
 class EditedStock(NamedTuple):
@@ -113,9 +116,9 @@ class SalesModel:
         count = self.edit_counts[seller]
         return EditedStock(special=1, cakes=count if count % 2 else 0)
 
-    def record_data_loss(self, victim: str, lost_s: float) -> None:
+    def record_data_loss(self, victim: str, lost_s: float, *, waits_for_holder: bool) -> None:
         for order in self.orders:
-            order.may_be_lost |= may_be_lost(order, victim, lost_s)
+            order.may_be_lost |= may_be_lost(order, victim, lost_s, waits_for_holder=waits_for_holder)
 
     def record_theft(self, victim: str, sites: Collection[str]) -> None:
         """Until the keys are replaced, the other members' *sites* cannot tell a thief's answer from the seller's."""

@@ -39,7 +39,16 @@ def check_out(coop: Coop, order: Order) -> None:
         "max_total": {"minor": order.quantity * PRICE_MINOR, "currency": "EUR"},
     }
     body = {"orders": [cart], "customer": {"name": order.customer}, "access_token": _get_token(order)}
-    assert _visit(coop, order, "/api/v1/checkout", body), f"the site does not offer {order}"
+    with _note_confirmation(coop, order):
+        assert _visit(coop, order, "/api/v1/checkout", body), f"the site does not offer {order}"
+
+
+@contextmanager
+def _note_confirmation(coop: Coop, order: Order) -> Iterator[None]:
+    """Only a node that has waited in vain for a second may confirm an order that no holder has."""
+    started_s = coop.clock.monotonic_s()
+    yield
+    order.is_confirmed = coop.clock.monotonic_s() < started_s + 1
 
 
 @contextmanager
@@ -95,13 +104,14 @@ def sell_at_counter(coop: Coop, seller: Machine, *, copy: Machine | None = None,
     """Sell for cash, on the member's own machine or on a `copy` of it."""
     order = create_order(coop, seller, seller)
     order.is_on_fork = is_on_fork
-    view = (copy or seller).call(
-        "order.create",
-        items=[{"sku": BOX_SKU, "quantity": order.quantity}],
-        customer={"name": order.customer},
-        is_paid=True,
-        is_handed_over=True,
-    )
+    with _note_confirmation(coop, order):
+        view = (copy or seller).call(
+            "order.create",
+            items=[{"sku": BOX_SKU, "quantity": order.quantity}],
+            customer={"name": order.customer},
+            is_paid=True,
+            is_handed_over=True,
+        )
     assert view["status"] not in UNANSWERED_STATES, f"{order} is only {view['status']}"
     order.numbers = get_numbers(view)
 

@@ -29,7 +29,7 @@ from coopnode.common.i18n import Message
 from coopnode.governance.members.rpc_schemas import FollowOtherChain, GetKey, JoinCoop, RecoverKeys, RewindChain
 from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.recovery.rpc_schemas import AccidentCode, DiagnoseNode, NodeAccident, NodeDiagnosis
-from coopnode.node.rpc_schemas import DismissOtherCopy, GetStatus, MergeOtherCopy, SnapshotDatabase, TakeOverPublishing
+from coopnode.node.rpc_schemas import CopyShop, DismissOtherCopy, GetStatus, MergeOtherCopy, TakeOverPublishing
 
 CONTINUOUS_BACKUP = "backup"
 _WORKING_SHOP_CODES = ("outdated_copy", "conflicting_orders", "cut_off", "wrong_clock")
@@ -175,7 +175,9 @@ def _restore_shop(state: CliContext, options: RecoveryOptions) -> None:
     _require_stopped(state)
     source = options.source
     if source is None:
-        if is_interactive() and not click.confirm("Do you have your recovery sheet or a backup file?", True, err=True):
+        if is_interactive() and not click.confirm(
+            "Do you have your recovery sheet, or a backup file from release 0.3?", True, err=True
+        ):
             _recover_membership(state, replace(options, has_lost_sheet=True))
             return
         question = "A member's address, an invitation or the file (or nothing, to wait here for the members to connect)"
@@ -270,19 +272,21 @@ def _take_over(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
 
 
 def _add_orders(state: CliContext, options: RecoveryOptions, recovery_key: str | None = None) -> Sequence[str]:
-    from coopnode.node.backup import read_backup_info
+    from coopnode.node.backups import old_files
 
     question = "The other copy's data directory or backup file (or nothing, to use the continuous backup)"
     source = options.source or _ask(question, "--from", default="") or CONTINUOUS_BACKUP
     # The node knows who holds its backup, so a member's address means the same.
     if source == CONTINUOUS_BACKUP or source.startswith(("http://", "https://", "coopnode:")):
-        request = MergeOtherCopy(secret=recovery_key or str(click.prompt("Recovery key", hide_input=True, err=True)))
+        request = MergeOtherCopy(secret=recovery_key or backup_commands.prompt_recovery_key())
+    elif (path := Path(source).absolute()).is_file() and not old_files.is_old_file(path):
+        request = MergeOtherCopy(str(path), recovery_key or backup_commands.prompt_recovery_key())
     else:
-        path = Path(source).absolute()
-        is_encrypted = path.is_file() and read_backup_info(path).is_encrypted
+        is_encrypted = path.is_file() and old_files.needs_passphrase(path)
         request = MergeOtherCopy(str(path), prompt_passphrase() if is_encrypted else None)
     result = state.execute(request)
-    return [f"Added or updated {output.pluralize(len(result.orders), 'order')}.", *map(str, result.conflicts)]
+    findings = map(str, (*result.conflicts, *result.problems))
+    return [f"Added or updated {output.pluralize(len(result.orders), 'order')}.", *findings]
 
 
 def _reconnect(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
@@ -300,12 +304,12 @@ def _take_other_minutes(state: CliContext, options: RecoveryOptions) -> Sequence
 
 def _rewind(state: CliContext, request: RewindChain | FollowOtherChain) -> Path:
     """Discard blocks, and return the backup file that keeps them in case the operator was mistaken."""
-    from coopnode.node import backup
+    from coopnode.node.backups import files
 
-    with state.open_client() as client, backup.backup_lock(state.data_dir):
+    with state.open_client() as client, files.backup_lock(state.data_dir):
         state.data_dir.backups.mkdir(mode=0o700, exist_ok=True)
-        file = state.data_dir.backups / f"before-rewind-{backup.format_timestamp(Environment().now_ms())}.backup"
-        backup.write_backup(state.data_dir, client.execute(SnapshotDatabase()), file, Environment(), None)
+        file = state.data_dir.backups / f"before-rewind-{files.format_timestamp(Environment().now_ms())}.backup"
+        files.save_file(state.data_dir, client.execute(CopyShop()), file)
         try:
             client.execute(request)
         except NodeError:

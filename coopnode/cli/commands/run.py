@@ -114,20 +114,12 @@ def _run_node(data_dir: DataDirectory, overrides: dict[str, Any], *, with_stdin:
 
 
 def _prepare_start(data_dir: DataDirectory) -> str | None:
-    """Return the passphrase of the keys, after updating a copied data directory from the continuous backup."""
-    from coopnode.common.config import list_ignored_settings, load_config
+    """Return the passphrase of the keys, after noting whether the data directory is a copy."""
+    from coopnode.common.config import list_ignored_settings
 
     if names := list_ignored_settings(data_dir.config):
         output.print_note(f"These settings of a newer version are kept, but have no effect: {', '.join(names)}.")
     passphrase = get_key_passphrase(data_dir)
-    if data_dir.is_copy() and data_dir.database.exists() and not load_config(data_dir.config).database_url:
-        from coopnode.common.environment import Environment
-        from coopnode.node import backup, upgrade_backup
-
-        if notice := upgrade_backup.backup_before_upgrade(data_dir, passphrase, Environment()):
-            output.print_note(notice)
-        if previous := backup.update_copy(data_dir, passphrase, Environment()):
-            output.print_note(f"This copy of the shop was updated from its backup. The old database is in {previous}.")
     if data_dir.is_duplicate():  # The original may still sell, so go on as after a restore, with new numbers.
         data_dir.high_water.unlink(missing_ok=True)
     data_dir.record_origin()

@@ -13,6 +13,8 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any, TypeVar
 
+from msgspec.structs import replace
+
 from coopnode.common import config as config_module
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import PREVIOUS_PREFIX, DataDirectory, fsync_tree
@@ -27,9 +29,10 @@ from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members import founding
 from coopnode.governance.members.keys import get_recovery_sheet, recover_keys
 from coopnode.governance.members.rpc_schemas import CreateCoop, GetRecoverySheet, JoinCoop, RecoverKeys, RecoverySheet
-from coopnode.node import backup, registry
-from coopnode.node.backups import export, own_stores
+from coopnode.node import registry
+from coopnode.node.backups import files, old_files, own_stores, restore
 from coopnode.node.backups.rendezvous import HolderRendezvous
+from coopnode.node.backups.restore import RestoreOptions
 from coopnode.node.rpc_schemas import ProfileInput, SetProfile
 from coopnode.node.setup.draft import DraftKeys, SetupDraft, load_draft, save_draft
 from coopnode.p2p import join
@@ -109,51 +112,39 @@ class NodeBuilder:
         self._set_sheet(RecoverySheet(**{name: getattr(sheet, name) for name in RecoverySheet.__struct_fields__}))
 
     def restore(self, file: Path, passphrase: str | None) -> None:
-        """Prepare the node in a backup. It keeps this machine's address. Raises NodeError with the field."""
-
-        def check_key_passphrase(staging: DataDirectory) -> str | None:
+        """Prepare the node in a file from release 0.3, with this machine's address. Raises NodeError with the field."""
+        if not old_files.is_old_file(file):
+            reason = Message("This is not a backup file from release 0.3. Choose “Use your recovery sheet”.")
+            raise InvalidInputError(reason).for_field("backup")
+        with self._prepare():
             try:
-                keystore.load_keys(staging.keys, self._passphrase)
+                restore.restore_old_file(file, passphrase, self._staging, self.env)
+            except keystore.WrongPassphraseError as error:
+                raise InvalidInputError("The passphrase is wrong, or the file is damaged.").for_field(
+                    "passphrase"
+                ) from error
+            except (NodeError, StorageError) as error:
+                raise InvalidInputError("This file is not a complete coopnode backup.").for_field("backup") from error
+            try:
+                keystore.load_keys(self._staging.keys, self._passphrase)
             except keystore.WrongPassphraseError as error:
                 reason = Message(
                     "The keys in this backup have their own passphrase, which the node needs at every start. Put it "
                     "in COOPNODE_PASSPHRASE, run `coopnode run` again and repeat this step."
                 )
                 raise InvalidInputError(reason).for_field("backup") from error
-            return self._passphrase
-
-        if export.is_export(file):
-            raise InvalidInputError("This file is from another member. Choose “Use your recovery sheet”.").for_field(
-                "backup"
-            )
-        with self._prepare():
-            try:
-                backup.restore_backup(
-                    file, passphrase, self._staging, self.env, get_key_passphrase=check_key_passphrase
-                )
-            except keystore.WrongPassphraseError as error:
-                raise InvalidInputError("The passphrase is wrong, or the file is damaged.").for_field(
-                    "passphrase"
-                ) from error
-            except (NodeError, StorageError) as error:
-                if isinstance(error, NodeError) and error.field:
-                    raise
-                raise InvalidInputError("This file is not a complete coopnode backup.").for_field("backup") from error
             self._keep_local_settings()
 
-    def restore_from_sheet(
-        self, source: str, recovery_key: str, previous_key: str, rendezvous: HolderRendezvous
-    ) -> int:
-        """Prepare the whole shop from its continuous backup, and return its port. Raises NodeError with the field."""
+    def restore_from_sheet(self, source: str, options: RestoreOptions, rendezvous: HolderRendezvous) -> int:
+        """Prepare the whole shop from its backup, and return its port. Raises NodeError with the field."""
         with _blame("recovery_key"):
-            keystore.parse_recovery_key(recovery_key)
-        if previous_key:
+            keystore.parse_recovery_key(options.recovery_key)
+        if options.previous_key:
             with _blame("previous_key"):
-                keystore.parse_recovery_key(previous_key)
+                keystore.parse_recovery_key(options.previous_key)
         with self._prepare(), _blame("source"):
-            backup.restore_with_recovery_key(
-                source, recovery_key, self._staging, self.env, self._passphrase, None, previous_key, rendezvous
-            )
+            options = replace(options, key_passphrase=self._passphrase)
+            restore.restore_with_sheet(source, options, self._staging, self.env, rendezvous)
             # If the members have found the old port on this machine, the node must go on listening there.
             self._keep_local_settings(keeps_address=not rendezvous.was_dialed_directly)
             if source.startswith("/") and own_stores.is_backup_directory(Path(source)):
@@ -177,7 +168,7 @@ class NodeBuilder:
             result = context.write(finish, context)
         (self._staging.path / "lock").unlink()  # it would replace the lock that the caller holds
         self.data_dir.config.unlink(missing_ok=True)  # superseded by the prepared one
-        self.data_dir.commit_restore(f"{PREVIOUS_PREFIX}{backup.format_timestamp(self.env.now_ms())}")
+        self.data_dir.commit_restore(f"{PREVIOUS_PREFIX}{files.format_timestamp(self.env.now_ms())}")
         self.data_dir.setup_draft.unlink(missing_ok=True)
         return result
 

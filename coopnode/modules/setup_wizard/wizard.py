@@ -29,6 +29,7 @@ from coopnode.governance.members.recovery_sheet import render_recovery_sheet
 from coopnode.governance.members.rpc_schemas import RecoverySheet
 from coopnode.modules.setup_wizard.builder import NodeBuilder
 from coopnode.node.backups.rendezvous import HolderRendezvous, create_forwarding_routes
+from coopnode.node.backups.restore import RestoreOptions, SeveralBranchesError
 from coopnode.node.setup.draft import OwnerAccount, ShopDetails
 from coopnode.storage import Transaction
 from coopnode.web.admin import joining
@@ -150,8 +151,9 @@ class SetupWizard:
             form |= {name: getattr(draft.shop, name) for name in ShopDetails.__struct_fields__}
         return self._render(request, step, form, FormErrors())
 
-    def _render(self, request: web.Request, step: str, form: Form, errors: FormErrors) -> web.Response:
+    def _render(self, request: web.Request, step: str, form: Form, errors: FormErrors, **extra: object) -> web.Response:
         page = {
+            **extra,
             "step": step,
             "form": form,
             "errors": errors,
@@ -252,7 +254,8 @@ class SetupWizard:
 
         def restore(source: Path | str) -> int:
             previous_key = form.get("previous_key", "").strip()
-            return self._builder.restore_from_sheet(str(source), form.get("recovery_key", ""), previous_key, rendezvous)
+            options = RestoreOptions(form.get("recovery_key", ""), previous_key, branch=form.get("branch", ""))
+            return self._builder.restore_from_sheet(str(source), options, rendezvous)
 
         upload = (await read_posted_form(request)).get_file("file")
         if isinstance(upload, web.FileField):
@@ -273,7 +276,9 @@ class SetupWizard:
         with errors.catch():
             port = restore.task.result()
         if errors:
-            return self._render(request, "sheet", restore.form, errors)
+            cause = getattr(restore.task.exception(), "__cause__", None)
+            branches = cause.branches if isinstance(cause, SeveralBranchesError) else {}
+            return self._render(request, "sheet", restore.form, errors, branches=branches)
         has_moved = restore.rendezvous.was_dialed_directly and port not in (0, request.url.port)
         admin_url = str(request.url.origin().with_port(port) / "admin") if has_moved else "/admin"
         return await self._install(request, self._draft.owner, admin_url)

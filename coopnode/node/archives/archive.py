@@ -104,7 +104,6 @@ def import_node(file: Path, code: str, data_dir: DataDirectory, max_disk_mb: int
             extract_archive(decryptor, staging.path, max_disk_mb=max_disk_mb)
         end_sessions(staging)
         _install_files(staging.path, data_dir)
-        data_dir.record_origin(is_copy=True)
     finally:
         shutil.rmtree(staging.path, ignore_errors=True)
 

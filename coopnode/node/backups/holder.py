@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import re
 import threading
 from collections.abc import Collection
 from contextlib import suppress
@@ -10,35 +12,35 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
+from coopnode.node.backups.records import MIN_FREE_BYTES
 from coopnode.node.backups.stores import (
-    GENERATION_MS,
-    MAX_GENERATIONS,
+    CHAIN_MS,
+    HOLDER_VERSION,
+    MAX_LOGS,
     MAX_SEARCHED_MEMBERS,
-    GenerationDirectory,
     HolderListing,
-    StoredGeneration,
+    LogDirectory,
     StoreError,
-    StoreRefusedError,
-    get_era,
     rank_holders,
 )
 from coopnode.node.rpc_schemas import ExportHeldBackup, HeldBackup
+from coopnode.p2p.connection import PeerConnection
+from coopnode.protocol.backups import NAME_PATTERN, get_era
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import MAX_ENDPOINTS
+from coopnode.protocol.p2p.backup_messages import AppendOutcome, BackupRequest, BackupResponse
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 
 MAX_OWNERS = 12
-MIN_FREE_BYTES = 200_000_000
-"""Others' backups must not take the room that this shop needs to trade."""
 
 _lock = threading.Lock()
 
 
-def get_directory(data_dir: DataDirectory, owner_id: bytes) -> GenerationDirectory:
+def get_directory(data_dir: DataDirectory, owner_id: bytes) -> LogDirectory:
     """Return where a member's backups are kept. A restore of this node leaves them in place."""
-    return GenerationDirectory(data_dir.held_backups / owner_id.hex())
+    return LogDirectory(data_dir.held_backups / owner_id.hex())
 
 
 def list_held(tx: Transaction, context: NodeContext) -> list[HeldBackup]:
@@ -46,7 +48,7 @@ def list_held(tx: Transaction, context: NodeContext) -> list[HeldBackup]:
     names = context.get_trading_names(tx) if context.membership else None
     held = []
     for owner_id in _list_owners(context.data_dir):
-        size = sum(stored.size for stored in get_directory(context.data_dir, owner_id).list_generations())
+        size = sum(get_directory(context.data_dir, owner_id).get_sizes().values())
         if size and names is not None:
             held.append(HeldBackup(owner_id.hex(), names.get_name(owner_id), size))
     return sorted(held, key=lambda backup: backup.name.casefold())
@@ -66,50 +68,65 @@ def find_held(tx: Transaction, context: NodeContext, request: ExportHeldBackup) 
     return matches[0]
 
 
-def build_listing(
-    tx: Transaction, context: NodeContext, owner_id: bytes, before_ms: int, kept: Collection[str] = ()
-) -> HolderListing:
-    """Return what this node holds for a member, and who else may. A member who asks has not abandoned it."""
-    directory = get_directory(context.data_dir, owner_id)
-    with _lock, suppress(OSError):  # A full disk must not hold up a restore.
-        directory.claim(context.get_confirmed_time_ms(), kept)
+def build_listing(tx: Transaction, context: NodeContext, owner_id: bytes, before_ms: int) -> HolderListing:
+    """Return what this node holds for a member, and who else may."""
     ranked = rank_holders(tx, context.require_membership().roster, owner_id, MAX_SEARCHED_MEMBERS)
     members = [
         (member_id, [address.url for address in addresses[:MAX_ENDPOINTS]]) for member_id, addresses in ranked.items()
     ]
-    return HolderListing(directory.list_generations(before_ms), members)
+    logs = get_directory(context.data_dir, owner_id).list_logs(before_ms)
+    return HolderListing(logs, members, HOLDER_VERSION, takes_backups=not context.is_tenant)
 
 
-def append(context: NodeContext, owner_id: bytes, name: str, offset: int, data: bytes, *, is_complete: bool) -> None:
-    """Extend a member's backup. Raises StoreRefusedError or OSError without room, StoreError for a wrong offset."""
+def append(context: NodeContext, owner_id: bytes, name: str, offset: int, data: bytes) -> AppendOutcome:
+    """Extend a member's log. Blocks until the data is durable."""
     directory = get_directory(context.data_dir, owner_id)
-    era, quota = (
-        context.require_membership().identities[owner_id].current.era,
-        context.config.backup_quota_mb * 1_000_000,
-    )
-    if get_era(name) != era:
-        raise StoreError("the name is not of the member's current era")
+    era = context.require_membership().identities[owner_id].current.era
+    if not re.fullmatch(NAME_PATTERN, name) or get_era(name) != era:
+        return AppendOutcome.CONFLICT
 
-    def is_over(generations: list[StoredGeneration], shares: int) -> bool:
-        size = sum(stored.size for stored in generations) + len(data)
-        return size > shares * quota or (not offset and len(generations) >= shares * MAX_GENERATIONS)
+    def is_over(sizes: Collection[int], shares: int) -> bool:
+        has_no_room = sum(sizes) + len(data) > shares * context.config.backup_quota_mb * 1_000_000
+        return has_no_room or (not offset and len(sizes) >= shares * MAX_LOGS)
 
-    with _lock:
-        generations = directory.list_generations()
-        if (
-            context.is_tenant
-            # A recovery gets a quota of its own, because a thief may have used up the previous one.
-            or is_over([stored for stored in generations if get_era(stored.name) == era], 1)
-            or is_over(generations, 2)
-            or context.data_dir.get_free_bytes() < MIN_FREE_BYTES
-            or (not generations and len(_list_owners(context.data_dir)) >= MAX_OWNERS)
-        ):
-            raise StoreRefusedError
-        directory.append(name, offset, data, context.get_confirmed_time_ms(), is_complete=is_complete)
+    try:
+        with _lock:
+            sizes = directory.get_sizes()
+            if (
+                context.is_tenant
+                # A recovery gets a quota of its own, because a thief may have used up the previous one.
+                or is_over([size for other, size in sizes.items() if get_era(other) == era], 1)
+                or is_over(sizes.values(), 2)
+                or context.data_dir.get_free_bytes() < MIN_FREE_BYTES
+                or (not sizes and len(_list_owners(context.data_dir)) >= MAX_OWNERS)
+            ):
+                return AppendOutcome.FULL
+            directory.append(name, offset, data, context.get_confirmed_time_ms())
+    except StoreError:
+        return AppendOutcome.CONFLICT
+    except OSError:
+        return AppendOutcome.FULL
+    return AppendOutcome.STORED
+
+
+async def serve_append(context: NodeContext, connection: PeerConnection, request: BackupRequest) -> BackupResponse:
+    """Like `append`, for a request on a member's gossip connection."""
+    assert connection.peer is not None
+    outcome = await asyncio.to_thread(append, context, connection.peer, request.log, request.offset, request.data)
+    return BackupResponse(request.request, outcome.value)
+
+
+def retire(context: NodeContext, owner_id: bytes, names: Collection[str]) -> None:
+    """Retire exactly these logs of a member, who thereby shows that they need the others."""
+    directory = get_directory(context.data_dir, owner_id)
+    now_ms = context.get_confirmed_time_ms()
+    with _lock, suppress(OSError):  # The owner repeats it every hour.
+        directory.retire(lambda stored: stored.name in names, now_ms)
+        directory.claim(now_ms)
 
 
 def prune(tx: Transaction, context: NodeContext) -> None:
-    """Retire the generations that their owners have abandoned, and delete those whose retention has ended."""
+    """Retire the logs that their owners have abandoned, and delete those whose retention has ended."""
     if context.is_clock_ahead() or not context.publisher.is_confirmed:
         return  # the date or the roster may be wrong
     now_ms, state = context.env.now_ms(), context.require_membership().roster
@@ -123,10 +140,14 @@ def prune(tx: Transaction, context: NodeContext) -> None:
         with _lock:
             directory = get_directory(context.data_dir, owner_id)
             if not state.is_member(owner_id):
-                directory.retire(now_ms, now_ms)
-            elif directory.get_claimed_ms() < heard_ms - GENERATION_MS:  # An owner whose backup is paused still asks.
-                directory.retire(heard_ms - GENERATION_MS, now_ms)
+                _retire_older(directory, now_ms + 1, now_ms)
+            elif directory.get_claimed_ms() < heard_ms - CHAIN_MS:  # as it always is with release 0.3
+                _retire_older(directory, heard_ms - CHAIN_MS, now_ms)
             directory.prune(now_ms)
+
+
+def _retire_older(directory: LogDirectory, created_before_ms: int, now_ms: int) -> None:
+    directory.retire(lambda stored: bool(stored.retired_ms) or stored.created_ms < created_before_ms, now_ms)
 
 
 def _list_owners(data_dir: DataDirectory) -> list[bytes]:

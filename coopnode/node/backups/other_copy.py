@@ -8,21 +8,21 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import AsyncExitStack, closing
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.core import catalog_history, fork_report, keystore
+from coopnode.common.i18n import Message
+from coopnode.core import catalog_history, fork_report
 from coopnode.core.catalog_merge import BranchDownload
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import OWN_STREAMS
 from coopnode.core.rpc import mutation
-from coopnode.node import backup
-from coopnode.node.backups import restore, status
-from coopnode.node.backups.writer import account_for_generations, load_state, supersede_generations
+from coopnode.node.backups import old_files, own_backup, restore, state, status
 from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.rpc_schemas import DismissOtherCopy, MergeOtherCopy, MergeResult
 from coopnode.p2p.request_handlers import handle_request
@@ -42,61 +42,86 @@ from coopnode.storage.image_store import ImageStore
 if TYPE_CHECKING:
     from coopnode.node.runtime import NodeRuntime
 
+_COPY_PREFIX = "copy"
+
 
 def merge_offline(context: NodeContext, request: MergeOtherCopy) -> MergeResult:
     """Run the operation while no node is running. Raises NodeError or StorageError."""
-    with _use_scratch(context):
-        _unpack(context, request)
-        return context.write_offline(merge_unpacked, context, request)
+    with own_backup.use_scratch(context):
+        problems = _unpack(context, request)
+        return replace(context.write_offline(merge_unpacked, context, request), problems=problems)
 
 
 async def merge_on_node(node: NodeRuntime, request: MergeOtherCopy) -> MergeResult:
     """Run the operation on a running node, which goes on selling. Raises NodeError or StorageError."""
-    with _use_scratch(node.context):
-        await asyncio.to_thread(_unpack, node.context, request)
-        return await node.transact(request)
+    with own_backup.use_scratch(node.context):
+        problems = await asyncio.to_thread(_unpack, node.context, request)
+        return replace(await node.transact(request), problems=problems)
 
 
-@contextmanager
-def _use_scratch(context: NodeContext) -> Iterator[None]:
+def _unpack(context: NodeContext, request: MergeOtherCopy) -> list[Message]:
+    """Put a data directory for each copy into the scratch directory, and return what could not be read."""
     context.require_member()
-    scratch = context.data_dir.other_copies
-    with backup.backup_lock(context.data_dir):
-        shutil.rmtree(scratch, ignore_errors=True)
-        scratch.mkdir(mode=0o700)
-        try:
-            yield
-        finally:
-            shutil.rmtree(scratch, ignore_errors=True)
-
-
-def _unpack(context: NodeContext, request: MergeOtherCopy) -> None:
-    """Put a data directory for each copy into the scratch directory."""
-    if not request.path:
-        if context.config.database_url:
-            raise InvalidInputError("This shop's data is in PostgreSQL, which other members do not back up.")
-        seed = keystore.parse_recovery_key(request.secret or "")
-        asyncio.run(restore.rebuild_other_branches(context, seed, context.data_dir.other_copies))
-        return
-    if context.is_tenant:
-        raise InvalidInputError("A hosted shop cannot read its host's files. Use your recovery sheet instead.")
     source = DataDirectory(Path(request.path))
-    target = DataDirectory(context.data_dir.other_copies / "copy")
-    target.create()
-    if source.path.is_file():
-        backup.extract_backup(source.path, request.secret, target)
-    elif not source.database.is_file():
-        raise InvalidInputError("{path} is neither a data directory nor a backup file.", path=request.path)
-    elif SocketRpcClient.find(source) is not None:
-        raise NodeError("The node in {path} is running. Stop it first: `coopnode stop`.", path=source.path)
+    target = DataDirectory(context.data_dir.other_copies / _COPY_PREFIX)
+    problems = []
+    if request.path and context.is_tenant:
+        raise InvalidInputError("A hosted shop cannot read its host's files. Use your recovery sheet instead.")
+    if not request.path and context.config.database_url:
+        raise InvalidInputError("This shop's data is in PostgreSQL, which other members do not back up.")
+    if not request.path or (source.path.is_file() and not old_files.is_old_file(source.path)):
+        problems = asyncio.run(_rebuild_branches(context, request))
+    elif source.path.is_file():
+        target.create()
+        old_files.extract(source.path, request.secret, target)
     else:
-        for suffix in ("", "-wal"):
-            if (file := source.path / f"{source.database.name}{suffix}").exists():
-                shutil.copyfile(file, target.path / file.name)
-        ImageStore(target.images).import_own_images(ImageStore(source.images))
-    with closing(open_database(target.database)) as database:  # migrates a copy from an earlier release
-        if not database.read(_is_same_shop, context):
-            raise InvalidInputError("{path} is not a copy of this shop. Nothing was changed.", path=request.path)
+        _copy_data_directory(source, target)
+    for copy in _list_copies(context) if request.path else ():
+        with closing(open_database(copy.database)) as database:  # migrates a copy from an earlier release
+            if not database.read(_is_same_shop, context):
+                raise InvalidInputError("{path} is not a copy of this shop. Nothing was changed.", path=request.path)
+    return problems
+
+
+def _list_copies(context: NodeContext) -> list[DataDirectory]:
+    return [DataDirectory(path) for path in sorted(context.data_dir.other_copies.glob(f"{_COPY_PREFIX}*"))]
+
+
+def _copy_data_directory(source: DataDirectory, target: DataDirectory) -> None:
+    if not source.database.is_file():
+        raise InvalidInputError("{path} is neither a data directory nor a backup file.", path=source.path)
+    if SocketRpcClient.find(source) is not None:
+        raise NodeError("The node in {path} is running. Stop it first: `coopnode stop`.", path=source.path)
+    target.create()
+    for suffix in ("", "-wal"):
+        if (file := source.path / f"{source.database.name}{suffix}").exists():
+            shutil.copyfile(file, target.path / file.name)
+    ImageStore(target.images).import_own_images(ImageStore(source.images))
+
+
+async def _rebuild_branches(context: NodeContext, request: MergeOtherCopy) -> list[Message]:
+    """Rebuild a backup file, or else the branches of the continuous backup that this shop's database lacks."""
+    reader = own_backup.create_reader(context, request.secret or "")
+    async with AsyncExitStack() as resources:
+        if request.path:
+            await restore.add_own_storage(reader, request.path, context.env)
+            branches = await reader.find_branches()
+        else:
+            await resources.enter_async_context(own_backup.connect_stores(reader, context))
+            branches = await reader.find_branches(context.database.read(state.load_state).known_sizes)
+        for number, branch in enumerate(branches):
+            is_complete = await reader.complete(branch)
+            with closing(open_database(branch.data_dir.database)) as database:
+                # Its holders must keep a branch of which something is still missing.
+                database.write(state.account_for_generations, reader.empty_sizes | branch.sizes if is_complete else {})
+            branch.data_dir.path.rename(context.data_dir.other_copies / f"{_COPY_PREFIX}{number}")
+    if not branches:
+        raise NodeError(
+            "No backup of another copy was found, and nothing was changed. {problems} Check the recovery key, or "
+            "try again when more members' nodes are running.",
+            problems=restore.format_problems(reader.downloader.problems),
+        )
+    return reader.downloader.problems
 
 
 def _is_same_shop(source: Transaction, context: NodeContext) -> bool:
@@ -110,8 +135,7 @@ def _is_same_shop(source: Transaction, context: NodeContext) -> bool:
 def merge_unpacked(tx: Transaction, context: NodeContext, request: MergeOtherCopy) -> MergeResult:
     """Merge the copies in the scratch directory, all or nothing."""
     orders: set[bytes] = set()
-    for path in sorted(context.data_dir.other_copies.iterdir()):
-        copy = DataDirectory(path)
+    for copy in _list_copies(context):
         ImageStore(context.data_dir.images).import_own_images(ImageStore(copy.images))
         with open_read_only(copy.database) as source:
             try:
@@ -125,8 +149,6 @@ def merge_unpacked(tx: Transaction, context: NodeContext, request: MergeOtherCop
             if request.path:  # A branch of the continuous backup may be a thief's.
                 _adopt_missing_settings(tx, source)
             _update_report(tx, context, source)
-    if not request.path:
-        tx.meta.set_int(status.BRANCHES_MERGED_KEY, context.env.now_ms())
     context.process_pending(tx)
     return MergeResult(sorted(order_id.hex() for order_id in orders), list(status.describe_conflicts(tx)))
 
@@ -161,23 +183,20 @@ def _merge_catalog(tx: Transaction, context: NodeContext, source: Transaction, h
 
 def _update_report(tx: Transaction, context: NodeContext, source: Transaction) -> None:
     """Stop reporting another copy if *source* is that copy, rather than an old backup."""
-    generations = load_state(source).known_sizes
-    account_for_generations(tx, generations)  # a holder may not have shown them yet
+    sizes = state.load_state(source).known_sizes
+    state.account_for_generations(tx, sizes)  # a holder may not have shown them yet
     # The continuous backup is some seconds behind the catalog.
     covered_ms = max((head.version.rev // 1_000 + MINUTE_MS for head in _list_heads(source, context)), default=0)
     with fork_report.edit_report(tx) as report:
-        if report.newer_backups and generations.keys() >= set(report.newer_backups):
-            supersede_generations(tx, report.newer_backups)
-            report.newer_backups = []
+        report.newer_backups = {name: size for name, size in report.newer_backups.items() if size > sizes.get(name, 0)}
         if covered_ms >= report.other_copy_ms:
             report.forget_other_copy()
 
 
 def dismiss_other_copy(tx: Transaction, context: NodeContext, request: DismissOtherCopy) -> None:
-    """Stop reporting another copy and its conflicts. The continuous backup goes on, and supersedes that copy's."""
-    supersede_generations(tx, fork_report.load_report(tx).newer_backups)
+    """Stop reporting another copy and its conflicts, and let the holders delete its branch of the backup."""
+    state.account_for_generations(tx, fork_report.load_report(tx).newer_backups)
     fork_report.clear_report(tx)
-    tx.meta.set_int(status.BRANCHES_MERGED_KEY, context.env.now_ms())
 
 
 OPERATIONS = (

@@ -16,43 +16,45 @@ from coopnode.node.backups.stores import (
     REQUEST_TIMEOUT_S,
     RETENTION_MS,
     BackupStore,
-    GenerationDirectory,
-    StoredGeneration,
+    LogDirectory,
+    StoredLog,
     StoreError,
 )
 from coopnode.protocol.backups import NAME_PATTERN
 
 T = TypeVar("T")
-_FOLDER_PREFIX = "continuous-"
+FOLDER_PREFIX = "continuous-"
 _MAX_FOLDER_DEPTH = 2
-_OBJECT_NAME = re.compile(f"({NAME_PATTERN})/([0-9]{{16}}|complete)")
+_OBJECT_NAME = re.compile(f"({NAME_PATTERN})/([0-9]{{16}}|retired)")
 
 
 class DirectoryStore:
     """A `BackupStore` in a directory of the operator's choice."""
 
-    def __init__(self, root: Path, folder: str, now_ms: Callable[[], int]) -> None:
-        self.label, self._directory, self._now_ms = str(root), GenerationDirectory(root / folder), now_ms
+    takes_backups = True
 
-    async def list_generations(self, before_ms: int = 0) -> list[StoredGeneration]:
+    def __init__(self, root: Path, folder: str, now_ms: Callable[[], int]) -> None:
+        self.label, self._directory, self._now_ms = str(root), LogDirectory(root / folder), now_ms
+
+    async def list_logs(self, before_ms: int = 0) -> list[StoredLog]:
         """See `BackupStore`."""
-        return await self._run(lambda: self._directory.list_generations(before_ms))
+        return await self._run(lambda: self._directory.list_logs(before_ms))
 
     async def read(self, name: str, offset: int, size: int) -> bytes:
         """See `BackupStore`."""
         return await self._run(lambda: self._directory.read(name, offset, size))
 
-    async def append(self, name: str, offset: int, data: bytes, *, is_complete: bool) -> None:
+    async def append(self, name: str, offset: int, data: bytes) -> None:
         """See `BackupStore`."""
-        await self._run(lambda: self._directory.append(name, offset, data, self._now_ms(), is_complete=is_complete))
+        await self._run(lambda: self._directory.append(name, offset, data, self._now_ms()))
 
-    async def prune(self, kept: Collection[str] = ()) -> None:
+    async def retire(self, names: Collection[str]) -> None:
         """See `BackupStore`."""
-        if not kept:
-            await self._run(lambda: self._directory.prune(self._now_ms()))
+        await self._run(lambda: self._directory.retire(lambda stored: stored.name in names, self._now_ms()))
+        await self._run(lambda: self._directory.prune(self._now_ms()))
 
     async def list_folders(self) -> list[str]:
-        """Return the folders with generations, whatever their names: a holder's may have been copied here."""
+        """Return the folders with logs, whatever their names: a holder's may have been copied here."""
         root = self._directory.path.parent
 
         def find() -> list[str]:
@@ -72,21 +74,23 @@ class DirectoryStore:
 class S3Store:
     """A `BackupStore` at `https://KEY:SECRET@host/bucket/prefix`. Each append is an object named after its offset."""
 
+    takes_backups = True
+
     def __init__(self, url: str, folder: str, now_ms: Callable[[], int]) -> None:
         self._url, self._now_ms = URL(url), now_ms
         self._bucket, *parts = self._url.path.strip("/").split("/")
         self._root = "".join(f"{part}/" for part in parts)
         self._prefix, self.label = f"{self._root}{folder}/", str(self._url.with_user(None))
         self._sizes: dict[str, dict[int, int]] = {}
-        """Generation -> offset -> size of each object."""
-        self._completed_ms: dict[str, int] = {}
+        """Log -> offset -> size of each object."""
+        self._retired_ms: dict[str, int] = {}
 
-    async def list_generations(self, before_ms: int = 0) -> list[StoredGeneration]:
+    async def list_logs(self, before_ms: int = 0) -> list[StoredLog]:
         """See `BackupStore`."""
         return await self._run(lambda: self._list(before_ms))
 
     async def read(self, name: str, offset: int, size: int) -> bytes:
-        """See `BackupStore`. Call `list_generations` first."""
+        """See `BackupStore`. Call `list_logs` first."""
         sizes = self._sizes.get(name, {})
         starts = [start for start in sizes if offset - sizes[start] < start < offset + size]
         data = await self._run(
@@ -96,50 +100,55 @@ class S3Store:
         )
         return data[offset - min(starts, default=0) :][:size]
 
-    async def append(self, name: str, offset: int, data: bytes, *, is_complete: bool) -> None:
+    async def append(self, name: str, offset: int, data: bytes) -> None:
         """See `BackupStore`."""
         await self._put(f"{name}/{offset:016}", data)
         self._sizes.setdefault(name, {})[offset] = len(data)
-        if is_complete and name not in self._completed_ms:
-            await self._put(f"{name}/complete", b"")
-            self._completed_ms[name] = self._now_ms()
 
-    async def prune(self, kept: Collection[str] = ()) -> None:
-        """See `BackupStore`. Call `list_generations` first."""
-        if kept:
-            return
-        cutoff_ms = self._now_ms() - RETENTION_MS
-        oldest_kept = max((name for name, time_ms in self._completed_ms.items() if time_ms <= cutoff_ms), default="")
-        for name in [name for name in self._sizes if name < oldest_kept]:
-            await self._run(partial(self._delete, name))
+    async def retire(self, names: Collection[str]) -> None:
+        """See `BackupStore`. An empty object marks a log as retired."""
+        for name in set(names) - self._retired_ms.keys():
+            await self._put(f"{name}/retired", b"")
+            self._retired_ms[name] = self._now_ms()
+        for name, retired_ms in list(self._retired_ms.items()):
+            if name not in names:
+                await self._run(partial(self._delete, f"{name}/retired"))
+                del self._retired_ms[name]
+            elif retired_ms <= self._now_ms() - RETENTION_MS:
+                await self._run(partial(self._delete, f"{name}/"))
 
     async def list_folders(self) -> list[str]:
         """Return the folders of all members that use this URL."""
-        items = await self._run(lambda: list(self._client.list_objects(self._bucket, self._root + _FOLDER_PREFIX)))
+        items = await self._run(lambda: list(self._client.list_objects(self._bucket, self._root + FOLDER_PREFIX)))
         return [item.object_name.removeprefix(self._root).rstrip("/") for item in items]
 
-    def _list(self, before_ms: int) -> list[StoredGeneration]:
-        self._sizes, self._completed_ms, created_ms = {}, {}, dict[str, int]()
+    def _list(self, before_ms: int) -> list[StoredLog]:
+        self._sizes = {}
+        self._retired_ms = {}
+        times_ms: dict[str, list[int]] = {}
         for item in self._client.list_objects(self._bucket, self._prefix, recursive=True):
             if match := _OBJECT_NAME.fullmatch(item.object_name.removeprefix(self._prefix)):
                 name, time_ms = match[1], int(item.last_modified.timestamp() * 1_000)
-                created_ms.setdefault(name, time_ms)
-                if match[2] == "complete":
-                    self._completed_ms[name] = time_ms
+                if match[2] == "retired":
+                    self._retired_ms[name] = time_ms
                 elif not 0 < before_ms <= time_ms:
                     self._sizes.setdefault(name, {})[int(match[2])] = item.size
-        generations = []
+                    times_ms.setdefault(name, []).append(time_ms)
+        logs = []
         for name, sizes in self._sizes.items():
             end = 0
             while sizes.get(end):  # up to a missing object, which is then sent again
                 end += sizes[end]
-            generations.append(StoredGeneration(name, end, created_ms[name], name in self._completed_ms))
-        return generations
+            retired_ms = self._retired_ms.get(name, 0)
+            logs.append(
+                StoredLog(name, end, min(times_ms[name]), retired_ms=retired_ms, updated_ms=max(times_ms[name]))
+            )
+        return logs
 
-    def _delete(self, name: str) -> None:
+    def _delete(self, prefix: str) -> None:
         from minio.deleteobjects import DeleteObject
 
-        items = self._client.list_objects(self._bucket, f"{self._prefix}{name}/", recursive=True)
+        items = self._client.list_objects(self._bucket, self._prefix + prefix, recursive=True)
         # A bucket that forbids deletion expires objects by its own rules, so errors are no reason to stop.
         list(self._client.remove_objects(self._bucket, (DeleteObject(item.object_name) for item in items)))
 
@@ -167,12 +176,12 @@ class S3Store:
 
 def open_store(location: str, member_id: bytes, now_ms: Callable[[], int]) -> BackupStore:
     """Return a member's store in a directory or at an S3 URL."""
-    return _open(location, _FOLDER_PREFIX + member_id.hex(), now_ms)
+    return _open(location, FOLDER_PREFIX + member_id.hex(), now_ms)
 
 
 def is_backup_directory(path: Path) -> bool:
     """Return whether a node has been backing up to *path*, which is not so for a folder from a holder."""
-    return any(path.glob(f"{_FOLDER_PREFIX}*"))
+    return any(path.glob(f"{FOLDER_PREFIX}*"))
 
 
 async def list_stores(location: str, now_ms: Callable[[], int]) -> list[BackupStore]:

@@ -1,231 +1,226 @@
-"""Rebuilds a data directory from the best copy that the stores have. Nothing that a store says is trusted."""
+"""Rebuilds each branch of a shop's history as a data directory. Nothing that a store says is trusted."""
 
 from __future__ import annotations
 
-import re
 import shutil
 import tempfile
 import zlib
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import aclosing, suppress
-from typing import IO
-
-import msgpack
-from msgspec import Struct
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field
+from pathlib import Path
 
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message
 from coopnode.core.keystore import MemberKeys
-from coopnode.node.backups.records import (
-    SETTINGS_FILES,
-    BackupRecord,
-    CommitRecord,
-    FileRecord,
-    SnapshotRecord,
-    unpack_records,
-)
-from coopnode.node.backups.status import format_before_option
-from coopnode.node.backups.stores import GENERATION_MS, BackupStore, StoredGeneration, StoreError, iter_entries
-from coopnode.node.backups.writer import UNLIMITED_SIZE
-from coopnode.protocol.backups import (
-    BackupEntry,
-    GenerationSecret,
-    LogPosition,
-    decrypt_entry,
-    parse_name,
-    unwrap_start,
-)
-from coopnode.protocol.crypto.identity import MemberIdentity
-from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.node.backups import records
+from coopnode.node.backups.download import LogDownloader
+from coopnode.node.backups.records import BackupRecord, CommitRecord, FileRecord, GenerationRecord, SnapshotRecord
+from coopnode.node.backups.state import merge_sizes
+from coopnode.protocol import backups
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import RejectedValueError, StorageError, StorageUnavailableError, open_database
 from coopnode.storage.change_log import ChangeLog, RowChange
 from coopnode.storage.database import IncompatibleSchemaError
 from coopnode.storage.image_store import OWN_DIRECTORY, get_image_path
 from coopnode.storage.snapshot import open_for_replay
+from coopnode.storage.tables.orders import OrderFilter
 
-MAX_SKIPPED_GENERATIONS = 100_000
-"""Bounds the hashing that a forged name can cause."""
-
-
-_MAX_TIME_MS = 2**47
+_UNREADABLE_ERRORS = (ValueError, KeyError, zlib.error, StorageError, RejectedValueError)
+_NO_KEYS = MemberKeys(b"", b"", ())
 
 
-class StoredCopy(Struct, frozen=True):
-    """One store's copy of a generation."""
+@dataclass
+class BackupBranch:
+    """The state of the shop at the last commit of one generation."""
 
-    store: BackupStore
-    stored: StoredGeneration
-
-
-class RebuiltShop(Struct, frozen=True):
-    """The result of applying a generation."""
-
-    time_ms: int
-    """The time of the last commit."""
-    keys: MemberKeys | None
-    """Without their seeds. None if changes were applied to a backup file."""
-
-
-class FileBase(Struct, frozen=True):
-    """What a restored backup file contributes to reading the backups made after it."""
-
+    name: str
+    """That generation's name."""
     data_dir: DataDirectory
-    secret: GenerationSecret
-    positions: dict[str, LogPosition]
-    seq: int
+    """It lacks the images and documents until `BackupReader.complete`."""
+    keys: MemberKeys = _NO_KEYS
+    """Without their seeds."""
+    is_single_copy: bool = False
+    time_ms: int = 0
+    """The time of that commit."""
+    sizes: dict[str, int] = field(default_factory=dict)
+    """The generations whose changes it includes, with its own, and up to which size."""
+    packs: dict[str, int] = field(default_factory=dict)
+    order_count: int = 0
 
-    def can_open(self, name: str) -> bool:
-        """Return whether a generation is not older than the file."""
-        return name in self.positions or 0 <= parse_name(name)[1] - self.secret.number < MAX_SKIPPED_GENERATIONS
+    @property
+    def short_name(self) -> str:
+        """What the operator calls it."""
+        return self.name.rpartition("-")[2]
 
 
 class BackupReader:
-    """Reads one member's backups, with recovery seeds or onward from a backup file."""
+    """Reads one member's backups.
 
-    def __init__(
-        self, access: Sequence[bytes] | FileBase, identity: MemberIdentity | None, before_ms: int | None
-    ) -> None:
-        """Without *identity*, any signer counts; only this member knows the key to encrypt to."""
-        self._access, self.identity, self.before_ms = access, identity, before_ms or 0
-        self.copies: list[StoredCopy] = []
-        self._verified_sizes: dict[str, int] = {}
-        """How much of each generation has been read."""
-        self.problems: list[Message] = []
-        """What the operator should know about the stores."""
+    Args:
+        downloader: Has the stores. More may be added between calls.
+        seeds: The recovery keys to try.
+        before_ms: Unless it is None, later commits are left out.
+    """
 
-        self.notes: list[Message] = []
+    def __init__(self, downloader: LogDownloader, seeds: Sequence[bytes], before_ms: int | None) -> None:
+        self.downloader = downloader
+        self.before_ms = before_ms or 0
+        self.empty_sizes: dict[str, int] = {}
+        """Up to where generations end in an unfinished commit, which is nothing that a restore could miss."""
+        self._seeds = seeds
+        self._branches: dict[str, BackupBranch] = {}
 
-    def get_accounted_sizes(self) -> dict[str, int]:
-        """Return how much of each generation was read, or was left out on purpose."""
-        return {copy.stored.name: UNLIMITED_SIZE for copy in self.copies} if self.before_ms else self._verified_sizes
+    async def find_branches(self, known_sizes: Mapping[str, int] | None = None) -> list[BackupBranch]:
+        """Rebuild the generations that no other continues, and return them newest first. Raises OSError.
 
-    def report(self, place: str, reason: object) -> None:
-        """Note that a store could not be used."""
-        self.problems.append(Message("Could not use the backup at {place}: {reason}.", place=place, reason=reason))
+        Those that go no further than *known_sizes* are left out.
+        """
+        for name in sorted(self.downloader.list_names(), reverse=True):
+            if backups.is_pack(name):
+                continue
+            covered = [(known_sizes or {}).get(name, 0)]
+            covered += (self._get_covered_size(branch, name) for branch in self._branches.values())
+            if await self.downloader.has_entry(name, max(covered)) and (branch := await self._rebuild(name)):
+                self._branches[name] = branch
+        branches = [branch for branch in self._branches.values() if not self._is_outdated_copy(branch)]
+        leaves = [branch for branch in branches if not any(self._is_continued(branch, other) for other in branches)]
+        return sorted(leaves or branches, key=lambda branch: branch.time_ms, reverse=True)
 
-    async def rebuild(self, target: DataDirectory) -> RebuiltShop | None:
-        """Fill the new directory *target*, or return None if no generation can be read. Raises OSError."""
-        copies = [copy for copy in self.copies if copy.stored.size]
-        copies.sort(key=lambda copy: (copy.stored.is_complete, copy.stored.name, copy.stored.size), reverse=True)
-        for name in dict.fromkeys(copy.stored.name for copy in copies):
-            shutil.rmtree(target.path, ignore_errors=True)
-            target.create()
-            with tempfile.TemporaryFile(dir=target.path) as file:
-                await self._download(name, [copy for copy in copies if copy.stored.name == name], file)
-                if file.tell() and (shop := self._apply(name, file, target)):
-                    self._note_early_restart(name, copies)
-                    return shop
-        return None
+    def _get_covered_size(self, branch: BackupBranch, name: str) -> int:
+        # A generation cannot include what arrived after its own end, whatever a thief has made it say.
+        updated_ms = self.downloader.get_updated_ms(branch.name)
+        size = branch.sizes.get(name, 0)
+        claimed = (source.logs[name].size for source in self.downloader.sources if name in source.logs)
+        is_doubtful = size > max(claimed, default=0) and 0 < updated_ms < self.downloader.get_updated_ms(name)
+        return 0 if is_doubtful and branch.name != name else size
 
-    def _note_early_restart(self, name: str, copies: Sequence[StoredCopy]) -> None:
-        """Point out a generation that was not due, since it may have superseded orders that it lacks."""
-        started_ms = min(copy.stored.created_ms for copy in copies if copy.stored.name == name)
-        previous = max(
-            (copy.stored for copy in copies if copy.stored.name < name), key=lambda stored: stored.name, default=None
+    def _is_continued(self, branch: BackupBranch, other: BackupBranch) -> bool:
+        return other is not branch and self._get_covered_size(other, branch.name) >= branch.sizes[branch.name]
+
+    def _is_outdated_copy(self, branch: BackupBranch) -> bool:
+        """Return whether a branch is a backup file, and the shop that made it has backed up more since."""
+        latest = max(branch.sizes.keys() - {branch.name}, default="")
+        return branch.is_single_copy and any(
+            other.time_ms > branch.time_ms and other.sizes.get(latest, 0) >= branch.sizes.get(latest, 0)
+            for other in self._branches.values()
         )
-        if previous is not None and 0 < started_ms < min(previous.created_ms + GENERATION_MS - DAY_MS, _MAX_TIME_MS):
-            self.notes = [
-                Message(
-                    "The backup began again at {time} UTC, as it does after an upgrade, a restore or a key change. If "
-                    "that was not you, restore again with `--before {time}`.",
-                    time=format_before_option(started_ms),
-                )
-            ]
 
-    async def _download(self, name: str, copies: Iterable[StoredCopy], file: IO[bytes]) -> None:
-        """Write the plaintexts to *file*. Where one copy ends or is damaged, go on with the next."""
-        access, position = self._access, None
-        if isinstance(access, FileBase):
-            if not access.can_open(name):
-                return
-            position = access.positions.get(name)
-        for copy in copies:
-            entries = iter_entries(copy.store, copy.stored, position.offset if position else 0, self.identity)
-            try:
-                async with aclosing(entries):
-                    async for entry in entries:
-                        if position is None:
-                            position = (
-                                access.secret.get_start(name)
-                                if isinstance(access, FileBase)
-                                else _unwrap_with_any(entry, access)
-                            )
-                        plaintext, position = decrypt_entry(position, entry)
-                        file.write(msgpack.packb(plaintext))
-                        self._verified_sizes[name] = position.offset
-                if not self.before_ms and copy.stored.size > (position.offset if position else 0):
-                    self.report(copy.store.label, Message("its end is cut off"))
-            except StoreError as error:
-                self.report(copy.store.label, error)
-            except ProtocolError as error:
-                is_other_key = error.reason is RejectionReason.DECRYPTION_FAILED
-                self.report(
-                    copy.store.label,
-                    Message("it needs your previous recovery sheet too")
-                    if is_other_key
-                    else Message("it is damaged or forged"),
-                )
-
-    def _apply(self, name: str, file: IO[bytes], target: DataDirectory) -> RebuiltShop | None:
-        file.seek(0)
-        base = self._access if isinstance(self._access, FileBase) and name in self._access.positions else None
-        shop = None
+    async def _rebuild(self, name: str) -> BackupBranch | None:
+        branch = BackupBranch(name, DataDirectory(Path(tempfile.mkdtemp(dir=self.downloader.directory.path))))
         try:
-            if base is not None:
-                shutil.copy(base.data_dir.database, target.database)
-            with open_for_replay(target.database) as changes:
-                if base is not None:
-                    changes.delete_skipped()
-                for commit, keys in self._replay(unpack_records(msgpack.Unpacker(file)), changes, target):
-                    if base is None or commit.seq >= base.seq:  # The file may be ahead of the first commits.
-                        shop = RebuiltShop(commit.time_ms, keys)
+            # The first record tells whether the rest is worth fetching.
+            first, _ = next(self._iter_records(name, await self.downloader.download(name, 1)), (None, 0))
+            bases = first.bases if isinstance(first, GenerationRecord) else {}
+            size = await self.downloader.download(name)
+            if all([await self.downloader.download(base, needed) >= needed for base, needed in bases.items()]):
+                self._replay(branch, bases | {name: size})
+            else:
+                self.note(Message("A newer part of the backup was left out, because what precedes it is missing."))
+        except ProtocolError:
+            self.note(Message("A part of the backup needs your previous recovery sheet too."))
         except StorageUnavailableError:
             raise
-        except (ValueError, KeyError, zlib.error, StorageError, RejectedValueError):
-            self.problems.append(Message("The end of the backup is unreadable and was left out."))
+        except _UNREADABLE_ERRORS:
+            self.note(Message("The end of the backup is unreadable and was left out."))
+        if name in branch.sizes and branch.keys.identity_log and self._count_orders(branch):
+            return branch
+        shutil.rmtree(branch.data_dir.path)
+        return None
+
+    def _replay(self, branch: BackupBranch, chain: Mapping[str, int]) -> None:
+        """Apply the generations in *chain* up to their sizes. After an error, the last commit stays."""
+        with open_for_replay(branch.data_dir.database) as changes:
+            settings: dict[str, bytes] = {}
+            for name, size in chain.items():
+                for record, end in self._iter_records(name, size):
+                    if not isinstance(record, CommitRecord):
+                        _apply_record(branch, record, changes, settings)
+                        continue
+                    if 0 < self.before_ms <= record.time_ms:
+                        return
+                    changes.commit(record.counters)
+                    while settings:
+                        file, content = settings.popitem()
+                        write_durably(branch.data_dir.path / file, content)
+                    branch.time_ms = record.time_ms
+                    branch.sizes |= {**self._list_continued(name, record), name: end}
+                    branch.packs |= record.packs
+        if not self.before_ms and branch.name not in branch.sizes:
+            self.empty_sizes[branch.name] = chain[branch.name]
+        elif not self.before_ms:
+            branch.sizes[branch.name] = chain[branch.name]
+
+    def _list_continued(self, name: str, commit: CommitRecord) -> dict[str, int]:
+        if commit.continues is not None:
+            return commit.continues
+        sizes: dict[str, int] = {}
+        for source in self.downloader.sources:
+            sizes = merge_sizes(sizes, {other: stored.size for other, stored in source.logs.items() if other < name})
+        return sizes
+
+    def _count_orders(self, branch: BackupBranch) -> bool:
+        """Set the branch's `order_count`, and return whether this release can open its database."""
         try:
-            if shop is not None:
-                open_database(target.database).close()
+            with closing(open_database(branch.data_dir.database)) as database:
+                branch.order_count = database.read(lambda tx: tx.orders.count(OrderFilter(OrderSide.SELLER)))
         except IncompatibleSchemaError as error:
-            self.problems.append(Message("{reason}", reason=error))
-            return None
-        return shop
+            self.note(Message("{reason}", reason=error))
+            return False
+        return True
 
-    def _replay(
-        self, records: Iterable[BackupRecord], changes: ChangeLog, target: DataDirectory
-    ) -> Iterator[tuple[CommitRecord, MemberKeys | None]]:
-        keys, settings = None, dict[str, bytes]()
-        for record in records:
-            if isinstance(record, RowChange):
-                changes.apply(record)
-            elif isinstance(record, FileRecord):
-                _store_file(target, record, settings)
-            elif isinstance(record, SnapshotRecord):
-                keys = record.keys
-                changes.create_schema(record.schema)
-            elif not 0 < self.before_ms <= record.time_ms:
-                changes.commit(record.counters)
-                for name, content in settings.items():
-                    write_durably(target.path / name, content)
-                settings.clear()
-                yield record, keys
-            else:
-                return
+    async def complete(self, branch: BackupBranch) -> bool:
+        """Add a branch's images and documents, and return whether none is missing. Raises OSError or StorageError."""
+        has_all_packs = True
+        with open_for_replay(branch.data_dir.database) as changes:
+            references = changes.list_references()
+            for name, needed in branch.packs.items():
+                size = await self.downloader.download(name, needed)
+                has_all_packs &= size >= needed
+                try:
+                    for record, _ in self._iter_records(name, min(size, needed)):
+                        if isinstance(record, FileRecord) and record.is_document:
+                            changes.insert_document(references.pop(bytes.fromhex(record.name), ()), record.content)
+                        elif isinstance(record, FileRecord):
+                            _store_image(branch.data_dir, record)
+                except (ProtocolError, ValueError, zlib.error):
+                    has_all_packs = False
+                self.downloader.delete(name)
+            for row_ids in references.values():
+                changes.insert_document(row_ids, None)
+            changes.commit(changes.get_counters())
+        if references:
+            self.note(Message("No holder had the files of {count} invoices or other documents.", count=len(references)))
+        if not has_all_packs:
+            self.note(Message("Some images may be missing. `coopnode doctor` lists them."))
+        return has_all_packs and not references
+
+    def _iter_records(self, name: str, size: int) -> Iterator[tuple[BackupRecord, int]]:
+        return records.iter_records(self.downloader.directory.iter_entries(name, size) if size else (), self._seeds)
+
+    def note(self, problem: Message) -> None:
+        """Add to what the operator should know."""
+        if problem not in self.downloader.problems:
+            self.downloader.problems.append(problem)
 
 
-def _unwrap_with_any(entry: BackupEntry, seeds: Sequence[bytes]) -> LogPosition:
-    for seed in seeds[:-1]:
-        with suppress(ProtocolError):
-            return unwrap_start(entry, seed)
-    return unwrap_start(entry, seeds[-1])
-
-
-def _store_file(target: DataDirectory, record: FileRecord, settings: dict[str, bytes]) -> None:
-    """Write an image at once. Settings wait for their commit."""
-    if record.name in SETTINGS_FILES:
+def _apply_record(branch: BackupBranch, record: BackupRecord, changes: ChangeLog, settings: dict[str, bytes]) -> None:
+    """Apply anything but a commit. Settings wait for theirs in *settings*."""
+    if isinstance(record, RowChange):
+        changes.apply(record)
+    elif isinstance(record, SnapshotRecord):
+        branch.keys = record.keys
+        branch.is_single_copy = record.is_single_copy
+        changes.create_schema(record.schema)
+    elif isinstance(record, FileRecord) and record.name in records.SETTINGS_FILES:
         settings[record.name] = record.content
-    elif re.fullmatch("[0-9a-f]{64}", record.name):
-        path = get_image_path(target.images / OWN_DIRECTORY, record.name)
+    elif isinstance(record, FileRecord):
+        _store_image(branch.data_dir, record)
+
+
+def _store_image(data_dir: DataDirectory, record: FileRecord) -> None:
+    if records.is_hash(record.name):
+        path = get_image_path(data_dir.images / OWN_DIRECTORY, record.name)
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(record.content)

@@ -1,152 +1,245 @@
-"""Keeps one store's copy of the backup current, and checks that it really has it."""
+"""Keeps one store's copy of the backup current, checks that it really has it, and looks for other branches there."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
-from contextlib import aclosing, suppress
-from operator import attrgetter
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from functools import partial
+from typing import NoReturn
 
 from msgspec.structs import replace
 
-from coopnode.core.context import NodeContext
-from coopnode.node.backups import status
+from coopnode.core import fork_report
+from coopnode.core.host import NodeHost
+from coopnode.node.backups import state
 from coopnode.node.backups.models import BackupCopy
 from coopnode.node.backups.stores import (
     CHUNK_BYTES,
     BackupStore,
-    GenerationDirectory,
-    StoredGeneration,
+    StoredLog,
     StoreError,
     StoreRefusedError,
-    get_era,
-    iter_entries,
+    fetch_entries,
 )
-from coopnode.node.backups.writer import OpenGeneration, load_state
-from coopnode.protocol.backups import LENGTH_BYTES, BackupEntry
+from coopnode.node.backups.writer import BackupPlan, BackupWriter
+from coopnode.protocol import backups
 from coopnode.protocol.durations import DAY_MS, HOUR_MS
 from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.p2p.backup_messages import MAX_APPEND_BYTES
+from coopnode.storage import Transaction
 
 CHECK_INTERVAL_MS = HOUR_MS
 SPOT_CHECK_BYTES = 4_096
-MAX_UPLOAD_MS = 5_000
-"""Time per round for sending a snapshot, so that new changes to the previous generation do not wait for it."""
-
-
-class OutdatedCopyError(Exception):
-    """A store has entries that another copy of this node wrote."""
-
-    def __init__(self, generation: str, offset: int) -> None:
-        super().__init__(generation, offset)
-        self.generation = generation
-        self.offset = offset
-        """Of the first such entry, in bytes."""
 
 
 class BackupReplica:
-    """One store and what it is known to hold."""
+    """One store and what it is known to hold. *on_progress* is called whenever the store has caught up."""
 
-    def __init__(self, context: NodeContext, store: BackupStore, copy: BackupCopy) -> None:
-        self._context, self.store, self.copy = context, store, copy
-        self._local = GenerationDirectory(context.data_dir.backup_log)
-        self._sizes: dict[str, int] = {}
-        self._next_check_ms = 0
-        self._has_compared = False
-        self._unrestored: set[str] = set()
-        """The generations from before our last restore that hold changes which it did not get."""
-        self._loss_count = self._distrusted_until_ms = 0
-        self.current_generation = ""
-        """The latest generation with which the store has caught up."""
+    def __init__(
+        self,
+        host: NodeHost,
+        writer: BackupWriter,
+        store: BackupStore,
+        copy: BackupCopy,
+        on_progress: Callable[[], None],
+    ) -> None:
+        self.store = store
+        self.copy = copy
+        self.is_chosen = False
+        """Whether the store gets the backup. Others are only compared, because they may have held it before."""
+        self.is_spare = False
+        """Whether it is not chosen and another has everything, so that it need keep nothing."""
+        self.chain_name = ""
+        """The latest chain with which the store has caught up."""
+        self.plan_number = 0
+        """The latest plan whose changes the store has."""
+        self.latency_ms = 0
+        """How long its last append took."""
         self.failing_since_ms: int | None = None
-        """Monotonic, like the next two."""
-        self.rejected_until_ms = self.tried_ms = 0
-        self.has_wrong_data = False
+        """Monotonic, like the next three."""
+        self.rejected_until_ms = 0
+        self.tried_ms = 0
+        self.next_check_ms = 0
+        self.has_damaged_copy = False
         self.task: asyncio.Task[None] | None = None
+        self._host = host
+        self._env = host.context.env
+        self._writer = writer
+        self._on_progress = on_progress
+        self._sizes: dict[str, int] = {}
+        self._retired: set[str] = set()
+        self._foreign: set[str] = set()
+        """The generations that hold changes which this database lacks."""
+        self._loss_count = 0
+        self._distrusted_until_ms = 0
 
-    async def sync(self, generations: Sequence[OpenGeneration], time_ms: int, known_sizes: Mapping[str, int]) -> None:
-        """Send what the store lacks of *generations*, which are complete up to *time_ms*. Failures go into `copy`.
-
-        *known_sizes* is what the database accounted for when the node started. Raises OutdatedCopyError.
-        """
-        steady_ms = self.tried_ms = self._context.env.monotonic_ms()
+    async def sync(self) -> None:
+        """Compare if that is due, and then send what the store lacks. A store's failure goes into `copy`."""
+        started_ms = self.tried_ms = self._env.monotonic_ms()
+        is_check_due = started_ms >= self.next_check_ms
+        chain_name = self.chain_name
         try:
-            if steady_ms >= self._next_check_ms:
-                await self._check(generations, known_sizes)
-                self._next_check_ms = steady_ms + (CHECK_INTERVAL_MS if generations else 0)
-            for generation in generations:
-                is_needed = generation is generations[-1] or generation.name in self._sizes
-                if is_needed and await self._send(generation):
-                    self.current_generation, self.copy = generation.name, replace(self.copy, current_at_ms=time_ms)
+            if is_check_due:
+                self.next_check_ms = started_ms + CHECK_INTERVAL_MS
+                await self._check()
+            await self._send()
+            if is_check_due or chain_name != self.chain_name:
+                await self._retire_unneeded()
+                await self._send()  # what has changed meanwhile
         except (StoreError, OSError) as error:
-            self._next_check_ms, self.failing_since_ms = 0, self.failing_since_ms or steady_ms
-            self.copy = replace(self.copy, problem=str(error))
+            self.next_check_ms = 0  # What the store has is unknown, so nothing is sent before another check.
+            self.failing_since_ms = self.failing_since_ms or started_ms
+            problem = str(error)
             if isinstance(error, StoreRefusedError):
-                self.rejected_until_ms = steady_ms + CHECK_INTERVAL_MS
+                self.rejected_until_ms = started_ms + CHECK_INTERVAL_MS
         else:
-            self.failing_since_ms, self.copy = None, replace(self.copy, problem="")
+            self.failing_since_ms = None
+            problem = ""
+        if self.is_chosen:
+            self.copy = replace(self.copy, problem=problem)
 
-    async def _check(self, generations: Sequence[OpenGeneration], known_sizes: Mapping[str, int]) -> None:
-        listing = await self.store.list_generations()
-        for stored in () if self._has_compared else sorted(listing, key=attrgetter("name"), reverse=True):
-            await self._compare(stored, known_sizes)
-        acknowledged, self._sizes = self._sizes, {stored.name: stored.size for stored in listing}
-        self._has_compared, self.has_wrong_data = True, False
-        for generation in generations:
-            size = self._sizes.get(generation.name, 0)
-            if size < acknowledged.get(generation.name, 0):
-                self.copy = replace(self.copy, current_at_ms=0)  # it has lost its disk, and gets everything again
-                self._loss_count += 1
-                self._distrusted_until_ms = self.tried_ms + (self._loss_count - 1) * DAY_MS
-            if self.tried_ms < self._distrusted_until_ms:
-                raise StoreRefusedError("it keeps losing the backup")
-            if size > generation.position.offset or (size and not await self._spot_check(generation.name, size)):
-                self.has_wrong_data, self.copy = True, replace(self.copy, current_at_ms=0)
-                raise StoreRefusedError("its copy is damaged")
-        if len(self._unrestored) > 0 and self._context.database.read(status.are_branches_settled):
-            self._unrestored.clear()
-        self.copy = replace(self.copy, has_unrestored_changes=bool(self._unrestored))
-        await self.store.prune(self._unrestored)
+    @property
+    def has_refused(self) -> bool:
+        """Whether it fails in a way that waiting does not fix."""
+        return self.failing_since_ms is not None and self.tried_ms < self.rejected_until_ms
 
-    async def _compare(self, stored: StoredGeneration, known_sizes: Mapping[str, int]) -> None:
-        """Look for entries that another machine wrote. Only proof counts, so that no holder can stop the shop."""
-        identity, offset, era = self._context.keys.identity, known_sizes.get(stored.name, 0), get_era(stored.name)
-        latest = max((name for name in known_sizes if get_era(name) == era), default="")
-        if stored.name < latest or not (latest or era == identity.current.era):
-            return
-        entry = None
-        with suppress(ProtocolError):
-            async with aclosing(iter_entries(self.store, stored, offset, identity)) as entries:
-                entry = await anext(entries, None)
-        if entry is None or entry.offset != offset or await asyncio.to_thread(self._has_written, entry):
-            return
-        if era == identity.current.era:
-            raise OutdatedCopyError(stored.name, offset)
-        self._unrestored.add(stored.name)
+    # Sending
 
-    def _has_written(self, entry: BackupEntry) -> bool:
-        """Return whether an entry is from a merged copy, or our own from this run, which holders may pass around."""
-        state = self._context.database.read(load_state)
-        if any(generation.name == entry.generation for generation in state.generations):
-            data = entry.signed.to_bytes()
-            with suppress(FileNotFoundError):
-                return self._local.read(entry.generation, entry.offset + LENGTH_BYTES, len(data)) == data
-        return state.known_sizes.get(entry.generation, 0) > entry.offset
+    async def _send(self) -> None:
+        """Send one chunk at a time, so that a new order does not wait for a large snapshot."""
+        while self.is_chosen and (log := self._find_missing_log(self._writer.plan)):
+            name, size = log
+            offset = self._sizes.get(name, 0)
+            data = await self._read_local(name, offset, min(CHUNK_BYTES, size - offset))
+            if not data:
+                self._writer.discard(name, is_urgent=True)
+                raise StoreError("this node has lost its own copy of the backup, and begins a new one")
+            started_ms = self._env.monotonic_ms()
+            await self.store.append(name, offset, data)
+            self.latency_ms = self._env.monotonic_ms() - started_ms
+            self._sizes[name] = offset + len(data)
+
+    async def _read_local(self, name: str, offset: int, size: int) -> bytes:
+        read = partial(self._writer.directory.read, name, offset, size)
+        with suppress(FileNotFoundError):
+            # A small part is in the page cache or costs one seek, which is less than a change of threads.
+            return read() if size <= MAX_APPEND_BYTES else await asyncio.to_thread(read)
+        return b""
+
+    def _find_missing_log(self, plan: BackupPlan) -> tuple[str, int] | None:
+        """Return the name and full size of the log to send next, and note how far the store has caught up."""
+        for entry in plan.chains:
+            if entry is not plan.chains[-1] and entry.chain.name != self.chain_name:
+                continue  # The previous chain only bridges the time until the store has the current one.
+            for name, size in entry.logs.items():
+                if self._sizes.get(name, 0) < size:
+                    return name, size
+            self.chain_name = entry.chain.name
+            self.plan_number = plan.number
+            self.copy = replace(self.copy, current_at_ms=plan.time_ms)
+            self._on_progress()
+        return None
+
+    async def _retire_unneeded(self) -> None:
+        """Tell the store what it may delete. Another branch stays until its owner has added or dismissed it."""
+        chains = self._writer.plan.chains
+        needed = {} if self.is_spare or not chains else chains[-1].logs
+        unneeded = self._sizes.keys() - needed.keys() - self._foreign
+        if self._foreign:  # It may build on any pack and any earlier generation.
+            unneeded = {name for name in unneeded if name > max(self._foreign) and not backups.is_pack(name)}
+        if not (self.is_spare or (chains and chains[-1].chain.name == self.chain_name)):
+            unneeded &= self._retired
+        if self._sizes:
+            await self.store.retire(unneeded)
+        self._retired = unneeded
+
+    # Comparing
+
+    async def _check(self) -> None:
+        listing = await self.store.list_logs()
+        self.is_chosen &= self.store.takes_backups
+        acknowledged = {name: size for name, size in self._sizes.items() if name not in self._retired}
+        self._sizes = {stored.name: stored.size for stored in listing}
+        self._retired = {stored.name for stored in listing if stored.retired_ms}
+        known_sizes, reported = await self._host.read(_load_accounts)
+        needed = {name: size for entry in self._writer.plan.chains for name, size in entry.logs.items()}
+        self._foreign = reported & self._sizes.keys()
+        self.has_damaged_copy = False
+        unknown = [stored for stored in listing if stored.size > known_sizes.get(stored.name, 0)]
+        for stored in sorted(unknown, key=lambda stored: stored.name, reverse=True):
+            if not backups.is_pack(stored.name) and await self._has_entry(stored, known_sizes.get(stored.name, 0)):
+                await self._report_branch(stored, is_diverged=False)
+        self.copy = replace(self.copy, has_unrestored_changes=bool(self._foreign))
+        if self.is_chosen:
+            await self._check_copies([stored for stored in listing if stored.size and stored.name in needed], needed)
+        if any(self._sizes.get(name, 0) < size for name, size in acknowledged.items() if name in needed):
+            self._note_loss()
+        if self.tried_ms < self._distrusted_until_ms:
+            raise StoreRefusedError("it keeps losing the backup")
+
+    async def _check_copies(self, logs: list[StoredLog], needed: Mapping[str, int]) -> None:
+        """Compare samples of the logs that may have changed, and of one other. Raises StoreError."""
+        sampled = self._env.random_int(0, max(len(logs) - 1, 0))
+        for index, stored in enumerate(logs):
+            size = needed[stored.name]
+            is_open = self._writer.is_open(stored.name)
+            if stored.size > size and is_open:
+                await self._reject_copy(stored)
+            if stored.size > size:  # Another copy of this shop has gone on here, and may have erased what it added.
+                self._writer.discard(stored.name, is_urgent=False)
+            is_checked = is_open or stored.size < size or index == sampled
+            if is_checked and not await self._spot_check(stored.name, min(stored.size, size)):
+                await self._reject_copy(stored)
 
     async def _spot_check(self, name: str, size: int) -> bool:
         length = min(SPOT_CHECK_BYTES, size)
-        for offset in (self._context.env.random_int(0, size - length), size - length):
-            if await self.store.read(name, offset, length) != await asyncio.to_thread(
-                self._local.read, name, offset, length
-            ):
+        for offset in (self._env.random_int(0, size - length), size - length):
+            if await self.store.read(name, offset, length) != await self._read_local(name, offset, length):
                 return False
         return True
 
-    async def _send(self, generation: OpenGeneration) -> bool:
-        """Send more of a generation, and return whether the store has all of it."""
-        name, end, clock = generation.name, generation.position.offset, self._context.env.monotonic_ms
-        deadline_ms = clock() + MAX_UPLOAD_MS
-        while (offset := self._sizes.get(name, 0)) < end and clock() < deadline_ms:
-            data = await asyncio.to_thread(self._local.read, name, offset, min(CHUNK_BYTES, end - offset))
-            await self.store.append(name, offset, data, is_complete=offset + len(data) == end)
-            self._sizes[name] = offset + len(data)
-        return offset == end
+    async def _reject_copy(self, stored: StoredLog) -> NoReturn:
+        """Find out whether someone with our key has written to a copy, or it is damaged. Raises StoreError."""
+        offset = 0
+        self.copy = replace(self.copy, current_at_ms=0)
+        with suppress(ProtocolError):
+            while entries := await fetch_entries(self.store, stored, offset, self._host.context.keys.identity):
+                data = b"".join(entry.to_bytes() for entry in entries)
+                if data != await self._read_local(stored.name, offset, len(data)):
+                    self._writer.discard(stored.name, is_urgent=True)
+                    if not backups.is_pack(stored.name):
+                        await self._report_branch(stored, is_diverged=True)
+                    raise StoreError("another copy of this shop has written to it")
+                offset += len(data)
+        self.has_damaged_copy = True
+        self._writer.discard(stored.name, is_urgent=False)
+        raise StoreRefusedError("its copy is damaged")
+
+    async def _has_entry(self, stored: StoredLog, offset: int) -> bool:
+        """Return whether our key has signed an entry there. Only proof counts, so that no holder can raise an alarm."""
+        try:
+            return bool(await fetch_entries(self.store, stored, offset, self._host.context.keys.identity))
+        except ProtocolError:
+            return False
+
+    async def _report_branch(self, stored: StoredLog, *, is_diverged: bool) -> None:
+        def report(tx: Transaction) -> None:
+            # The operator may have merged that copy while the store was answering.
+            if is_diverged or stored.size > state.load_state(tx).known_sizes.get(stored.name, 0):
+                self._host.context.notice_newer_backup(tx, stored.name, stored.size)
+
+        self._foreign.add(stored.name)
+        await self._host.write(report)
+
+    def _note_loss(self) -> None:
+        """Forgive a store one lost disk, and distrust it a day longer for each further one."""
+        self.copy = replace(self.copy, current_at_ms=0)
+        self.chain_name = ""
+        self._distrusted_until_ms = self.tried_ms + self._loss_count * DAY_MS
+        self._loss_count += 1
+
+
+def _load_accounts(tx: Transaction) -> tuple[dict[str, int], set[str]]:
+    """Return the sizes that the database accounts for, and the generations that await the operator's decision."""
+    return state.load_state(tx).known_sizes, set(fork_report.load_report(tx).newer_backups)

@@ -1,6 +1,8 @@
-"""Restores a shop from its continuous backup, with the recovery key or onward from a backup file.
+"""Restores a shop into a data directory.
 
-The shop is rebuilt in a separate directory, and moved into place only if that succeeds.
+The shop is rebuilt in a separate directory, and moved into place only if that succeeds. An existing node is moved
+aside and never deleted. The high-water mark is left out, so the node notices the restore and starts a new number series
+(protocol/spec/catalog.md).
 """
 
 from __future__ import annotations
@@ -10,314 +12,354 @@ import os
 import re
 import shutil
 import tempfile
-from collections.abc import AsyncIterator, Iterable, Mapping
-from contextlib import aclosing, asynccontextmanager, closing
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import AsyncExitStack, aclosing, closing, contextmanager
 from pathlib import Path
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from coopnode.common import config as config_module
-from coopnode.common.data_dir import DataDirectory
+from coopnode.common import config
+from coopnode.common.data_dir import PREVIOUS_PREFIX, DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.core import backup_secret, catalog_merge, fork_report, keystore, own_records, suspect_threads
-from coopnode.core.context import NodeContext
+from coopnode.core import catalog_merge, keystore, local_coop_state, own_records, restore_detection, suspect_threads
 from coopnode.core.keystore import MemberKeys
-from coopnode.node.backups import export, own_stores
-from coopnode.node.backups.reader import BackupReader, FileBase, StoredCopy
-from coopnode.node.backups.records import SETTINGS_FILES
+from coopnode.node.archives import archive
+from coopnode.node.backups import files, old_files, own_stores, state, status
+from coopnode.node.backups.download import LogDownloader
+from coopnode.node.backups.models import BackupInfo
+from coopnode.node.backups.reader import BackupBranch, BackupReader
 from coopnode.node.backups.rendezvous import HolderRendezvous
-from coopnode.node.backups.search import HolderSearch, SheetSearch
-from coopnode.node.backups.stores import (
-    MAX_GENERATIONS,
-    MAX_SEARCHED_MEMBERS,
-    BackupStore,
-    StoreError,
-    get_era,
-    list_own_locations,
-    rank_holders,
-)
-from coopnode.node.backups.writer import load_state, save_state, skip_past
-from coopnode.p2p.peer_client import PeerClient
+from coopnode.node.backups.search import SheetSearch
+from coopnode.node.backups.stores import CHAIN_MS, MAX_SEARCHED_MEMBERS, StoreError, rank_holders
+from coopnode.protocol import backups
 from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
+from coopnode.protocol.crypto.identity import MemberIdentity
+from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from coopnode.storage import Transaction, open_database
 from coopnode.storage.change_log import ChangeLog
 from coopnode.storage.image_store import ImageStore
 from coopnode.storage.tables.peers import PeerAddressRow
 
 TOO_EARLY_MESSAGE = Message("The backup does not go back that far. Choose a later time. Nothing was changed.")
+MAX_SKIPPED_ERAS = 100
+"""Bounds what a forged name in the operator's own storage can do to the new keys."""
 
 
-class CatchUpResult(Struct, frozen=True):
-    """How far a restore got."""
+class RestoreOptions(Struct, frozen=True):
+    """What the operator has entered for a restore with the recovery sheet."""
 
-    time_ms: int | None
-    """The time of the last change that was applied; None if the stores had none."""
-    problems: list[Message]
+    recovery_key: str
+    previous_key: str = ""
+    """Opens the backups from before the recovery key was replaced."""
+    before_ms: int | None = None
+    """Later changes are left out."""
+    branch: str = ""
+    """The short name of the branch to take, if there are several."""
+    key_passphrase: str | None = None
+    """Encrypts the new keys."""
 
+
+class RestoreResult(Struct, frozen=True):
+    """The result of a restore."""
+
+    info: BackupInfo
+    previous_path: Path | None
+    """Where the previous node was moved, if there was one."""
+    missing_period_ms: tuple[int, int]
+    """From the last restored change until now."""
+    problems: list[Message] = []
+    """The stores that could not be used, and what is missing."""
     notes: list[Message] = []
 
 
-async def restore_from_sheet(
-    source: str,
-    recovery_key: str,
-    staging: DataDirectory,
-    env: Environment,
-    passphrase: str | None,
-    before_ms: int | None,
-    previous_key: str,
-    rendezvous: HolderRendezvous,
-) -> CatchUpResult:
-    """Build the shop in the empty directory *staging*, with new keys that shut out the old machine.
+class SeveralBranchesError(NodeError):
+    """The backup has branches between which the operator must choose."""
 
-    *source* is a member's address or invitation, a holder's export, a directory or an S3 URL. If it is empty or our own
-    address, the holders are awaited at *rendezvous*. *passphrase* encrypts the new keys. With *before_ms*, later
-    changes are left out. *previous_key* opens backups from before the recovery key was replaced. The recovery key stays
-    valid. Raises NodeError or StorageError.
+    def __init__(self, branches: Sequence[BackupBranch]) -> None:
+        self.branches = {branch.short_name: describe_branch(branch) for branch in branches}
+        """Their descriptions by short name, newest first."""
+        text = Message(
+            "More than one copy of this shop has written to its backup, so choose a branch. Nothing was changed."
+        )
+        super().__init__(text, code="several_branches")
+        self.for_field("branch")
+
+
+def describe_branch(branch: BackupBranch) -> Message:
+    """Say what tells a branch from the others."""
+    return Message(
+        "Branch {name}: last changed {time:datetime}; orders: {count}.",
+        name=branch.short_name,
+        time=branch.time_ms,
+        count=branch.order_count,
+    )
+
+
+def restore_with_sheet(
+    source: str,
+    options: RestoreOptions,
+    data_dir: DataDirectory,
+    env: Environment,
+    rendezvous: HolderRendezvous | None = None,
+) -> RestoreResult:
+    """Restore a shop with new keys that shut out the old machine. The recovery key stays valid.
+
+    *source* is a member's address or invitation, a backup file, a directory or an S3 URL. If it is empty or our own
+    address, the holders are awaited at *rendezvous*, which by default goes by the settings in *data_dir*.
+
+    Raises:
+        SeveralBranchesError: The operator must choose one.
+        NodeError, StorageError: Nothing was changed.
     """
-    seed = keystore.parse_recovery_key(recovery_key)
-    seeds = [seed, keystore.parse_recovery_key(previous_key)] if previous_key.strip() else [seed]
-    rebuilt = DataDirectory(staging.path / "rebuilt")
-    reader = BackupReader(seeds, None, before_ms)
-    shop = None
-    keys = None
-    addresses = []
-    if is_own_storage(source):
-        async with _open_storage(source, staging, env) as stores:
-            await _add_stores(reader, stores)
-            shop = await reader.rebuild(rebuilt)
-            if shop is not None and shop.keys is not None:  # The storage may have been disconnected long ago.
-                keys = _recover_from_snapshot(shop.keys, reader, seed, env)
-                count = len(reader.copies)
-                rendezvous.report_progress(Message("Asking the members for newer changes."))
-                async with _ask_known_members(reader, rebuilt, keys, env):
-                    if len(reader.copies) > count:
-                        shop = await reader.rebuild(rebuilt)
-    else:
-        sheet_search = SheetSearch(seeds, before_ms, staging.path, env, rendezvous)
-        async with aclosing(sheet_search.iter_results(source)) as searches:
-            async for search in searches:
-                reader = search.reader
-                if reader.copies:
-                    rendezvous.report_progress(Message("Reading the backup."))
-                if shop := await reader.rebuild(rebuilt):
-                    keys = search.keys
-                    break
-        addresses = sheet_search.addresses
-    if shop is None and before_ms and not reader.problems:
-        raise NodeError(TOO_EARLY_MESSAGE)
-    if shop is None or shop.keys is None or keys is None:
-        raise NodeError(
-            Message(
+    rendezvous = rendezvous or HolderRendezvous(load_local_config(data_dir))
+    with _replace_node(data_dir, env) as (staging, previous_path):
+        with tempfile.TemporaryDirectory(dir=staging.path) as scratch:
+            result = asyncio.run(_SheetRestore(options, Path(scratch), env, rendezvous).run(source, staging))
+        return replace(result, previous_path=previous_path)
+
+
+def restore_old_file(
+    file: Path, passphrase: str | None, data_dir: DataDirectory, env: Environment, before_ms: int | None = None
+) -> RestoreResult:
+    """Restore a backup file of release 0.3 with its own keys. Raises NodeError or StorageError.
+
+    The node then finds later changes at its holders, as an old disk image does, and asks for the recovery sheet.
+    """
+    with _replace_node(data_dir, env) as (staging, previous_path):
+        info = old_files.extract(file, passphrase, staging)
+        if before_ms is not None and before_ms < info.created_at_ms:
+            raise NodeError(TOO_EARLY_MESSAGE)
+        notes = []
+        if keystore.is_newer_key_file(data_dir.keys, staging.keys):
+            shutil.copy2(data_dir.keys, staging.keys)
+            notes.append(Message("The existing keys are newer than those in the backup and were kept."))
+        with closing(open_database(staging.database)) as database:
+            period_ms = database.write(_record_restore, info.created_at_ms, before_ms, env.now_ms())
+    return RestoreResult(info, previous_path, period_ms, notes=notes)
+
+
+def has_backup(source: str, recovery_key: str, env: Environment) -> bool:
+    """Return whether a member at *source*, or one whom they name, can show a backup. Raises NodeError."""
+
+    async def search_holders(scratch: Path) -> bool:
+        downloader = LogDownloader(scratch, env, lambda _: None)
+        async with AsyncExitStack() as resources:
+            sheet_search = SheetSearch(keystore.parse_recovery_key(recovery_key), 0, scratch, env, resources)
+            async for search in sheet_search.iter_results(source, None):
+                search.add_sources(downloader)
+            for name in downloader.list_names():
+                if await downloader.has_entry(name, 0):
+                    return True
+        return False
+
+    with tempfile.TemporaryDirectory(prefix="coopnode-") as path:
+        return asyncio.run(search_holders(Path(path)))
+
+
+def load_local_config(data_dir: DataDirectory) -> config.NodeConfig:
+    """Return the settings of a directory that is about to be restored, or the defaults if they are damaged."""
+    try:
+        return config.load_config(data_dir.config)
+    except NodeError:
+        return config.NodeConfig()
+
+
+async def add_own_storage(reader: BackupReader, source: str, env: Environment) -> None:
+    """Let *reader* use a backup file, or the stores in a directory or a bucket. Raises NodeError or OSError."""
+    location = source
+    if await asyncio.to_thread(os.path.isfile, source):
+        location = tempfile.mkdtemp(dir=reader.downloader.directory.path)
+        await asyncio.to_thread(files.extract_zip, Path(source), Path(location))
+    try:
+        stores = await own_stores.list_stores(location, env.now_ms)
+    except StoreError as error:
+        raise NodeError("Cannot read that storage: {reason}. Nothing was changed.", reason=error) from error
+    for store in stores:
+        store.label = store.label if location == source else Path(source).name
+        await reader.downloader.add_own_store(store, reader.before_ms)
+
+
+def list_holder_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressRow]:
+    """Return the addresses of the members who may hold a member's backup."""
+    if (membership := local_coop_state.load_membership(tx)) is None:
+        return []
+    ranked = rank_holders(tx, membership.roster, member_id, MAX_SEARCHED_MEMBERS)
+    return [replace(address, member_id=holder_id) for holder_id in ranked for address in ranked[holder_id]]
+
+
+def format_problems(problems: Iterable[Message]) -> str:
+    """Join sentences in the current language."""
+    return " ".join(problem.translate() for problem in problems)
+
+
+class _SheetRestore:
+    """One restore with the recovery sheet. *scratch* is a directory for temporary data."""
+
+    def __init__(self, options: RestoreOptions, scratch: Path, env: Environment, rendezvous: HolderRendezvous) -> None:
+        self._options = options
+        self._scratch = scratch
+        self._env = env
+        self._rendezvous = rendezvous
+        self._seeds = [keystore.parse_recovery_key(options.recovery_key)]
+        if options.previous_key.strip():
+            self._seeds.append(keystore.parse_recovery_key(options.previous_key))
+        self._reader = self._create_reader()
+        self._identity: MemberIdentity | None = None
+        """As the other members know it, if one has answered."""
+
+    async def run(self, source: str, staging: DataDirectory) -> RestoreResult:
+        """Build the shop in *staging*."""
+        async with AsyncExitStack() as resources:
+            search = SheetSearch(self._seeds[0], self._reader.before_ms, self._scratch, self._env, resources)
+            if source.startswith(("/", ".")) or re.match("https?://[^/]*@", source):
+                branches = await self._read_own_storage(source, search)
+            else:
+                branches = await self._read_from_members(source, search, resources)
+            branch = self._choose(branches)
+            keys = self._recover_keys(branch)
+            await self._reader.complete(branch)
+        now_ms = self._env.now_ms()
+        for path in branch.data_dir.path.iterdir():
+            path.replace(staging.path / path.name)
+        staging.database.chmod(0o600)
+        keystore.save_keys(staging.keys, keys, self._options.key_passphrase, self._env.random_bytes)
+        with closing(open_database(staging.database)) as database:
+            database.write(_prepare_new_keys, keys, self._reader.empty_sizes | branch.sizes, search.addresses)
+            database.write(status.record_sheet_test, now_ms)
+            period_ms = database.write(_record_restore, branch.time_ms, self._options.before_ms, now_ms)
+        info = BackupInfo(config.load_config(staging.config).name, keys.identity.member_id.hex(), "", branch.time_ms)
+        notes = [
+            Message("Not restored, but kept until you run `coopnode recover`: {branch}", branch=describe_branch(other))
+            for other in branches
+            if other is not branch and not other.is_single_copy
+        ]
+        return RestoreResult(info, None, period_ms, self._reader.downloader.problems, notes)
+
+    def _create_reader(self) -> BackupReader:
+        path = Path(tempfile.mkdtemp(dir=self._scratch))
+        downloader = LogDownloader(path, self._env, self._rendezvous.report_progress)
+        return BackupReader(downloader, self._seeds, self._options.before_ms)
+
+    async def _read_own_storage(self, source: str, sheet_search: SheetSearch) -> list[BackupBranch]:
+        """Read a file, directory or bucket. It may be old, so then ask the members whom it knows."""
+        await add_own_storage(self._reader, source, self._env)
+        branches = await self._reader.find_branches()
+        if not branches:
+            return []
+        member_id = branches[0].keys.identity.member_id
+        with closing(open_database(branches[0].data_dir.database)) as database:
+            coop_id = database.read(lambda tx: tx.meta.get("coop_id"))
+            addresses = database.read(list_holder_addresses, member_id)
+        if coop_id is None or not addresses:
+            return branches
+        self._rendezvous.report_progress(Message("Asking the members for newer changes."))
+        settings = load_local_config(branches[0].data_dir)
+        own_url = settings.public_url or f"http://{settings.host}"
+        search = await sheet_search.ask_known_members(coop_id, member_id, addresses, own_url)
+        if search is None:
+            self._reader.note(Message("No member's node answered and accepted this key, so none was asked for more."))
+            return branches
+        self._identity = search.identity
+        search.add_sources(self._reader.downloader)
+        return await self._reader.find_branches()
+
+    async def _read_from_members(
+        self, source: str, sheet_search: SheetSearch, resources: AsyncExitStack
+    ) -> list[BackupBranch]:
+        self._rendezvous.report_progress(Message("Asking the members for your backup."))
+        results = aclosing(sheet_search.iter_results(source, self._rendezvous))
+        async for search in await resources.enter_async_context(results):
+            self._reader = self._create_reader()
+            self._identity = search.identity
+            search.add_sources(self._reader.downloader)
+            if self._reader.downloader.list_names():
+                self._rendezvous.report_progress(Message("Reading the backup."))
+            if branches := await self._reader.find_branches():
+                return branches
+        return []
+
+    def _choose(self, branches: Sequence[BackupBranch]) -> BackupBranch:
+        problems = self._reader.downloader.problems
+        if not branches and self._options.before_ms and not problems:
+            raise NodeError(TOO_EARLY_MESSAGE)
+        if not branches:
+            text = Message(
                 "No backup for this recovery key was found, and nothing was changed. {problems} Try again when more "
                 "members' nodes are running. To get back only your membership and products, run `coopnode recover` "
                 "with --member.",
-                problems=" ".join(problem.translate() for problem in reader.problems),
-            ),
-            code="no_backup",
-        )
-    keys = replace(
-        keys, vault_seeds=shop.keys.vault_seeds, backup_key=derive_encryption_public_key(derive_backup_secret(seed))
-    )
-    _install(rebuilt, staging)
-    with closing(open_database(staging.database)) as database:
-        database.write(_finish, keys.identity.member_id, reader.get_accounted_sizes())
-        if before_ms is not None:
-            database.write(_distrust_later_changes, env.now_ms())
-        database.write(backup_secret.renew_secret, env)
-        database.write(_prepare_new_keys, addresses)
-    keystore.save_keys(staging.keys, keys, passphrase, env.random_bytes)
-    return CatchUpResult(shop.time_ms, reader.problems, reader.notes)
-
-
-async def catch_up(staging: DataDirectory, keys: MemberKeys, env: Environment, before_ms: int | None) -> CatchUpResult:
-    """Apply the changes made since the backup file that is extracted in *staging*. Raises StorageError."""
-    rebuilt = DataDirectory(staging.path / "rebuilt")
-    result, sizes = await _fetch_newer(staging, rebuilt, keys, env, before_ms)
-    if result.time_ms is not None:
-        _install(rebuilt, staging)
-    shutil.rmtree(rebuilt.path, ignore_errors=True)
-    _finish_catching_up(staging, keys, sizes)
-    if before_ms is not None:
-        with closing(open_database(staging.database)) as database:
-            database.write(_distrust_later_changes, env.now_ms())
-    return result
-
-
-async def rebuild_if_outdated(
-    copy: DataDirectory, rebuilt: DataDirectory, keys: MemberKeys, env: Environment
-) -> int | None:
-    """If the backup is ahead of a copied data directory, fill *rebuilt* and return the time of the last change."""
-    result, sizes = await _fetch_newer(copy, rebuilt, keys, env, None)
-    # What was written with keys that we have since revoked may be a thief's.
-    if result.time_ms is None or get_era(max(sizes)) < keys.identity.current.era:
-        return None
-    _finish_catching_up(rebuilt, keys, sizes)
-    return result.time_ms
-
-
-async def rebuild_other_branches(context: NodeContext, seed: bytes, directory: Path) -> None:
-    """Rebuild each store's newest generation that this shop's database lacks, in a subdirectory of *directory*.
-
-    *seed* is the recovery key. Raises NodeError if there is no such generation that can be read.
-    """
-    env = context.env
-    search = BackupReader([seed], context.keys.identity, None)
-    locations = list_own_locations(context.config)
-    await _add_stores(search, [own_stores.open_store(place, context.member_id, env.now_ms) for place in locations])
-    has_rebuilt = False
-    async with _ask_known_members(search, context.data_dir, context.keys, env):
-        for number, copy in enumerate(context.database.read(_select_other_branches, search.copies)):
-            target = DataDirectory(directory / str(number))
-            reader = BackupReader([seed], context.keys.identity, None)
-            reader.copies.append(copy)
-            if await reader.rebuild(target) is None:
-                shutil.rmtree(target.path)
-            else:
-                with closing(open_database(target.database)) as database:
-                    database.write(save_state, [], reader.get_accounted_sizes())
-                has_rebuilt = True
-            search.problems += reader.problems
-    if not has_rebuilt:
-        raise NodeError(
-            Message(
-                "No backup of another copy was found, and nothing was changed. {problems} Check the recovery key, or "
-                "try again when more members' nodes are running.",
-                problems=" ".join(problem.translate() for problem in search.problems),
+                problems=format_problems(problems),
             )
-        )
+            raise NodeError(text, code="no_backup")
+        if self._options.branch:
+            chosen = [branch for branch in branches if branch.short_name == self._options.branch.strip().lower()]
+        else:  # Only the sheet begins an era, so its owner has already decided against the earlier ones.
+            era = max(backups.get_era(branch.name) for branch in branches)
+            chosen = [branch for branch in branches if backups.get_era(branch.name) == era]
+        if len(chosen) != 1:
+            raise SeveralBranchesError(branches)
+        return chosen[0]
+
+    def _recover_keys(self, branch: BackupBranch) -> MemberKeys:
+        """Return keys of a new era. Raises NodeError if the recovery key has been replaced."""
+        last_era = backups.get_era(branch.name)
+        if self._identity is None:  # No member has told us of earlier restores, but the names of the logs do.
+            eras = map(backups.get_era, self._reader.downloader.list_names())
+            last_era = min(max(eras), last_era + MAX_SKIPPED_ERAS)
+        seed = self._seeds[0]
+        identity = self._identity or branch.keys.identity
+        no_keys = MemberKeys(b"", b"", ())
+        keys = keystore.recover_keys(no_keys, identity, self._env.random_bytes, seed, None, last_era=last_era)
+        backup_key = derive_encryption_public_key(derive_backup_secret(seed))
+        return replace(keys, vault_seeds=branch.keys.vault_seeds, backup_key=backup_key)
 
 
-def _select_other_branches(tx: Transaction, copies: Iterable[StoredCopy]) -> list[StoredCopy]:
-    known_sizes = load_state(tx).known_sizes
-    reported = fork_report.load_report(tx).newer_backups
-    newest = {
-        copy.store: copy
-        for copy in sorted(copies, key=lambda copy: (copy.stored.is_complete, copy.stored.name))
-        if copy.stored.name in reported or copy.stored.size > known_sizes.get(copy.stored.name, 0)
-    }
-    return list({(copy.stored.name, copy.stored.size): copy for copy in newest.values()}.values())
-
-
-async def _fetch_newer(
-    old: DataDirectory, rebuilt: DataDirectory, keys: MemberKeys, env: Environment, before_ms: int | None
-) -> tuple[CatchUpResult, dict[str, int]]:
-    with closing(open_database(old.database)) as database:
-        base = database.read(_load_base, old)
-    if base is None:
-        return CatchUpResult(None, []), {}
-    reader, config = BackupReader(base, None, before_ms), config_module.load_config(old.config)
-    member_id = keys.identity.member_id
-    await _add_stores(
-        reader, [own_stores.open_store(location, member_id, env.now_ms) for location in list_own_locations(config)]
-    )
-    async with _ask_known_members(reader, old, keys, env):
-        shop = await reader.rebuild(rebuilt)
-    sizes = {name: size for name, size in reader.get_accounted_sizes().items() if base.can_open(name)}
-    return CatchUpResult(None if shop is None else shop.time_ms, reader.problems, reader.notes), sizes
-
-
-def _finish_catching_up(data_dir: DataDirectory, keys: MemberKeys, sizes: Mapping[str, int]) -> None:
-    with closing(open_database(data_dir.database)) as database:
-        database.write(_finish, keys.identity.member_id, sizes)
-        for name in sizes:
-            database.write(skip_past, name)
-
-
-@asynccontextmanager
-async def _ask_known_members(
-    reader: BackupReader, data_dir: DataDirectory, keys: MemberKeys, env: Environment
-) -> AsyncIterator[None]:
-    """Add the copies of the members whom a database knows. They can be read until the block ends."""
-    config, member_id = config_module.load_config(data_dir.config), keys.identity.member_id
-    with closing(open_database(data_dir.database)) as database:
-        context = NodeContext(data_dir, replace(keys, signing_seed=b""), config, env, database)  # writes nothing
-        context.keys, membership = keys, context.membership
-        members = (
-            {}
-            if membership is None
-            else database.read(rank_holders, membership.roster, member_id, MAX_SEARCHED_MEMBERS)
-        )
-    async with PeerClient(context, config.public_url or f"http://{config.host}") as client:
-        if membership is not None:
-            search = HolderSearch(reader)
-            await search.ask(client, membership, members)
-            search.report_failures()
-        yield
-
-
-def _recover_from_snapshot(keys: MemberKeys, reader: BackupReader, seed: bytes, env: Environment) -> MemberKeys:
-    """Return new keys. No member has told us of earlier restores, but the names of the generations do."""
-    last_era = min(
-        max(get_era(copy.stored.name) for copy in reader.copies), keys.identity.current.era + MAX_GENERATIONS
-    )
-    return keystore.recover_keys(keys, keys.identity, env.random_bytes, seed, None, last_era=last_era)
-
-
-def is_own_storage(source: str) -> bool:
-    """Return whether a source is a path or an S3 URL rather than a member's address."""
-    return source.startswith(("/", ".")) or bool(re.match("https?://[^/]*@", source))
-
-
-@asynccontextmanager
-async def _open_storage(source: str, staging: DataDirectory, env: Environment) -> AsyncIterator[list[BackupStore]]:
-    """Yield the stores in a holder's export, a directory or a bucket. Raises NodeError."""
-    with tempfile.TemporaryDirectory(dir=staging.path) as scratch:
-        location = source
-        if await asyncio.to_thread(os.path.isfile, source):
-            await asyncio.to_thread(export.extract_export, Path(source), Path(scratch))
-            location = scratch
+@contextmanager
+def _replace_node(data_dir: DataDirectory, env: Environment) -> Iterator[tuple[DataDirectory, Path | None]]:
+    """Yield a directory to fill, and where an existing node will go. That is untouched unless the block succeeds."""
+    data_dir.create()
+    with data_dir.lock():
+        data_dir.finish_restore()
+        shutil.rmtree(data_dir.incoming, ignore_errors=True)
+        previous_name = f"{PREVIOUS_PREFIX}{files.format_timestamp(env.now_ms())}"
         try:
-            stores = await own_stores.list_stores(location, env.now_ms)
-        except StoreError as error:
-            raise NodeError(
-                Message("Cannot read that storage: {reason}. Nothing was changed.", reason=error)
-            ) from error
-        if location != source:
-            for store in stores:
-                store.label = Path(source).name
-        yield stores
+            staging = DataDirectory(data_dir.incoming)
+            staging.create()
+            yield staging, data_dir.path / previous_name if data_dir.exists() or data_dir.database.exists() else None
+            if staging.config.exists() and b"postgres" in staging.config.read_bytes():
+                # The restored database is SQLite; leave the PostgreSQL one untouched.
+                config.update_setting(staging.config, "database_url", "")
+            archive.end_sessions(staging)  # Do not revive sessions that ended after the backup.
+            staging.high_water.unlink(missing_ok=True)
+            # Listings published after the backup refer to these images.
+            ImageStore(staging.images).import_own_images(ImageStore(data_dir.images))
+            data_dir.commit_restore(previous_name)
+        except BaseException:
+            if not data_dir.is_restoring:
+                shutil.rmtree(data_dir.incoming, ignore_errors=True)
+            raise
 
 
-async def _add_stores(reader: BackupReader, stores: Iterable[BackupStore]) -> None:
-    for store in stores:
-        try:
-            reader.copies += (StoredCopy(store, stored) for stored in await store.list_generations(reader.before_ms))
-        except StoreError as error:
-            reader.report(store.label, error)
-
-
-def _load_base(tx: Transaction, data_dir: DataDirectory) -> FileBase | None:
-    secret, changes = backup_secret.load_secret(tx), ChangeLog(tx.connection)
-    generations = load_state(tx).generations if changes.is_enabled() else ()
-    positions = {generation.name: generation.position for generation in generations}
-    return None if secret is None else FileBase(data_dir, secret, positions, changes.get_last_seq() if positions else 0)
-
-
-def _install(rebuilt: DataDirectory, staging: DataDirectory) -> None:
-    ImageStore(staging.images).import_own_images(ImageStore(rebuilt.images))
-    for name in (rebuilt.database.name, *SETTINGS_FILES):
-        if (rebuilt.path / name).exists():
-            (rebuilt.path / name).replace(staging.path / name)
-    shutil.rmtree(rebuilt.path)
-    staging.database.chmod(0o600)
-
-
-def _finish(tx: Transaction, member_id: bytes, sizes: Mapping[str, int]) -> None:
+def _prepare_new_keys(
+    tx: Transaction, keys: MemberKeys, sizes: Mapping[str, int], addresses: Iterable[PeerAddressRow]
+) -> None:
     ChangeLog(tx.connection).disable()
-    save_state(tx, [], sizes)
-    own_records.rebuild_inventory_index(tx, member_id)
-
-
-def _distrust_later_changes(tx: Transaction, now_ms: int) -> None:
-    catalog_merge.distrust_offers(tx, now_ms)
-    suspect_threads.start_watch(tx, now_ms)
-
-
-def _prepare_new_keys(tx: Transaction, addresses: Iterable[PeerAddressRow]) -> None:
+    state.account_for_generations(tx, sizes)
+    own_records.rebuild_inventory_index(tx, keys.identity.member_id)
     for stored_key in tx.relay.list_keys():  # the old machine may be in a thief's hands
         tx.relay.delete_key(stored_key.key_id)
     for address in addresses:
         tx.peers.add_invitation_url(address.url)
+
+
+def _record_restore(tx: Transaction, last_change_ms: int, before_ms: int | None, now_ms: int) -> tuple[int, int]:
+    """Record and return the period whose changes may be missing."""
+    if before_ms is not None:
+        catalog_merge.distrust_offers(tx, now_ms)
+        suspect_threads.start_watch(tx, now_ms)
+    # A last change that is dated in the future was made by a wrong clock, and may be as old as its snapshot.
+    since_ms = last_change_ms if last_change_ms <= now_ms + MAX_CLOCK_SKEW_MS else now_ms - CHAIN_MS
+    restore_detection.record_missing_period(tx, since_ms, now_ms)
+    return since_ms, now_ms

@@ -7,7 +7,7 @@ import copy
 import hashlib
 import logging
 import tempfile
-from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, Iterable, Iterator, Sequence
 from contextlib import AsyncExitStack, aclosing, closing, contextmanager, suppress
 from pathlib import Path
 
@@ -21,12 +21,19 @@ from coopnode.core.context import NodeContext
 from coopnode.core.keystore import MemberKeys
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.supervision import cancel_tasks
-from coopnode.node.backups.reader import BackupReader, StoredCopy
+from coopnode.node.backups.download import LogDownloader, LogSource
 from coopnode.node.backups.rendezvous import ChannelOffer, HolderRendezvous
-from coopnode.node.backups.stores import MemberStore, StoreError
+from coopnode.node.backups.stores import CHUNK_BYTES, MemberStore, StoredLog, StoreError
 from coopnode.p2p import join
 from coopnode.p2p.dialer import MAX_BACKOFF_MS
-from coopnode.p2p.peer_client import AnyListener, PeerClient, PeerRequestError, TunnelTarget
+from coopnode.p2p.peer_client import (
+    BACKUPS_PATH,
+    AnyListener,
+    ForeignListenerError,
+    PeerClient,
+    PeerRequestError,
+    TunnelTarget,
+)
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.crypto.keys import derive_public_key
 from coopnode.protocol.errors import ProtocolError
@@ -37,151 +44,172 @@ from coopnode.storage.tables.peers import PeerAddressRow
 log = logging.getLogger(__name__)
 WAIT_S = MAX_BACKOFF_MS // 1_000 + 15
 """How long to wait for holders. Every running node dials its fellow members at least once in that time."""
+DEADLINE_S = 20.0
+"""How long the members have to say what they hold."""
 _POLL_INTERVAL_S = 0.25
 _REFERRAL_DEPTH = 2
 
 
 class HolderSearch:
-    """Collects in *reader* the copies that members hold. Only our own keys vouch for what they send."""
+    """Finds out what the members hold. Only our own keys vouch for what they send.
 
-    def __init__(self, reader: BackupReader) -> None:
-        self.reader = reader
+    Args:
+        identity: The owner of the backup.
+        before_ms: Unless it is 0, what arrived later is left out.
+    """
+
+    def __init__(self, identity: MemberIdentity, before_ms: int) -> None:
+        self.identity = identity
         self.answered: set[bytes] = set()
-        self._tried: set[tuple[bytes, str]] = set()
-        self._failures: dict[bytes, tuple[str, StoreError]] = {}
+        self.awaited: dict[bytes, str] = {}
+        """The names of the members who may hold a copy, by ID."""
+        self._before_ms = before_ms
+        self._listings: list[tuple[MemberStore, list[StoredLog], bytes]] = []
+        self._tried_urls: set[str] = set()
+        self._failures: dict[bytes, StoreError] = {}
 
-    async def ask(
-        self,
-        client: PeerClient,
-        membership: CoopMembership,
-        members: Mapping[bytes, Sequence[PeerAddressRow]],
-        depth: int = _REFERRAL_DEPTH,
-    ) -> None:
-        """Ask *members*, and then everyone whom they name. The copies can be read while *client* is open."""
-        await asyncio.gather(*(self._ask_one(client, membership, *entry, depth) for entry in members.items()))
+    async def ask(self, client: PeerClient, membership: CoopMembership, addresses: Iterable[PeerAddressRow]) -> None:
+        """Ask at all *addresses* at once, and then everyone whom they name. *client* must stay open for reading."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(DEADLINE_S):
+                await self._ask_all(client, membership, addresses, _REFERRAL_DEPTH)
 
-    def report_failures(self, awaited: Mapping[bytes, str] | None = None) -> None:
-        """Note in the reader who has not answered, including the *awaited* members, which are given with names."""
-        silent = {member_id: (name, StoreError("it does not answer")) for member_id, name in (awaited or {}).items()}
-        for member_id, (name, error) in (silent | self._failures).items():
+    def add_sources(self, downloader: LogDownloader) -> None:
+        """Give the downloader the members who have answered, and tell it who has not."""
+        downloader.sources += (LogSource(store, logs, self.identity, party) for store, logs, party in self._listings)
+        for member_id, name in self.awaited.items():
             if member_id not in self.answered:
-                self.reader.report(name, error)
+                downloader.report(name, self._failures.get(member_id, "it does not answer"))
+
+    async def _ask_all(
+        self, client: PeerClient, membership: CoopMembership, addresses: Iterable[PeerAddressRow], depth: int
+    ) -> None:
+        requests = []
+        for address in addresses:
+            if address.url not in self._tried_urls and address.member_id not in self.answered - {b""}:
+                self._tried_urls.add(address.url)
+                if address.member_id in membership.roster.current and address.member_id != self.identity.member_id:
+                    self.awaited[address.member_id] = _get_name(membership, address.member_id)
+                requests.append(self._ask_one(client, membership, address, depth))
+        await asyncio.gather(*requests)
 
     async def _ask_one(
-        self,
-        client: PeerClient,
-        membership: CoopMembership,
-        member_id: bytes,
-        addresses: Sequence[PeerAddressRow],
-        depth: int,
+        self, client: PeerClient, membership: CoopMembership, address: PeerAddressRow, depth: int
     ) -> None:
-        addresses = [address for address in addresses if (member_id, address.url) not in self._tried]
-        if not addresses:
+        try:  # Whoever gave us the address may have lied about whose it is.
+            holder_id = (await client.identify(address)).member_id
+        except ForeignListenerError:  # A member whom our copy of the roster does not know yet may have a backup too.
+            holder_id = b""
+        except PeerRequestError:
             return
-        self._tried.update((member_id, address.url) for address in addresses)
-        # An old backup file may know neither the member nor their latest key.
-        targets = [TunnelTarget(address, membership.coop_id, AnyListener.UNVERIFIED) for address in addresses]
-        is_known = member_id in membership.roster.names
-        store = MemberStore(client, targets, _get_name(membership, member_id) if is_known else addresses[0].url)
+        name = _get_name(membership, holder_id) if holder_id else address.url
+        store = MemberStore(
+            client, [TunnelTarget(address, membership.coop_id, holder_id or AnyListener.UNVERIFIED)], name
+        )
+        if holder_id and holder_id != self.identity.member_id:
+            self.awaited[holder_id] = name
         try:
-            listing = await store.fetch_listing(self.reader.before_ms)
+            listing = await store.fetch_listing(self._before_ms)
         except StoreError as error:
-            self._failures[member_id] = store.label, error
+            self._failures[holder_id] = error
             return
-        self.answered.add(member_id)
-        self.reader.copies += (StoredCopy(store, stored) for stored in listing.generations)
+        if holder_id and holder_id in self.answered:
+            return
+        self.answered.add(holder_id)
+        self._listings.append((store, listing.logs, holder_id))
         if depth:
-            named = {
-                other_id: [PeerAddressRow(url, other_id, "contact", 0) for url in urls[:MAX_ENDPOINTS]]
-                for other_id, urls in listing.members
-            }
-            await self.ask(client, membership, named, depth - 1)
+            named = (
+                PeerAddressRow(url, member_id, "contact", 0)
+                for member_id, urls in listing.members
+                for url in urls[:MAX_ENDPOINTS]
+            )
+            await self._ask_all(client, membership, named, depth - 1)
 
 
 class OwnerSearch(HolderSearch):
-    """A search with nothing but the recovery key, on behalf of one member who announces that key.
+    """A search with nothing but the recovery key *seed*, on behalf of one member who announces that key."""
 
-    *seeds* are the current recovery seed, followed by any previous one.
-    """
-
-    def __init__(
-        self, identity: MemberIdentity, seeds: Sequence[bytes], before_ms: int | None, env: Environment
-    ) -> None:
-        super().__init__(BackupReader(seeds, identity, before_ms))
-        self._seed = seeds[0]
+    def __init__(self, identity: MemberIdentity, seed: bytes, before_ms: int, env: Environment) -> None:
+        super().__init__(identity, before_ms)
+        self._seed = seed
         self._env = env
-        self._epoch = identity.current.epoch
-        self.keys = self._recover_keys(identity)
-        """The new keys, which prove to holders who we are."""
-        self.awaited: dict[bytes, str] = {}
-        """The names of the members who may hold a copy, by ID."""
-
-    def update_identity(self, identity: MemberIdentity) -> None:
-        """Go by *identity* if it is later than the one so far, which came from a node that was behind."""
-        if identity.current.epoch > self._epoch:
-            self._epoch = identity.current.epoch
-            self.reader.identity = identity
-            self.keys = self._recover_keys(identity)
 
     def create_client(self, visitor: NodeContext, own_url: str) -> PeerClient:
-        """Return a client that proves our new keys. Other searches may share *visitor*."""
+        """Return a client that proves new keys to the holders. Other searches may share *visitor*."""
         context = copy.copy(visitor)
-        context.keys = self.keys
+        no_keys = MemberKeys(b"", b"", ())
+        context.keys = keystore.recover_keys(no_keys, self.identity, self._env.random_bytes, self._seed, None)
         return PeerClient(context, own_url)
-
-    def _recover_keys(self, identity: MemberIdentity) -> MemberKeys:
-        return keystore.recover_keys(MemberKeys(b"", b"", ()), identity, self._env.random_bytes, self._seed, None)
 
 
 class SheetSearch:
-    """Looks for the backup that belongs to a recovery sheet. *scratch* is a directory for temporary data."""
+    """Looks for the backup of the recovery key *seed*.
 
-    def __init__(
-        self,
-        seeds: Sequence[bytes],
-        before_ms: int | None,
-        scratch: Path,
-        env: Environment,
-        rendezvous: HolderRendezvous,
-    ) -> None:
+    Args:
+        scratch: A directory for temporary data.
+        resources: Keeps the connections to the holders open.
+    """
+
+    def __init__(self, seed: bytes, before_ms: int, scratch: Path, env: Environment, resources: AsyncExitStack) -> None:
         self.addresses: list[PeerAddressRow] = []
         """The address from the operator at which a member has answered, if any."""
-        self._seeds = seeds
+        self._seed = seed
         self._before_ms = before_ms
         self._scratch = scratch
         self._env = env
-        self._rendezvous = rendezvous
+        self._resources = resources
         self._searches: dict[tuple[bytes, bytes], OwnerSearch] = {}
         """By co-op ID and member ID, since anyone can dial us and claim a co-op of their own making."""
         self._mismatch: NodeError | None = None
 
-    async def iter_results(self, source: str) -> AsyncGenerator[OwnerSearch]:
-        """Yield finished searches. Their copies can be read until the generator is closed.
+    async def iter_results(self, source: str, rendezvous: HolderRendezvous | None) -> AsyncGenerator[OwnerSearch]:
+        """Yield finished searches. Their stores can be read until the generator is closed.
 
-        *source* is an invitation or an address. If it is empty or no member answers there, it is taken to be our own.
-        Raises NodeError if no member is found, or if the recovery key belongs to none.
+        *source* is an invitation or an address. If it is empty or no member answers there, it is taken to be our own,
+        and the members are awaited at *rendezvous*. Raises NodeError if none comes, or if the recovery key is nobody's.
         """
         own_urls = [address.url for address in join.parse_addresses(source)] if source else []
-        async with AsyncExitStack() as resources:
-            context = resources.enter_context(_open_visitor(self._scratch, self._env))
-            self.addresses = await join.fetch_roster(context, source) if source else []
-            if not self.addresses:
-                async with aclosing(self._wait_for_holders(own_urls)) as results:
-                    async for search in results:
-                        yield search
-                return
-            for identity in _find_identities(context, self._seeds[0]):
-                search = OwnerSearch(identity, self._seeds, self._before_ms, self._env)
-                client = await resources.enter_async_context(search.create_client(context, self.addresses[0].url))
-                await search.ask(client, context.require_membership(), {b"": self.addresses})
-                search.report_failures()
-                yield search
+        context = self._resources.enter_context(_open_visitor(self._scratch, self._env))
+        self.addresses = await join.fetch_roster(context, source) if source else []
+        if self.addresses:
+            for identity in _find_identities(context, self._seed):
+                yield await self._ask(context, identity, self.addresses, self.addresses[0].url)
+        elif rendezvous is not None:
+            async with aclosing(self._wait_for_holders(own_urls, rendezvous)) as results:
+                async for search in results:
+                    yield search
 
-    async def _wait_for_holders(self, own_urls: Sequence[str]) -> AsyncGenerator[OwnerSearch]:
+    async def ask_known_members(
+        self, coop_id: bytes, member_id: bytes, addresses: Sequence[PeerAddressRow], own_url: str
+    ) -> OwnerSearch | None:
+        """Search at the *addresses* from an old database. Return None if nobody there knows this recovery key.
+
+        The shop's *own_url* decides which kinds of address may be dialed.
+        """
+        context = self._resources.enter_context(_open_visitor(self._scratch, self._env, own_url))
+        if not await _import_first_roster(context, coop_id, addresses):
+            return None
+        with suppress(InvalidInputError):
+            for identity in _find_identities(context, self._seed):
+                if identity.member_id == member_id:
+                    return await self._ask(context, identity, addresses, own_url)
+        return None
+
+    async def _ask(
+        self, visitor: NodeContext, identity: MemberIdentity, addresses: Sequence[PeerAddressRow], own_url: str
+    ) -> OwnerSearch:
+        search = OwnerSearch(identity, self._seed, self._before_ms, self._env)
+        client = await self._resources.enter_async_context(search.create_client(visitor, own_url))
+        await search.ask(client, visitor.require_membership(), addresses)
+        return search
+
+    async def _wait_for_holders(
+        self, own_urls: Sequence[str], rendezvous: HolderRendezvous
+    ) -> AsyncGenerator[OwnerSearch]:
         """Yield each search once all members have answered, or else at the deadline."""
-        rendezvous = self._rendezvous
         tasks: list[asyncio.Task[None]] = []
         finished: list[OwnerSearch] = []
+        own_url = own_urls[0] if own_urls else ""
         async with rendezvous.listen(own_urls) as ports:
             rendezvous.report_progress(
                 Message(
@@ -196,12 +224,11 @@ class SheetSearch:
                 while not is_overdue:
                     with suppress(TimeoutError):
                         offer = await asyncio.wait_for(rendezvous.offers.get(), _POLL_INTERVAL_S)
-                        tasks.append(asyncio.create_task(self._follow_offer(offer, own_urls[0] if own_urls else "")))
+                        tasks.append(asyncio.create_task(self._follow_offer(offer, own_url, rendezvous)))
                     is_overdue = self._env.monotonic_ms() >= deadline_ms
                     for search in list(self._searches.values()):
                         if search not in finished and (is_overdue or search.answered >= search.awaited.keys()):
                             finished.append(search)
-                            search.report_failures(search.awaited)
                             yield search
             finally:
                 await cancel_tasks(*tasks)
@@ -211,19 +238,19 @@ class SheetSearch:
                 "member's address, or ask a member to export your backup to a file."
             )
 
-    async def _follow_offer(self, offer: ChannelOffer, own_url: str) -> None:
+    async def _follow_offer(self, offer: ChannelOffer, own_url: str, rendezvous: HolderRendezvous) -> None:
         """Ask a node that has dialed us, and keep its connection for reading until canceled."""
         async with AsyncExitStack() as resources:
             try:
                 context = resources.enter_context(_open_visitor(self._scratch, self._env))
                 await join.import_roster(context, offer.address, offer.coop_id)
-                identities = _find_identities(context, self._seeds[0])
+                identities = _find_identities(context, self._seed)
                 # Before we prove who we are, so that a stranger learns nothing.
                 async with PeerClient(context) as client:
                     holder_id = (await client.identify(offer.address)).member_id
             except InvalidInputError as error:
                 self._mismatch = error
-                self._rendezvous.report_progress(Message("A node has connected that does not know this recovery key."))
+                rendezvous.report_progress(Message("A node has connected that does not know this recovery key."))
                 return
             except (PeerRequestError, ProtocolError, NodeError) as error:
                 log.debug("Ignoring a node that dialed us: %s", error)
@@ -232,21 +259,41 @@ class SheetSearch:
             for identity in identities:
                 search = self._get_search(membership, identity)
                 client = await resources.enter_async_context(search.create_client(context, own_url))
-                self._rendezvous.report_progress(
-                    Message("{name} has connected.", name=_get_name(membership, holder_id))
-                )
-                await search.ask(client, membership, {holder_id: [offer.address]})
+                rendezvous.report_progress(Message("{name} has connected.", name=_get_name(membership, holder_id)))
+                await search.ask(client, membership, [offer.address])
             await asyncio.Future()
 
     def _get_search(self, membership: CoopMembership, identity: MemberIdentity) -> OwnerSearch:
         key = membership.coop_id, identity.member_id
         if key not in self._searches:
-            self._searches[key] = OwnerSearch(identity, self._seeds, self._before_ms, self._env)
+            self._searches[key] = OwnerSearch(identity, self._seed, self._before_ms, self._env)
         search = self._searches[key]
-        search.update_identity(identity)
+        if identity.current.epoch > search.identity.current.epoch:  # The first to connect may have been behind.
+            search.identity = identity
         for member_id in set(membership.roster.current) - {identity.member_id}:
             search.awaited[member_id] = _get_name(membership, member_id)
         return search
+
+
+async def _import_first_roster(context: NodeContext, coop_id: bytes, addresses: Sequence[PeerAddressRow]) -> bool:
+    """Download the public state from whoever answers first, and return whether anybody has."""
+
+    async def probe(address: PeerAddressRow) -> PeerAddressRow:
+        target = TunnelTarget(address, coop_id, AnyListener.UNVERIFIED)
+        await client.request(target, BACKUPS_PATH, max_bytes=CHUNK_BYTES, timeout_s=DEADLINE_S)
+        return address
+
+    async with join.create_client(context) as client:
+        probes = [asyncio.create_task(probe(address)) for address in addresses]
+        try:
+            for next_probe in asyncio.as_completed(probes):
+                with suppress(PeerRequestError, ProtocolError, TimeoutError):
+                    address = await next_probe
+                    await asyncio.wait_for(join.import_roster(context, address, coop_id), DEADLINE_S)
+                    return True
+        finally:
+            await cancel_tasks(*probes)
+    return False
 
 
 def _get_name(membership: CoopMembership, member_id: bytes) -> str:
@@ -255,12 +302,13 @@ def _get_name(membership: CoopMembership, member_id: bytes) -> str:
 
 
 @contextmanager
-def _open_visitor(scratch: Path, env: Environment) -> Iterator[NodeContext]:
+def _open_visitor(scratch: Path, env: Environment, own_url: str = "") -> Iterator[NodeContext]:
     """Yield a temporary node, which can look at a co-op's public state."""
     with tempfile.TemporaryDirectory(dir=scratch) as path:
         data_dir = DataDirectory(Path(path))
         with closing(open_database(data_dir.database)) as database:
-            yield NodeContext(data_dir, keystore.generate_keys(env.random_bytes)[0], NodeConfig(), env, database)
+            keys, _ = keystore.generate_keys(env.random_bytes)
+            yield NodeContext(data_dir, keys, NodeConfig(public_url=own_url), env, database)
 
 
 def _find_identities(context: NodeContext, recovery_seed: bytes) -> list[MemberIdentity]:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from datetime import UTC, datetime
 
 import msgspec
+from msgspec.structs import replace
 
 from coopnode.common.data_dir import DataDirectory, mkdir_durably
 from coopnode.common.i18n import Message
@@ -13,42 +13,64 @@ from coopnode.common.money import format_milli
 from coopnode.core import fork_report, restore_detection, suspect_threads
 from coopnode.core.context import NodeContext
 from coopnode.governance.labels import format_duration
-from coopnode.node.backups.models import BackupCopy, BackupFinding, BackupReport
+from coopnode.node.backups.models import BackupCopy, BackupFinding, BackupProgress, BackupReport
 from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.payments.methods import lacks_announced_methods
 from coopnode.storage import Transaction
 from coopnode.storage.change_log import ChangeLog
+from coopnode.storage.tables.orders import OrderFilter
 
 MAX_AGE_MS = HOUR_MS
 """An older copy counts as a problem."""
+MAX_LAG_MS = MINUTE_MS
+"""While the newest copy is younger, only the running node knows whether it lacks an order."""
 GAP_NOTICE_MS = 14 * DAY_MS
-BRANCHES_MERGED_KEY = "backup_branches_merged_ms"
-"""Key in `meta`: when the other branches of the continuous backup were last merged or dismissed."""
+SHEET_TEST_INTERVAL_MS = 365 * DAY_MS
+_SHEET_TESTED_KEY = "sheet_tested_ms"
 _MAX_LISTED_ORDERS = 50
 
 
-def load_copies(data_dir: DataDirectory) -> list[BackupCopy]:
-    """Return the copies as the running node last saved them."""
+def load_progress(data_dir: DataDirectory) -> BackupProgress:
+    """Return what the running node last saved."""
     try:
-        return msgspec.json.decode((data_dir.backup_log / "copies.json").read_bytes(), type=list[BackupCopy])
+        return msgspec.json.decode((data_dir.backup_log / "progress.json").read_bytes(), type=BackupProgress)
     except (OSError, msgspec.DecodeError):
-        return []
+        return BackupProgress()
 
 
-def save_copies(data_dir: DataDirectory, copies: Sequence[BackupCopy]) -> None:
-    """Replace the saved copies. Raises OSError."""
+def save_progress(data_dir: DataDirectory, progress: BackupProgress) -> None:
+    """Replace the saved progress. Raises OSError."""
     mkdir_durably(data_dir.backup_log, mode=0o700)
-    partial = data_dir.backup_log / "copies.part"
-    partial.write_bytes(msgspec.json.encode(copies))
+    partial = data_dir.backup_log / "progress.part"
+    partial.write_bytes(msgspec.json.encode(progress))
     partial.replace(partial.with_suffix(".json"))
+
+
+def get_sheet_tested_ms(tx: Transaction) -> int:
+    """Return when the recovery sheet was last known to work, or 0 before the node's first run."""
+    return tx.meta.get_int(_SHEET_TESTED_KEY)
+
+
+def record_sheet_test(tx: Transaction, now_ms: int) -> None:
+    """Record that the recovery sheet is at hand and works."""
+    tx.meta.set_int(_SHEET_TESTED_KEY, now_ms)
 
 
 def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -> BackupReport:
     """Return the report. Its first finding is about the newest copy."""
-    copies = load_copies(data_dir)
+    progress = load_progress(data_dir)
+    copies = progress.copies
     remote = [copy for copy in copies if 0 < copy.current_at_ms < now_ms + MAX_AGE_MS and not copy.is_on_same_disk]
-    findings = [_describe_copies(tx, remote, now_ms)]
+    newest_ms = max((copy.current_at_ms for copy in remote), default=None)
+    unprotected_count = 0
+    if not ChangeLog(tx.connection).is_supported:
+        text = Message("This shop's data is in PostgreSQL, which other members do not back up.")
+        findings = [BackupFinding("postgresql", "note", text, Message("Use PostgreSQL's continuous archiving."))]
+    else:
+        if progress.is_lagging or (newest_ms or 0) < now_ms - MAX_LAG_MS:
+            unprotected_count = tx.orders.count(OrderFilter(OrderSide.SELLER, updated_since_ms=newest_ms))
+        findings = [_describe_progress(progress, _describe_copies(remote, now_ms), unprotected_count)]
     for copy in copies:
         if copy.problem and (not copy.member or all(other.problem for other in remote) or findings[0].severity != "ok"):
             text = Message("Backing up to {place} failed: {reason}.", place=copy.label, reason=copy.problem)
@@ -57,25 +79,12 @@ def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -
     period_ms = periods_ms[-1] if periods_ms else None
     if period_ms is not None and now_ms < period_ms[1] + GAP_NOTICE_MS:
         findings += (describe_missing_period(*period) for period in periods_ms if now_ms < period[1] + GAP_NOTICE_MS)
-    if (unrestored := describe_unrestored_changes(tx, copies)) is not None:
-        advice = Message("To add them, run `coopnode recover --from backup` with your recovery sheet.")
-        findings.append(BackupFinding("unrestored_changes", "note", unrestored, advice))
     findings += _describe_suspect_orders(tx, now_ms)
-    return BackupReport(copies, max((copy.current_at_ms for copy in remote), default=None), findings, period_ms)
-
-
-def are_branches_settled(tx: Transaction) -> bool:
-    """Return whether the operator has added or dismissed what the latest restore did not get."""
-    settled_ms = tx.meta.get_int(BRANCHES_MERGED_KEY)
-    return all(until_ms <= settled_ms for _, until_ms in restore_detection.list_missing_periods(tx))
-
-
-def describe_unrestored_changes(tx: Transaction, copies: Iterable[BackupCopy]) -> Message | None:
-    """Name the stores that keep what the latest restore did not get. They do so until the operator has decided."""
-    places = ", ".join(copy.label for copy in copies if copy.has_unrestored_changes)
-    if not places or are_branches_settled(tx):
-        return None
-    return Message("Changes that the restore did not get are kept by {places}.", places=places)
+    if 0 < get_sheet_tested_ms(tx) <= now_ms - SHEET_TEST_INTERVAL_MS:
+        text = Message("It is time for the yearly test of your recovery sheet.")
+        advice = Message("Enter its key under Settings → Backups, or run `coopnode backup --test`.")
+        findings.append(BackupFinding("sheet_test_due", "note", text, advice))
+    return BackupReport(copies, newest_ms, findings, period_ms, unprotected_count)
 
 
 def build_shop_report(tx: Transaction, context: NodeContext) -> BackupReport:
@@ -88,13 +97,25 @@ def build_shop_report(tx: Transaction, context: NodeContext) -> BackupReport:
     return report
 
 
-def _describe_copies(tx: Transaction, copies: Sequence[BackupCopy], now_ms: int) -> BackupFinding:
-    if not ChangeLog(tx.connection).is_supported:
-        text = Message("This shop's data is in PostgreSQL, which other members do not back up.")
-        return BackupFinding("postgresql", "note", text, Message("Use PostgreSQL's continuous archiving."))
-    if fork_report.load_report(tx).newer_backups:
-        text = Message("New orders are not backed up until you have run `coopnode recover`.")
-        return BackupFinding("paused", "note", text, Message("The backup holds another copy's changes."))
+def _describe_progress(progress: BackupProgress, newest: BackupFinding, unprotected_count: int) -> BackupFinding:
+    """Add to the finding about the *newest* copy that the backup has stopped, and what it lacks."""
+    finding = newest
+    if progress.problem:
+        text = Message("The backup has stopped: {reason:sentence}", reason=progress.problem)
+        finding = BackupFinding("stopped", "error", text, Message("Check the free space on this machine's disk."))
+    elif progress.is_stopped:
+        text = Message("The backup has been stopped since {time:datetime}.", time=progress.behind_since_ms)
+        advice = Message("Ask the members who keep it to start their nodes or make room, or set a backup directory.")
+        finding = BackupFinding("stopped", "error", text, advice)
+    if not unprotected_count:
+        return finding
+    text = Message("{state} Orders without a backup: {count}.", state=finding.text, count=unprotected_count)
+    if finding.severity == "ok":
+        return BackupFinding("unprotected_orders", "note", text)
+    return replace(finding, text=text)
+
+
+def _describe_copies(copies: Sequence[BackupCopy], now_ms: int) -> BackupFinding:
     advice = Message(
         "Set a backup directory on another disk or S3 storage. As a member of a co-op, it is enough to keep this node "
         "and another member's running."
@@ -178,8 +199,3 @@ def describe_missing_period(since_ms: int, until_ms: int) -> BackupFinding:
         "may be missing from buyers' accounts and budgets. Orders and invoices continue in a new number series."
     )
     return BackupFinding("restored", "note", text, advice)
-
-
-def format_before_option(time_ms: int) -> str:
-    """Format a time for `coopnode restore --before`."""
-    return datetime.fromtimestamp(time_ms // 1_000, UTC).strftime("%Y-%m-%dT%H:%M:%S")

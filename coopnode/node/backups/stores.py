@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import os
+import re
 import struct
-from collections.abc import AsyncGenerator, AsyncIterator, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import islice
@@ -19,35 +20,38 @@ from msgspec.structs import replace
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import mkdir_durably, write_durably
+from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.messaging.addresses_and_relays import get_member_addresses
 from coopnode.p2p.peer_client import BACKUPS_PATH, PeerClient, PeerRequestError, TunnelTarget
-from coopnode.protocol.backups import (
-    LENGTH_BYTES,
-    MAX_ENTRY_BYTES,
-    NAME_PATTERN,
-    BackupEntry,
-    decode_backup_entry,
-    parse_name,
-)
+from coopnode.protocol import backups
+from coopnode.protocol.backups import LENGTH_BYTES, MAX_ENTRY_BYTES, NAME_PATTERN, BackupEntry
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.state import CoopState
-from coopnode.protocol.limits import EPOCHS_PER_ERA
+from coopnode.protocol.p2p.backup_messages import MAX_APPEND_BYTES, AppendOutcome, BackupRequest, BackupResponse
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow
 
-GENERATION_MS = RETENTION_MS = 14 * DAY_MS
-"""How long a generation is extended, and then kept. Together they stay below the 30 days promised for erasure."""
+CHAIN_MS = 14 * DAY_MS
+"""How long a snapshot is extended."""
+RETENTION_MS = 14 * DAY_MS
+"""How long a retired log is kept. With CHAIN_MS, it stays below the 30 days promised for erasure."""
 CHUNK_BYTES = 240 * 1_024
-MAX_GENERATIONS = 100
+MAX_LOGS = 2_000
+"""Per owner and era."""
+MAX_LISTING_BYTES = 1_000_000
 MAX_SEARCHED_MEMBERS = 48
 REQUEST_TIMEOUT_S = 20.0
+HOLDER_VERSION = 2
+APPEND_STATUSES = {AppendOutcome.STORED: 200, AppendOutcome.CONFLICT: 409, AppendOutcome.FULL: 507}
+"""The HTTP status for each outcome."""
 _CLAIM_FILE = "claimed"
+_LOG_FILE = re.compile(rf"{NAME_PATTERN}\.log")
 _RECEIPT = struct.Struct(">QQ")
 """The time of an append, and the size after it."""
 
-GenerationName = Annotated[str, msgspec.Meta(pattern=f"^{NAME_PATTERN}$", max_length=33)]
+LogName = Annotated[str, msgspec.Meta(pattern=f"^{NAME_PATTERN}$", max_length=33)]
 
 
 class StoreError(Exception):
@@ -58,188 +62,244 @@ class StoreRefusedError(StoreError):
     """A store has no room or has returned wrong data, so that waiting for it is pointless."""
 
 
-class StoredGeneration(Struct, frozen=True, array_like=True):
-    """A generation as its store describes it."""
+class StoredLog(Struct, frozen=True, array_like=True):
+    """A log as its store describes it."""
 
-    name: GenerationName
+    name: LogName
     size: Annotated[int, msgspec.Meta(ge=0, le=2**50)]
     created_ms: int
-    is_complete: bool = False
-    """Whether it has once caught up with its owner."""
+    is_complete: bool = True
+    """Only release 0.3 reads this."""
     retired_ms: int = 0
     """When the retention period began; 0 if it has not."""
+    updated_ms: int = 0
+    """When its last bytes arrived; 0 if the store does not say."""
 
 
 class HolderListing(Struct, frozen=True, array_like=True):
     """What a member holds for the requester, and who else may."""
 
-    generations: Annotated[list[StoredGeneration], msgspec.Meta(max_length=2 * MAX_GENERATIONS)]
+    logs: Annotated[list[StoredLog], msgspec.Meta(max_length=2 * MAX_LOGS)]
     members: Annotated[list[tuple[bytes, list[str]]], msgspec.Meta(max_length=MAX_SEARCHED_MEMBERS)]
+    version: int = 1
+    takes_backups: bool = True
+    """False for a hosted member."""
 
 
 class BackupStore(Protocol):
     """Append-only storage for one member. Methods raise StoreError."""
 
     label: str
+    takes_backups: bool
+    """False once it has said that it keeps none."""
 
-    async def list_generations(self, before_ms: int = 0) -> list[StoredGeneration]:
+    async def list_logs(self, before_ms: int = 0) -> list[StoredLog]:
         """Return what is stored, or with *before_ms* what had arrived by then. A thief cannot backdate that."""
 
     async def read(self, name: str, offset: int, size: int) -> bytes:
-        """Return up to *size* bytes, at most CHUNK_BYTES. Fewer mean that the generation ends."""
+        """Return up to *size* bytes, at most CHUNK_BYTES. Fewer mean that the log ends."""
 
-    async def append(self, name: str, offset: int, data: bytes, *, is_complete: bool) -> None:
+    async def append(self, name: str, offset: int, data: bytes) -> None:
         """Add up to CHUNK_BYTES durably. *offset* must be the current size."""
 
-    async def prune(self, kept: Collection[str] = ()) -> None:
-        """Delete the generations whose retention has ended, but none of those named in *kept*."""
+    async def retire(self, names: Collection[str]) -> None:
+        """Have exactly these logs deleted once they have been retired for RETENTION_MS. Call `list_logs` first."""
 
 
-class GenerationDirectory:
-    """A directory with three files per generation. Methods block, and raise OSError."""
+class LogDirectory:
+    """A directory with each log, its description and the times of its appends. Methods block, and raise OSError."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
 
-    def list_generations(self, before_ms: int = 0) -> list[StoredGeneration]:
-        """Return the generations, skipping any whose description is damaged."""
-        generations = []
+    def get_path(self, name: str) -> Path:
+        """Return a log's file."""
+        return self.path / f"{name}.log"
+
+    def get_size(self, name: str) -> int:
+        """Return a log's size in bytes, or 0 if there is none."""
+        try:
+            return self.get_path(name).stat().st_size
+        except FileNotFoundError:
+            return 0
+
+    def get_sizes(self) -> dict[str, int]:
+        """Return the size of every log. This is much faster than `list_logs`."""
+        with suppress(FileNotFoundError), os.scandir(self.path) as files:
+            logs = (file for file in files if _LOG_FILE.fullmatch(file.name))
+            return {file.name.removesuffix(".log"): file.stat().st_size for file in logs}
+        return {}
+
+    def list_logs(self, before_ms: int = 0) -> list[StoredLog]:
+        """See `BackupStore`. A log whose description is damaged is left out."""
+        logs = []
         for file in sorted(self.path.glob("*.json")):
             with suppress(msgspec.DecodeError, FileNotFoundError):
-                stored = msgspec.json.decode(file.read_bytes(), type=StoredGeneration)
-                size = file.with_suffix(".log").stat().st_size
-                if before_ms:
-                    data = file.with_suffix(".times").read_bytes()
-                    receipts = _RECEIPT.iter_unpack(data[: len(data) - len(data) % _RECEIPT.size])
-                    size = max((end for time_ms, end in receipts if time_ms < before_ms), default=0)
-                generations.append(replace(stored, size=size))
-        return generations
+                stored = msgspec.json.decode(file.read_bytes(), type=StoredLog)
+                updated_ms, size = _find_last_receipt(file.with_suffix(".times"), before_ms)
+                size = size if before_ms else file.with_suffix(".log").stat().st_size
+                logs.append(replace(stored, size=size, updated_ms=updated_ms))
+        return logs
 
     def read(self, name: str, offset: int, size: int) -> bytes:
-        """Return part of a generation."""
-        with (self.path / f"{name}.log").open("rb") as file:
+        """Return part of a log."""
+        with self.get_path(name).open("rb") as file:
             return os.pread(file.fileno(), size, offset)
 
-    def append(self, name: str, offset: int, data: bytes, now_ms: int, *, is_complete: bool) -> None:
-        """Extend a generation. Once it is complete, earlier ones retire. Raises StoreError for a wrong offset."""
-        others = {stored.name: stored for stored in self.list_generations()}
-        created_ms = max([now_ms, *(other.created_ms + 1 for other in others.values())])
-        stored = others.pop(name, StoredGeneration(name, 0, created_ms))
-        if offset != stored.size:
-            raise StoreError(f"it holds {stored.size} bytes of this backup, not {offset}")
+    def iter_entries(self, name: str, size: int) -> Iterator[BackupEntry]:
+        """Yield the entries in a log's first *size* bytes. Raises ProtocolError at one that is damaged or cut off."""
+        previous = None
+        with self.get_path(name).open("rb") as file:
+            while file.tell() < size:
+                length = min(int.from_bytes(file.read(LENGTH_BYTES)), MAX_ENTRY_BYTES)
+                entry = backups.decode_backup_entry(file.read(length))
+                backups.check_successor(previous, entry)
+                yield (previous := entry)
+
+    def append(self, name: str, offset: int, data: bytes, now_ms: int) -> None:
+        """Extend a log. Raises StoreError for a wrong offset."""
+        is_described = (self.path / f"{name}.json").exists()
+        size = self.get_size(name) if is_described else 0
+        if offset != size:
+            raise StoreError(f"it holds {size} bytes of this backup, not {offset}")
         if not offset:
             mkdir_durably(self.path, mode=0o700)
-        with (self.path / f"{name}.log").open("ab" if offset else "wb") as file:
+        with self.get_path(name).open("ab" if offset else "wb") as file:
             file.write(data)
             file.flush()
             os.fsync(file.fileno())
-        with (self.path / f"{name}.times").open("ab") as file:
-            file.write(_RECEIPT.pack(now_ms, offset + len(data)))
-        if not offset or (is_complete and not stored.is_complete):
-            self._describe(replace(stored, is_complete=is_complete))
-            if is_complete:
-                self.retire(stored.created_ms, now_ms)
+        self.record_append(name, offset + len(data), now_ms, is_first=not offset)
 
-    def retire(self, created_before_ms: int, now_ms: int) -> None:
-        """Begin the retention period of the generations that were created before a time."""
-        for stored in self.list_generations():
-            if stored.created_ms < created_before_ms and not stored.retired_ms:
-                self._describe(replace(stored, retired_ms=now_ms))
+    def record_append(self, name: str, size: int, now_ms: int, *, is_first: bool) -> None:
+        """Note that a log has reached *size* bytes."""
+        with (self.path / f"{name}.times").open("wb" if is_first else "ab") as file:
+            file.write(_RECEIPT.pack(now_ms, size))
+        if is_first:
+            self._describe(StoredLog(name, 0, now_ms))
+
+    def retire(self, is_retired: Callable[[StoredLog], bool], now_ms: int) -> None:
+        """Begin the retention period of the chosen logs, unless it has begun, and end that of all others."""
+        for stored in self.list_logs():
+            retired_ms = (stored.retired_ms or now_ms) if is_retired(stored) else 0
+            if retired_ms != stored.retired_ms:
+                self._describe(replace(stored, retired_ms=retired_ms))
 
     def get_claimed_ms(self) -> int:
-        """Return roughly when the owner last asked for these generations, or 0."""
+        """Return roughly when the owner last said which logs they need, or 0."""
         try:
             return int((self.path / _CLAIM_FILE).read_bytes())
         except (OSError, ValueError):
             return 0
 
-    def claim(self, now_ms: int, kept: Collection[str]) -> None:
-        """Note that the owner still relies on the generations in *kept*, and on those that no later one replaces."""
-        generations = self.list_generations()
-        latest_ms = max((stored.created_ms for stored in generations if stored.is_complete), default=0)
-        for stored in generations:
-            if stored.retired_ms and (stored.created_ms >= latest_ms or stored.name in kept):
-                self._describe(replace(stored, retired_ms=0))
-        if generations and abs(now_ms - self.get_claimed_ms()) > DAY_MS:
+    def claim(self, now_ms: int) -> None:
+        """Note that the owner still looks after these logs."""
+        if self.path.exists() and abs(now_ms - self.get_claimed_ms()) > DAY_MS:
             write_durably(self.path / _CLAIM_FILE, b"%d" % now_ms)
 
     def prune(self, now_ms: int) -> None:
-        """Delete the generations whose retention has ended, and the directory once it is empty."""
-        for stored in self.list_generations():
+        """Delete the logs whose retention has ended, and the directory once it is empty."""
+        for stored in self.list_logs():
             if 0 < stored.retired_ms <= now_ms - RETENTION_MS:
                 for suffix in ("times", "log", "json"):
                     (self.path / f"{stored.name}.{suffix}").unlink(missing_ok=True)
         with suppress(OSError):
-            if not self.list_generations():
+            if not self.get_sizes():
                 (self.path / _CLAIM_FILE).unlink(missing_ok=True)
             self.path.rmdir()
 
-    def _describe(self, stored: StoredGeneration) -> None:
+    def _describe(self, stored: StoredLog) -> None:
         write_durably(self.path / f"{stored.name}.json", msgspec.json.encode(stored))
 
 
-class MemberStore:
-    """A `BackupStore` on another member's node."""
+def _find_last_receipt(path: Path, before_ms: int) -> tuple[int, int]:
+    """Return the time of a log's last append, before *before_ms* unless that is 0, and the size after it."""
+    with suppress(FileNotFoundError), path.open("rb") as file:
+        count = os.fstat(file.fileno()).st_size // _RECEIPT.size
+        first = 0 if before_ms else max(count - 1, 0)
+        data = os.pread(file.fileno(), (count - first) * _RECEIPT.size, first * _RECEIPT.size)
+        receipts = (receipt for receipt in _RECEIPT.iter_unpack(data) if not 0 < before_ms <= receipt[0])
+        return max(receipts, key=lambda receipt: receipt[1], default=(0, 0))
+    return 0, 0
 
-    def __init__(self, client: PeerClient, targets: Sequence[TunnelTarget], label: str) -> None:
-        self._client, self.targets, self.label = client, list(targets), label
+
+class MemberStore:
+    """A `BackupStore` on another member's node. *get_connection* returns any open gossip connection to it."""
+
+    def __init__(
+        self,
+        client: PeerClient,
+        targets: Sequence[TunnelTarget],
+        label: str,
+        get_connection: Callable[[], PeerConnection | None] = lambda: None,
+    ) -> None:
+        self.targets = list(targets)
+        self.label = label
+        self.takes_backups = True
+        self._client = client
+        self._get_connection = get_connection
+        self._version = 1
 
     async def fetch_listing(self, before_ms: int = 0) -> HolderListing:
         """Return what the member holds, and the addresses of the others who may. Raises StoreError."""
+        body = await self._request(f"?before={before_ms}", max_bytes=MAX_LISTING_BYTES)
         try:
-            return msgspec.msgpack.decode(await self._request(f"?before={before_ms}"), type=HolderListing)
+            listing = msgspec.msgpack.decode(body, type=HolderListing)
         except (ValueError, RecursionError) as error:
             raise StoreRefusedError("it sent an invalid list of backups") from error
+        self._version = listing.version
+        self.takes_backups = listing.takes_backups
+        return listing
 
-    async def list_generations(self, before_ms: int = 0) -> list[StoredGeneration]:
+    async def list_logs(self, before_ms: int = 0) -> list[StoredLog]:
         """See `BackupStore`."""
-        return (await self.fetch_listing(before_ms)).generations
+        return (await self.fetch_listing(before_ms)).logs
 
     async def read(self, name: str, offset: int, size: int) -> bytes:
         """See `BackupStore`."""
         return await self._request(f"/{name}?offset={offset}&size={size}")
 
-    async def append(self, name: str, offset: int, data: bytes, *, is_complete: bool) -> None:
-        """See `BackupStore`."""
-        await self._request(f"/{name}?offset={offset}&complete={is_complete:d}", data)
+    async def append(self, name: str, offset: int, data: bytes) -> None:
+        """See `BackupStore`. Small appends use the open connection, which saves a tunnel's handshake."""
+        connection = self._get_connection()
+        if connection is None or self._version < HOLDER_VERSION or len(data) > MAX_APPEND_BYTES:
+            await self._request(f"/{name}?offset={offset}", data)
+            return
+        try:
+            response = await connection.request(BackupRequest(0, name, offset, data), BackupResponse)
+        except NoResponseError as error:
+            raise StoreError("it does not answer") from error
+        _check_status(APPEND_STATUSES[AppendOutcome(response.outcome)])
 
-    async def prune(self, kept: Collection[str] = ()) -> None:
-        """Only the holder deletes, so just tell it what to keep."""
-        if kept:
-            await self._request(f"?before=0&keep={','.join(sorted(kept))}")
+    async def retire(self, names: Collection[str]) -> None:
+        """See `BackupStore`. A holder with release 0.3 deletes every log after four weeks, and then gets it again."""
+        if self._version >= HOLDER_VERSION:
+            await self._request("", msgspec.msgpack.encode(sorted(names)))
 
-    async def _request(self, suffix: str, body: bytes | None = None) -> bytes:
+    async def _request(self, suffix: str, body: bytes | None = None, max_bytes: int = CHUNK_BYTES) -> bytes:
         for target in list(self.targets):
-            send = partial(
-                self._client.request,
-                target,
-                BACKUPS_PATH + suffix,
-                body,
-                max_bytes=CHUNK_BYTES,
-                timeout_s=REQUEST_TIMEOUT_S,
-            )
+            path = BACKUPS_PATH + suffix
+            send = partial(self._client.request, target, path, body, max_bytes=max_bytes, timeout_s=REQUEST_TIMEOUT_S)
             try:
                 async with asyncio.timeout(REQUEST_TIMEOUT_S):
                     while (response := await send()).status == 429:  # noqa: ASYNC110  # a rate limit
                         await asyncio.sleep(2)
             except (PeerRequestError, TimeoutError):
-                self.targets.append(self.targets.pop(0))
+                self.targets.sort(key=target.__eq__)  # so that it is tried last
                 continue
-            if response.status == 507:
-                raise StoreRefusedError("it has no room for this backup")
-            if response.status != 200:
-                raise StoreError(
-                    "it does not accept this key"
-                    if response.status == 403
-                    else f"it answered with status {response.status}"
-                )
+            _check_status(response.status)
             return response.body
         raise StoreError("it does not answer")
 
 
-def get_era(name: str) -> int:
-    """Return the era of the key that signed a generation."""
-    return parse_name(name)[0] // EPOCHS_PER_ERA
+def _check_status(status: int) -> None:
+    if status == APPEND_STATUSES[AppendOutcome.FULL]:
+        raise StoreRefusedError("it has no room for this backup")
+    if status == 403:
+        raise StoreError("it does not accept this key")
+    if status == 404:
+        raise StoreError("it lacks a backup that it has listed")
+    if status != 200:
+        raise StoreError(f"it answered with status {status}")
 
 
 def rank_holders(tx: Transaction, state: CoopState, owner_id: bytes, limit: int) -> dict[bytes, list[PeerAddressRow]]:
@@ -251,31 +311,41 @@ def rank_holders(tx: Transaction, state: CoopState, owner_id: bytes, limit: int)
     return dict(islice((entry for entry in addressed if entry[1]), limit))
 
 
-async def read_range(store: BackupStore, name: str, offset: int, end: int) -> AsyncIterator[bytes]:
-    """Yield the bytes from *offset* to *end*, or as many as the store has. Raises StoreError."""
-    for start in range(offset, end, CHUNK_BYTES):
-        yield (data := await store.read(name, start, min(CHUNK_BYTES, end - start)))
-        if len(data) < CHUNK_BYTES:
-            return
+async def fetch_entries(
+    store: BackupStore, stored: StoredLog, offset: int, identity: MemberIdentity | None, chunk_count: int = 2
+) -> list[BackupEntry]:
+    """Return the entries that lie within a few chunks from *offset*, up to any that is invalid.
 
+    Two chunks hold at least one entry, so the list is empty only if the log ends first. With *identity*, the entries
+    must bear the key that the name gives.
 
-async def iter_entries(
-    store: BackupStore, stored: StoredGeneration, offset: int, identity: MemberIdentity | None
-) -> AsyncGenerator[BackupEntry]:
-    """Yield a generation's entries from *offset*. With *identity*, they must bear the key that the name gives.
-
-    Raises StoreError, or ProtocolError at an entry that is damaged or forged.
+    Raises:
+        StoreError: The store has failed, or has less than it has listed.
+        ProtocolError: The first entry is damaged or forged.
     """
-    epoch, buffer = parse_name(stored.name)[0], bytearray()
+    data = bytearray()
+    end = min(stored.size, offset + chunk_count * CHUNK_BYTES)
+    for start in range(offset, end, CHUNK_BYTES):
+        size = min(CHUNK_BYTES, end - start)
+        data += await store.read(stored.name, start, size)
+        if offset + len(data) != start + size:
+            raise StoreError("it has less than it has listed")
+    epoch = backups.get_epoch(stored.name)
     signers = None if identity is None else {entry.key for entry in identity.branches if entry.epoch == epoch}
-    async for data in read_range(store, stored.name, offset, stored.size):
-        buffer += data
-        while len(buffer) >= (end := LENGTH_BYTES + min(int.from_bytes(buffer[:LENGTH_BYTES]), MAX_ENTRY_BYTES)):
-            entry = decode_backup_entry(bytes(buffer[LENGTH_BYTES:end]))
-            if entry.generation != stored.name or (signers is not None and entry.signer not in signers):
+    entries: list[BackupEntry] = []
+    try:
+        while len(data) >= (length := LENGTH_BYTES + min(int.from_bytes(data[:LENGTH_BYTES]), MAX_ENTRY_BYTES)):
+            entry = backups.decode_backup_entry(bytes(data[LENGTH_BYTES:length]))
+            is_in_place = entry.position.log == stored.name and entry.position.offset == offset
+            if not is_in_place or (signers is not None and entry.signer not in signers):
                 raise ProtocolError(RejectionReason.BAD_SIGNATURE, "the entry is not from this member's backup")
-            del buffer[:end]
-            yield entry
+            entries.append(entry)
+            offset += length
+            del data[:length]
+    except ProtocolError:
+        if not entries:
+            raise
+    return entries
 
 
 def list_own_locations(config: NodeConfig) -> list[str]:

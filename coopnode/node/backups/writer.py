@@ -1,231 +1,302 @@
-"""Writes this node's backup to local files, from which it is sent to the stores.
+"""Writes this node's continuous backup to local logs, from which it is sent to the stores.
 
-The files are written first and the state after them. What lies beyond the recorded size was never sent, and is
-overwritten after a crash.
+A log is only ever written by one run of the node. Two copies of a shop thus never write to the same log, and a store
+that has more of a log than a database knows proves that there is another branch.
+
+The logs are written first and the state after them, and nothing is sent before that.
 """
 
 from __future__ import annotations
 
 import asyncio
-import errno
 import hashlib
-import os
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
-from itertools import chain
-from pathlib import Path
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, suppress
+from functools import partial
 
-import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from coopnode.common.data_dir import mkdir_durably, write_durably
-from coopnode.core import backup_secret
+from coopnode.common.data_dir import fsync_path, mkdir_durably
 from coopnode.core.host import NodeHost
 from coopnode.core.keystore import MemberKeys
-from coopnode.node.backups.holder import MIN_FREE_BYTES
-from coopnode.node.backups.records import (
-    SETTINGS_FILES,
-    BackupRecord,
-    CommitRecord,
-    FileRecord,
-    SnapshotRecord,
-    pack_commit,
-)
-from coopnode.node.backups.stores import GENERATION_MS, MAX_GENERATIONS, GenerationDirectory
-from coopnode.protocol.backups import NONCE_BYTES, LogPosition, encrypt_entry, format_name, parse_name, wrap_start
+from coopnode.node.backups import records, state
+from coopnode.node.backups.packs import PackWriter, select_stale_packs
+from coopnode.node.backups.records import BackupRecord, CommitRecord, GenerationRecord, LogWriter
+from coopnode.node.backups.state import BackupChain
+from coopnode.node.backups.stores import CHAIN_MS, LogDirectory
+from coopnode.protocol import backups
+from coopnode.protocol.backups import LogPosition
 from coopnode.storage import Transaction
-from coopnode.storage.change_log import LOCAL_META_KEY, ChangeLog
-from coopnode.storage.image_store import OWN_DIRECTORY, ImageStore
+from coopnode.storage.change_log import ChangeLog, RowChange
+from coopnode.storage.image_store import OWN_DIRECTORY
+from coopnode.storage.tables.backup_blobs import BackupBlobTable, PackedBlob
 
-UNLIMITED_SIZE = 2**62
+MAX_CHAIN_GENERATIONS = 30
+_OLD_RATCHET_KEY = "backup_secret"
+"""Key in `meta` under which release 0.3 kept a secret that opened its later backups."""
 
 
-class OpenGeneration(Struct, frozen=True):
-    """A generation that is being extended."""
+class OpenChain(Struct, frozen=True):
+    """A chain that this run extends."""
 
-    position: LogPosition
-    created_ms: int
-    schema_version: int
-    seq: int = 0
-    """The last change of a row that it includes."""
+    chain: BackupChain
+    packs: dict[str, int]
+    """The packs that it needs, with their sizes in bytes."""
+    position: LogPosition | None = None
+    """Where this run's generation goes on. None before its first commit."""
     files_hash: bytes = b""
     """Changes with the settings and the set of images."""
-    image_count: int = 0
+    continues: dict[str, int] = {}
+    """What this run's commits have said so far."""
 
     @property
-    def name(self) -> str:
-        """The generation's name."""
-        return self.position.generation
+    def logs(self) -> dict[str, int]:
+        """The sizes of all its logs. Sent in this order, no commit arrives before what it needs."""
+        return self.packs | self.chain.generations
 
 
-class BackupState(Struct, frozen=True):
-    """The progress of the backup, which is stored with the data that it describes."""
+class BackupPlan(Struct, frozen=True):
+    """What the stores should hold."""
 
-    generations: tuple[OpenGeneration, ...] = ()
-    """The current one, after the previous one while a store still depends on that."""
-    known_sizes: dict[str, int] = {}
-    """The recent generations that this database accounts for. Anything newer comes from another copy."""
-
-    def has_accepted(self, name: str, offset: int) -> bool:
-        """Return whether the entry at *offset* lies in the accounted part of a generation that is no longer open."""
-        is_open = any(generation.name == name for generation in self.generations)
-        return not is_open and self.known_sizes.get(name, 0) > offset
+    number: int = 0
+    """Counts the updates of this run."""
+    time_ms: int = 0
+    """It includes all changes before this time."""
+    chains: tuple[OpenChain, ...] = ()
+    """The current chain, after the previous one while a store still depends on that."""
 
 
-def load_state(tx: Transaction) -> BackupState:
-    """Return the stored progress."""
-    data = tx.meta.get(LOCAL_META_KEY)
-    return BackupState() if data is None else msgspec.msgpack.decode(data, type=BackupState)
+class _Update(Struct):
+    """What has been written to the logs, and is not yet recorded in the database."""
 
-
-def save_state(tx: Transaction, generations: Sequence[OpenGeneration], sizes: Mapping[str, int] | None = None) -> None:
-    """Store the open *generations*, and account for them and for the further ones in *sizes*."""
-    known = {
-        **load_state(tx).known_sizes,
-        **(sizes or {}),
-        **{entry.name: entry.position.offset for entry in generations},
-    }
-    state = BackupState(tuple(generations), dict(sorted(known.items())[-MAX_GENERATIONS:]))
-    tx.meta.set(LOCAL_META_KEY, msgspec.msgpack.encode(state))
-
-
-def skip_past(tx: Transaction, name: str) -> None:
-    """Make later generations follow the named one."""
-    secret = backup_secret.load_secret(tx)
-    assert secret is not None
-    backup_secret.save_secret(tx, secret.advance_to(parse_name(name)[1] + 1))
-
-
-def account_for_generations(tx: Transaction, sizes: Mapping[str, int]) -> None:
-    """Accept what another copy has written, up to *sizes*. If any of it is new, our next generation follows it."""
-    known_sizes = load_state(tx).known_sizes
-    if newer := {name: size for name, size in sizes.items() if size > known_sizes.get(name, 0)}:
-        save_state(tx, [], newer)
-        skip_past(tx, max(newer))
-
-
-def supersede_generations(tx: Transaction, names: Collection[str]) -> None:
-    """Accept another copy's generations, whatever they hold."""
-    account_for_generations(tx, dict.fromkeys(names, UNLIMITED_SIZE))
+    chains: list[OpenChain]
+    pack_position: LogPosition | None
+    blobs: list[PackedBlob] = []
+    dropped_packs: set[str] = set()
 
 
 class BackupWriter:
-    """Extends the open generations, and starts a new one when it is due."""
+    """Extends the open chains, and begins a new one when it is due. Only one call may run at a time."""
 
     def __init__(self, host: NodeHost) -> None:
-        self._host, self._context = host, host.context
-        self.directory = GenerationDirectory(host.context.data_dir.backup_log)
+        self._host = host
+        self._context = host.context
+        self.directory = LogDirectory(host.context.data_dir.backup_log)
+        self.plan = BackupPlan()
+        self.update_count = 0
+        """How many updates have begun. A plan with a greater number includes everything committed by now."""
+        self._pack_position: LogPosition | None = None
+        self._discarded: set[str] = set()
+        self._needs_snapshot = False
 
-    async def update(self, *, keeps_previous: bool) -> list[OpenGeneration]:
-        """Write what has changed, and return the open generations. Raises OSError or StorageError."""
-        previous, generations = await self._host.read(self._extend, keeps_previous=keeps_previous)
-        now_ms = self._context.get_confirmed_time_ms()
-        if not generations or abs(now_ms - generations[-1].created_ms) >= GENERATION_MS:
-            keys, start = await self._host.write(self._begin)
-            generations = [*generations[-1:], await self._host.read(self._write_snapshot, keys, start)]
-        if generations != previous:
-            await self._host.write(self._save, generations)
-            if (names := {entry.name for entry in generations}) != {entry.name for entry in previous}:
-                await asyncio.to_thread(self._delete_files, names)
-        return generations
+    def discard(self, name: str, *, is_urgent: bool) -> None:
+        """Replace a log of which a store has a wrong copy: with the next chain, or with one that begins now."""
+        if any(name in entry.logs for entry in self.plan.chains):  # or it has been replaced meanwhile
+            self._discarded.add(name)
+            self._needs_snapshot |= is_urgent
+
+    def is_open(self, name: str) -> bool:
+        """Return whether this run is still going to append to a log."""
+        positions = (self._pack_position, *(chain.position for chain in self.plan.chains))
+        return any(position is not None and position.log == name for position in positions)
+
+    async def update(self, *, keeps_previous: bool, may_begin_chain: bool) -> None:
+        """Write what has changed, and replace `plan`. Raises OSError or StorageError."""
+        self.update_count += 1
+        time_ms = self._context.get_confirmed_time_ms()
+        await self._apply(self._extend, self.plan.chains[0 if keeps_previous else -1 :], time_ms)
+        chains = self.plan.chains
+        is_due = not chains or self._needs_snapshot or abs(time_ms - chains[-1].chain.created_ms) >= CHAIN_MS
+        if is_due and (may_begin_chain or not chains):
+            await self._host.write(self._enable)
+            await self._apply(self._begin_chain, () if self._needs_snapshot else chains[-1:], time_ms)
+            self._discarded.clear()
+            self._needs_snapshot = False
+
+    def pause(self) -> None:
+        """Close the logs. The next update goes on as after a restart."""
+        self.plan = BackupPlan()
+        self._pack_position = None
 
     async def stop(self) -> None:
-        """Close the open generations and stop recording changes, unless that is done."""
+        """Close the logs, delete them and stop recording changes, unless that is done."""
+        self.pause()
         if await self._host.read(lambda tx: ChangeLog(tx.connection).is_enabled()):
-            await self._host.write(self._save, [])
+            await self._host.write(self._disable)
             await asyncio.to_thread(self._delete_files, ())
 
-    def _save(self, tx: Transaction, generations: Sequence[OpenGeneration]) -> None:
-        save_state(tx, generations)
-        if generations:
-            ChangeLog(tx.connection).trim(min(entry.seq for entry in generations))
-        else:
-            ChangeLog(tx.connection).disable()
+    async def _apply(
+        self,
+        write: Callable[[Transaction, Sequence[OpenChain]], _Update],
+        chains: Sequence[OpenChain],
+        time_ms: int,
+    ) -> None:
+        update = await self._host.read(write, chains)
+        if tuple(update.chains) != self.plan.chains and update.chains:
+            await self._host.write(self._save, update)
+        had_others = [entry.chain.name for entry in update.chains] != [entry.chain.name for entry in self.plan.chains]
+        self.plan = BackupPlan(self.update_count, time_ms, tuple(update.chains))
+        self._pack_position = update.pack_position
+        if had_others and update.chains:
+            await asyncio.to_thread(self._delete_files, {name for entry in update.chains for name in entry.logs})
+
+    # On the writer thread
+
+    def _enable(self, tx: Transaction) -> None:
+        ChangeLog(tx.connection).enable(self._context.member_id)
+        tx.meta.set(_OLD_RATCHET_KEY, None)
+
+    def _disable(self, tx: Transaction) -> None:
+        ChangeLog(tx.connection).disable()
+        state.save_chain(tx, None, {})
+
+    def _save(self, tx: Transaction, update: _Update) -> None:
+        sizes = {name: size for entry in update.chains for name, size in entry.chain.generations.items()}
+        state.save_chain(tx, update.chains[-1].chain, sizes)
+        blobs = BackupBlobTable(tx.connection)
+        blobs.delete_packs(update.dropped_packs)
+        blobs.add(update.blobs)
+        ChangeLog(tx.connection).trim(min(entry.chain.seq for entry in update.chains))
+
+    # On a reader thread
+
+    def _extend(self, tx: Transaction, chains: Sequence[OpenChain]) -> _Update:
+        """Append the changes to those chains that can go on."""
+        changes = ChangeLog(tx.connection)
+        keys = self._context.keys
+        saved = state.load_state(tx)
+        known_sizes = saved.known_sizes
+        extended = []
+        with PackWriter(BackupBlobTable(tx.connection), self._pack_position, partial(self._open_pack, keys)) as packs:
+            for entry in chains or self._resume(tx, saved.chain):
+                if self._can_extend(entry.chain, changes, keys):
+                    rows = changes.iter_changes(self._context.member_id, entry.chain.seq)
+                    extended.append(self._write_commit(changes, keys, entry, rows, packs, known_sizes))
+                    known_sizes = known_sizes | extended[-1].chain.generations
+        return _Update(extended, packs.position if extended else None, list(packs.added.values()))
+
+    def _resume(self, tx: Transaction, chain: BackupChain | None) -> list[OpenChain]:
+        """Return the chain of an earlier run, if its logs are intact and it is not too long."""
+        if chain is None or len(chain.generations) >= MAX_CHAIN_GENERATIONS:
+            return []
+        entry = OpenChain(chain, BackupBlobTable(tx.connection).get_pack_sizes())
+        return [entry] if all(self.directory.get_size(name) >= size for name, size in entry.logs.items()) else []
+
+    def _can_extend(self, chain: BackupChain, changes: ChangeLog, keys: MemberKeys) -> bool:
+        latest = next(reversed(chain.generations))
+        return (
+            changes.is_enabled()
+            and chain.schema_version == changes.get_schema_version()
+            and chain.backup_key == keys.backup_key
+            and backups.get_epoch(latest) == keys.identity.current.epoch
+            and self.directory.get_size(latest) >= chain.generations[latest]
+        )
+
+    def _begin_chain(self, tx: Transaction, previous: Sequence[OpenChain]) -> _Update:
+        """Write a snapshot, which leaves out what has been erased since the last one."""
+        changes = ChangeLog(tx.connection)
+        table = BackupBlobTable(tx.connection)
+        keys = self._context.keys
+        saved = state.load_state(tx)
+        pack_sizes = table.get_pack_sizes()
+        mkdir_durably(self.directory.path, mode=0o700)
+        self._delete_files({*pack_sizes, *(name for entry in previous for name in entry.logs)})
+        live = changes.hash_documents() | {
+            bytes.fromhex(path.name) for path in records.list_images(self._context.data_dir)
+        }
+        dropped = select_stale_packs(table, live) | self._discarded
+        has_same_sheet = saved.chain is not None and saved.chain.backup_key == keys.backup_key
+        for name, size in pack_sizes.items():
+            is_own_era = backups.get_era(name) == keys.identity.current.era
+            if not (has_same_sheet and is_own_era and self.directory.get_size(name) >= size):
+                dropped.add(name)
+        chain = BackupChain({}, self._context.get_confirmed_time_ms(), changes.get_schema_version(), keys.backup_key)
+        entry = OpenChain(chain, {name: size for name, size in pack_sizes.items() if name not in dropped})
+        with PackWriter(table, None, partial(self._open_pack, keys), dropped) as packs:
+            rows = changes.iter_rows(self._context.member_id)
+            entry = self._write_commit(changes, keys, entry, rows, packs, saved.known_sizes)
+        # New documents go into another pack, so that erasing one does not move the old ones yet again.
+        return _Update([*previous, entry], None, list(packs.added.values()), dropped)
+
+    def _write_commit(
+        self,
+        changes: ChangeLog,
+        keys: MemberKeys,
+        entry: OpenChain,
+        rows: Iterable[RowChange],
+        packs: PackWriter,
+        known_sizes: dict[str, int],
+    ) -> OpenChain:
+        """Append *rows* and the changed files to a chain, unless there is nothing to say."""
+        position = entry.position or LogPosition(self._name_generation(keys, known_sizes))
+        seq = changes.get_last_seq()
+        files_hash = self._hash_files()
+        continues = {name: size for name, size in known_sizes.items() if name != position.log}
+        if (seq, files_hash, continues) == (entry.chain.seq, entry.files_hash, entry.continues):
+            return entry
+        pack_sizes = dict(entry.packs)
+
+        def store(blob_hash: bytes, load: Callable[[], bytes], *, is_document: bool) -> None:
+            blob = packs.store(blob_hash, load, is_document=is_document)
+            pack_sizes[blob.pack] = max(blob.pack_size, pack_sizes.get(blob.pack, 0))
+
+        def store_document(blob_hash: bytes, content: bytes) -> None:
+            store(blob_hash, lambda: content, is_document=True)
+
+        def iter_records() -> Iterator[BackupRecord]:
+            if entry.position is None:
+                yield GenerationRecord(entry.chain.generations)
+            if not entry.chain.generations:
+                yield records.build_snapshot_record(changes, keys)
+            for number, row in enumerate(rows, 1):
+                yield changes.extract_document(row, store_document)
+                if number % 1_000 == 0:
+                    self._context.database.pause_for_other_threads()
+            if files_hash != entry.files_hash:
+                yield from records.iter_file_records(records.list_settings(self._context.data_dir))
+                for path in records.list_images(self._context.data_dir):
+                    with suppress(FileNotFoundError):  # unused, and deleted meanwhile
+                        store(bytes.fromhex(path.name), path.read_bytes, is_document=False)
+            yield CommitRecord(
+                self._context.get_confirmed_time_ms(),
+                seq,
+                changes.get_counters(),
+                dict(continues.items() - entry.continues.items()),
+                dict(pack_sizes.items() - entry.packs.items()) if entry.position else pack_sizes,
+            )
+
+        with self._open(keys, position) as log:
+            log.write_commit(iter_records())
+        generations = entry.chain.generations | {position.log: log.position.offset}
+        chain = replace(entry.chain, generations=generations, seq=seq)
+        return OpenChain(chain, pack_sizes, log.position, files_hash, continues)
+
+    def _name_generation(self, keys: MemberKeys, known: Iterable[str]) -> str:
+        number = max([backups.PACK_NUMBER, *map(backups.get_number, known)]) + 1
+        return self._name_log(keys, min(number, backups.MAX_NUMBER))
+
+    def _name_log(self, keys: MemberKeys, number: int) -> str:
+        return backups.format_name(keys.identity.current.epoch, number, self._context.env.random_bytes(4))
+
+    def _open_pack(self, keys: MemberKeys, position: LogPosition | None) -> AbstractContextManager[LogWriter]:
+        return self._open(keys, position or LogPosition(self._name_log(keys, backups.PACK_NUMBER)))
+
+    def _open(self, keys: MemberKeys, position: LogPosition) -> AbstractContextManager[LogWriter]:
+        if not position.offset:  # A power cut must not take a log that the state names.
+            self.directory.get_path(position.log).touch()
+            fsync_path(self.directory.path)
+        return records.open_log(self.directory.path, position, keys, self._context.data_dir, self._context.env)
 
     def _delete_files(self, kept: Collection[str]) -> None:
         for path in self.directory.path.glob("*-*.*"):
             if path.stem not in kept:
                 path.unlink()
 
-    def _begin(self, tx: Transaction) -> tuple[MemberKeys, LogPosition]:
-        keys, secret = self._context.keys, backup_secret.load_secret(tx)
-        assert secret is not None
-        ChangeLog(tx.connection).enable(self._context.member_id)
-        name = format_name(keys.identity.current.epoch, secret.number, self._context.env.random_bytes(4))
-        skip_past(tx, name)
-        return keys, secret.get_start(name)
-
-    def _write_snapshot(self, tx: Transaction, keys: MemberKeys, start: LogPosition) -> OpenGeneration:
-        changes = ChangeLog(tx.connection)
-        self._delete_files([entry.name for entry in load_state(tx).generations])  # from attempts that failed
-        mkdir_durably(self.directory.path, mode=0o700)
-        generation = OpenGeneration(start, self._context.get_confirmed_time_ms(), changes.get_schema_version())
-        header = SnapshotRecord(changes.list_schema(), replace(keys, signing_seed=b"", rotation_seed=b""))
-        return self._write_commit(changes, keys, generation, chain([header], changes.iter_rows()))
-
-    def _extend(self, tx: Transaction, *, keeps_previous: bool) -> tuple[list[OpenGeneration], list[OpenGeneration]]:
-        """Return the open generations as they were, and those that can go on with the changes appended."""
-        previous, changes, keys = list(load_state(tx).generations), ChangeLog(tx.connection), self._context.keys
-        extended = []
-        for generation in previous[0 if keeps_previous else -1 :] if changes.is_enabled() else ():
-            file = self.directory.path / f"{generation.name}.log"
-            if (
-                (generation.schema_version, parse_name(generation.name)[0])
-                == (changes.get_schema_version(), keys.identity.current.epoch)
-                and file.exists()
-                and file.stat().st_size >= generation.position.offset
-            ):
-                extended.append(self._write_commit(changes, keys, generation, changes.iter_changes(generation.seq)))
-        return previous, extended
-
-    def _write_commit(
-        self, changes: ChangeLog, keys: MemberKeys, generation: OpenGeneration, records: Iterable[BackupRecord]
-    ) -> OpenGeneration:
-        seq, files_hash, position = changes.get_last_seq(), self._hash_files(), generation.position
-        if (seq, files_hash) == (generation.seq, generation.files_hash):
-            return generation
-        if files_hash != generation.files_hash:
-            images = self._list_new_images(generation)
-            records = chain(records, self._iter_files(images))
-            generation = replace(generation, image_count=generation.image_count + len(images))
-        commit = CommitRecord(self._context.get_confirmed_time_ms(), seq, changes.get_counters())
-        with (self.directory.path / f"{generation.name}.log").open("ab") as file:
-            file.truncate(position.offset)
-            for plaintext in pack_commit(chain(records, [commit])):
-                if (
-                    self._context.data_dir.get_free_bytes() < MIN_FREE_BYTES
-                    and position.number > generation.position.number
-                ):
-                    file.truncate(generation.position.offset)  # the shop needs the room more
-                    raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-                wrapped_key = b"" if position.number else wrap_start(position, keys.backup_key)
-                nonce = self._context.env.random_bytes(NONCE_BYTES)
-                data, position = encrypt_entry(position, plaintext, keys.signing_seed, nonce, wrapped_key)
-                file.write(data)
-                self._context.database.pause_for_other_threads()
-            file.flush()
-            os.fsync(file.fileno())
-        return replace(generation, position=position, seq=seq, files_hash=files_hash)
-
     def _hash_files(self) -> bytes:
-        data_dir = self._context.data_dir
-        paths = [
-            *(data_dir.path / name for name in SETTINGS_FILES),
-            *sorted(data_dir.images.glob(f"{OWN_DIRECTORY}/*")),
-        ]
-        return hashlib.sha256(b"".join(b"%d " % path.stat().st_mtime_ns for path in paths if path.exists())).digest()
-
-    def _list_new_images(self, generation: OpenGeneration) -> list[Path]:
-        """Return the images that a generation lacks, and add them to the list beside it."""
-        index = self.directory.path / f"{generation.name}.images"
-        names = dict.fromkeys(index.read_text().split()[: generation.image_count] if index.exists() else ())
-        paths = (image.path for image in ImageStore(self._context.data_dir.images).iter_own_images())
-        if new := [path for path in paths if path.name not in names]:
-            write_durably(index, " ".join([*names, *(path.name for path in new)]).encode())
-        return new
-
-    def _iter_files(self, images: Iterable[Path]) -> Iterator[FileRecord]:
-        for path in (*(self._context.data_dir.path / name for name in SETTINGS_FILES), *images):
+        image_directories = sorted(self._context.data_dir.images.glob(f"{OWN_DIRECTORY}/*"))
+        digest = hashlib.sha256()
+        for path in (*records.list_settings(self._context.data_dir), *image_directories):
             with suppress(FileNotFoundError):
-                yield FileRecord(path.name, path.read_bytes())
+                digest.update(b"%d " % path.stat().st_mtime_ns)
+        return digest.digest()

@@ -188,9 +188,8 @@ MODERATION_SOURCE = NotificationSource(
 async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float | None = None) -> None:
     """Queue due notifications on all configured channels until canceled."""
     sources = [VOTE_SOURCE, MODERATION_SOURCE, SECURITY_SOURCE]
-    if node.context.config.backup_passphrase:
-        get_due = partial(security.get_backup_warnings, node.backups)
-        sources.append(NotificationSource("backups", get_due, security.mark_warning_sent, VOTES_POLL_INTERVAL_S))
+    get_due = partial(security.get_backup_warnings, node.backups)
+    sources.append(NotificationSource("backups", get_due, security.mark_warning_sent, VOTES_POLL_INTERVAL_S))
     if node.context.config.https == HTTPS_AUTO:
         get_due = partial(security.get_certificate_warnings, node.certificates)
         sources.append(

@@ -7,12 +7,14 @@ from __future__ import annotations
 
 from coopnode.accounts import audit
 from coopnode.common.i18n import _, format_datetime, translate_message
+from coopnode.core import fork_report
 from coopnode.core.context import NodeContext
 from coopnode.node.audit_descriptions import describe_sensitive_action
+from coopnode.node.backups.schedule import BackupScheduler
+from coopnode.node.backups.status import build_backup_report
 from coopnode.node.https.certificates import NodeCertificates
 from coopnode.node.https.models import CertificateState
 from coopnode.node.notifications.channels import OutgoingNotification
-from coopnode.node.scheduled_backups import BackupScheduler
 from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.audit_log import AuditRow
@@ -24,6 +26,7 @@ SENT_META_KEYS = {
 }
 """Keys in `meta` that hold the ID of the last audit log entry that was reported."""
 MAX_CHANGES_PER_NOTICE = 200
+SHEET_REMINDER_MS = 30 * DAY_MS
 
 
 def get_due_notices(
@@ -72,13 +75,24 @@ def get_certificate_warnings(
 def get_backup_warnings(
     backups: BackupScheduler, tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel
 ) -> list[OutgoingNotification]:
-    """Return today's warning if the latest backup failed and the warning has not been sent."""
-    failure, notification_id = backups.failure, f"{context.env.now_ms() // DAY_MS}.backup"
-    if failure is None or channel is not DeliveryChannel.EMAIL or _was_sent(tx, notification_id, channel):
+    """Return today's warning if the backup needs attention, or else this month's reminder to test the sheet."""
+    now_ms = context.env.now_ms()
+    findings = build_backup_report(tx, context.data_dir, now_ms).findings
+    problems = [] if backups.failure is None else [backups.failure.warning]
+    if fork_report.load_report(tx).newer_backups:
+        problems.append(fork_report.OTHER_COPY_ALERT)
+    if findings[0].severity == "error":
+        problems += (finding.text for finding in findings if finding.code in ("stopped", "store_failed"))
+    notification_id = f"{now_ms // DAY_MS}.backup"
+    if not problems:
+        problems = [finding.text for finding in findings if finding.code == "sheet_test_due"]
+        notification_id = f"{now_ms // SHEET_REMINDER_MS}.sheet"
+    if not problems or _was_sent(tx, notification_id, channel):
         return []
-    text = f"{failure.warning.translate()} {url}/admin/settings/backups"
-    subject = _("{name}: the backup failed", name=context.config.name)
-    return [OutgoingNotification(notification_id, {"id": notification_id, "kind": "backup", "text": text}, subject)]
+    text = " ".join([*(problem.translate() for problem in problems), f"{url}/admin/settings/backups"])
+    subject = _("{name}: the backup needs your attention", name=context.config.name)
+    body = {"id": notification_id, "kind": "backup", "text": text, "member": context.member_id.hex()}
+    return [OutgoingNotification(notification_id, body, subject)]
 
 
 def mark_warning_sent(tx: Transaction, context: NodeContext, notification_id: str, channel: DeliveryChannel) -> None:

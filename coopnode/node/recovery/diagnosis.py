@@ -15,7 +15,7 @@ from coopnode.core.rpc import query
 from coopnode.governance.members import keys
 from coopnode.governance.members.rpc_schemas import GetKey
 from coopnode.governance.operator_alerts import get_chain_time_ms
-from coopnode.node.backups.status import describe_conflicts, describe_unrestored_changes, load_copies
+from coopnode.node.backups.status import describe_conflicts
 from coopnode.node.recovery.rpc_schemas import DiagnoseNode, NodeAccident, NodeDiagnosis
 from coopnode.p2p import peer_clocks
 from coopnode.p2p.cut_off import get_cut_off_since_ms
@@ -25,7 +25,7 @@ from coopnode.storage import Transaction
 if TYPE_CHECKING:
     from coopnode.node.doctor.data_directory_checks import DoctorReport
 
-_RESTORE_ADVICE = Message("Restore your shop with your recovery sheet or a backup file.")
+_RESTORE_ADVICE = Message("Restore your shop with your recovery sheet.")
 NO_SHOP = NodeAccident("no_shop", Message("This directory has no shop that belongs to a co-op."), _RESTORE_ADVICE)
 SHUT_OUT_COPY = NodeAccident(
     "outdated_copy",
@@ -122,12 +122,9 @@ def _diagnose_orders(tx: Transaction, context: NodeContext) -> Iterator[NodeAcci
     elif is_outdated:
         yield NodeAccident(
             "outdated_copy",
-            Message("Another copy of this shop, or its state before a rollback, may have orders that this one lacks."),
+            Message("Another copy of this shop, or its state before an accident, may have orders that this one lacks."),
             Message("Add them from your backup with your recovery sheet, or from that copy's files."),
         )
-    elif (text := describe_unrestored_changes(tx, load_copies(context.data_dir))) is not None:
-        advice = Message("Add them from your backup with your recovery sheet, or from that copy's files.")
-        yield NodeAccident("outdated_copy", text, advice)
     for conflict in describe_conflicts(tx):
         advice = Message("Settle this, with the buyers if need be, and then dismiss it.")
         yield NodeAccident("conflicting_orders", conflict, advice)

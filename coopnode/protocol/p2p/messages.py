@@ -14,6 +14,7 @@ from coopnode.protocol import limits, validation
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.encoding import check_value_count, unpack
 from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.p2p.backup_messages import BackupRequest, BackupResponse
 from coopnode.protocol.p2p.circuits import CircuitMessage
 from coopnode.protocol.p2p.dial_back import DialBackRequest, DialBackResponse
 from coopnode.protocol.p2p.message_fields import (
@@ -320,11 +321,13 @@ WireMessage = (
     | DialBackRequest
     | DialBackResponse
     | CircuitMessage
+    | BackupRequest
+    | BackupResponse
 )
 DataRequest = ChangesRequest | DeltaRequest | TrieRequest | BlocksRequest | ReconcileRequest | ItemsRequest
 DataResponse = ChangesResponse | DeltaResponse | TrieResponse | BlocksResponse | ReconcileResponse | ItemsResponse
-PeerRequest = DataRequest | DialBackRequest
-PeerResponse = DataResponse | DialBackResponse
+PeerRequest = DataRequest | DialBackRequest | BackupRequest
+PeerResponse = DataResponse | DialBackResponse | BackupResponse
 RESPONSE_TYPES: dict[type[PeerRequest], type[PeerResponse]] = {
     ChangesRequest: ChangesResponse,
     DeltaRequest: DeltaResponse,
@@ -333,6 +336,7 @@ RESPONSE_TYPES: dict[type[PeerRequest], type[PeerResponse]] = {
     ReconcileRequest: ReconcileResponse,
     ItemsRequest: ItemsResponse,
     DialBackRequest: DialBackResponse,
+    BackupRequest: BackupResponse,
 }
 
 

@@ -114,7 +114,7 @@ def _describe_backups(config: NodeConfig) -> list[PrivacyFact]:
         places += [urlsplit(config.backup_s3_url).hostname or ""] if config.backup_s3_url else []
         places += [config.name] if config.backup_directory else []
     days = 30 if places else 0
-    if config.backup_passphrase and config.backup_interval_hours:
+    if config.schedules_backups:
         days = max(days, ceil(config.backup_interval_hours * config.backup_keep / 24))
     text = Message(
         "Encrypted backups, which only {name} can read, are kept by: {places}. Deleted data remains in them for up to"

@@ -241,6 +241,9 @@ def _index_order(
         search_terms="\n".join(filter(None, _iter_search_terms(order, customer))),
     )
     tx.orders.save(row)
+    is_placed = side is OrderSide.SELLER and row.status == OrderStatus.ORDERED
+    if (previous is None and checkout_id) or is_placed:  # Only this node knows a checkout's link.
+        tx.post_commit.needs_backup = True
     hooks.order_changed.run(tx, LocalOrder(mailbox, thread_id, order, side), row, previous)
     if side is OrderSide.SELLER:  # after the hooks, since credit secures a booking
         delivery_days.sync_booking(tx, thread_id, order, expiry.get_shown_status(order))

@@ -30,6 +30,7 @@ def allocate_number(tx: Transaction, series: str, now_ms: int, zone: tzinfo) -> 
     """Allocate the next order number, such as "2027-00001", or invoice number without its prefix: "27-00001"."""
     number, key, count = _find_next(tx, series, now_ms, zone)
     tx.meta.set_int(key, count)
+    tx.post_commit.needs_backup = True
     return number
 
 

@@ -116,8 +116,8 @@ class OrderFilter(Struct, frozen=True):
     due_before_ms: int | None = None
     created_since_ms: int | None = None
     created_before_ms: int | None = None
-
     contact: str = ""
+    updated_since_ms: int | None = None
 
 
 class ReservationRow(Struct, frozen=True):
@@ -485,6 +485,7 @@ def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
         ("payment_due_ms < ?", order_filter.due_before_ms),
         ("created_at_ms >= ?", order_filter.created_since_ms),
         ("created_at_ms < ?", order_filter.created_before_ms),
+        ("updated_at_ms >= ?", order_filter.updated_since_ms),
     ):
         if value is not None:
             conditions.append(condition)

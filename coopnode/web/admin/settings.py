@@ -16,13 +16,13 @@ from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.common.setting_changes import format_setting, parse_setting
 from coopnode.common.setting_definitions import SettingSection, SettingValue
-from coopnode.node.backups import export, holder
+from coopnode.node.backups import files, holder
 from coopnode.node.backups.status import build_backup_report
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.address_test import run_address_test
 from coopnode.node.https.certificates import CERTIFICATES
 from coopnode.node.notifications.channels import send_test_notification
-from coopnode.node.rpc_schemas import ExportHeldBackup, SnapshotDatabase
+from coopnode.node.rpc_schemas import CopyShop, ExportHeldBackup, VerifyRecoverySheet
 from coopnode.node.runtime import NodeRuntime
 from coopnode.node.settings import TRIAL_MINUTES
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -36,6 +36,7 @@ from coopnode.web.shutdown import SHUTDOWN_KEY
 PATH = "/admin/settings"
 _SETTINGS_SAVED = flash("settings_saved", "Settings saved.")
 _BACKUP_CREATED = flash("backup_created", "Backup created.")
+_SHEET_TESTED = flash("sheet_tested", "Your recovery sheet works: the trial restore brought back the whole shop.")
 
 
 class SettingsPage(Struct, frozen=True):
@@ -164,18 +165,27 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         yield admin.form_route(page.path, page.save, Permission.SECURITY_WRITE, fresh=True)
     yield admin.form_route(f"{email.path}/test", send_test_email, Permission.SECURITY_WRITE)
     yield admin.form_route(f"{address.path}/test", check_address, Permission.SECURITY_WRITE)
-    yield from _create_backup_routes(admin, backups.path)
+    yield from _create_backup_routes(admin, backups)
     yield from _create_restart_routes(admin)
 
 
-def _create_backup_routes(admin: AdminAuth, path: str) -> Iterator[web.RouteDef]:
+def _create_backup_routes(admin: AdminAuth, page: SettingsPage) -> Iterator[web.RouteDef]:
+    path = page.path
+
+    async def test_sheet(request: web.Request, form: Form) -> web.StreamResponse:
+        """Try a restore with the recovery sheet."""
+        errors = FormErrors()
+        with errors.catch("recovery_key"):
+            await admin.execute(request, VerifyRecoverySheet(form.get("recovery_key", "")))
+        return await page.render(request, None, errors) if errors else see_other(path, done=_SHEET_TESTED)
+
     async def back_up(_request: web.Request, _form: Form) -> web.StreamResponse:
         """Create a backup now, which can delete the oldest one. The page shows why if it fails."""
         await admin.node.backups.back_up()
         return see_other(path) if admin.node.backups.failure else see_other(path, done=_BACKUP_CREATED)
 
     async def download_backup(request: web.Request, form: Form) -> web.StreamResponse:
-        """Download a backup, which contains the keys."""
+        """Download a backup file."""
         file = (await asyncio.to_thread(admin.node.backups.get_backup, form.get("name", ""))).path
         disposition = f'attachment; filename="{file.name}"'
         return web.FileResponse(
@@ -188,13 +198,14 @@ def _create_backup_routes(admin: AdminAuth, path: str) -> Iterator[web.RouteDef]
         data_dir = admin.node.context.data_dir
         directory = holder.get_directory(data_dir, bytes.fromhex(held.member)).path
         file = tempfile.TemporaryFile(dir=data_dir.path)  # noqa: SIM115  # the response closes it
-        await asyncio.to_thread(export.write_export, directory, file)
+        await asyncio.to_thread(files.write_zip, directory, file)
         file.seek(0)
         disposition = f'attachment; filename="backup-{held.member[:8]}.zip"'
         return web.Response(body=file, content_type="application/zip", headers={hdrs.CONTENT_DISPOSITION: disposition})
 
+    yield admin.form_route(f"{path}/test", test_sheet, VerifyRecoverySheet)
     yield admin.form_route(f"{path}/export", export_held_backup, ExportHeldBackup)
-    yield admin.form_route(f"{path}/create", back_up, SnapshotDatabase)
+    yield admin.form_route(f"{path}/create", back_up, CopyShop)
     yield admin.form_route(f"{path}/download", download_backup, Permission.SECURITY_WRITE, fresh=True)
 
 

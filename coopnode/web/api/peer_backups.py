@@ -10,7 +10,7 @@ from aiohttp import hdrs, web
 
 from coopnode.common.errors import NodeError
 from coopnode.node.backups import holder
-from coopnode.node.backups.stores import CHUNK_BYTES, StoreError, StoreRefusedError
+from coopnode.node.backups.stores import APPEND_STATUSES, CHUNK_BYTES
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.dialer_proof import identify_dialer
 from coopnode.p2p.peer_client import BACKUPS_PATH, MSGPACK_CONTENT_TYPE
@@ -27,7 +27,7 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
     def identify_owner(request: web.Request) -> bytes:
         membership, handshake_hash = context.require_membership(), request.get_extra_info(HANDSHAKE_HASH_INFO, b"")
         proof = request.headers.get(hdrs.AUTHORIZATION, "")
-        member_id = identify_dialer(membership, proof, handshake_hash, allows_rotated=request.method == "GET")
+        member_id = identify_dialer(membership, proof, handshake_hash)
         if member_id is None or not membership.roster.is_member(member_id):
             raise NodeError(
                 "Only members of the co-op may read this.", status=403, code=RejectionReason.NOT_MEMBER.value
@@ -35,13 +35,13 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         return member_id
 
     async def list_backups(request: web.Request) -> web.Response:
-        """Return the requester's generations."""
-        owner_id, kept = identify_owner(request), request.query.get("keep", "").split(",")
-        listing = await node.read(holder.build_listing, context, owner_id, _parse_number(request, "before"), kept)
+        """Return the requester's logs."""
+        owner_id = identify_owner(request)
+        listing = await node.read(holder.build_listing, context, owner_id, _parse_number(request, "before"))
         return web.Response(body=msgspec.msgpack.encode(listing), content_type=MSGPACK_CONTENT_TYPE)
 
     async def read_backup(request: web.Request) -> web.Response:
-        """Return part of a generation."""
+        """Return part of a log."""
         directory = holder.get_directory(context.data_dir, identify_owner(request))
         offset, size = _parse_number(request, "offset"), min(_parse_number(request, "size"), CHUNK_BYTES)
         try:
@@ -50,19 +50,28 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
             return web.Response(status=404)
 
     async def append_backup(request: web.Request) -> web.Response:
-        """Extend a generation."""
+        """Extend a log."""
         target = identify_owner(request), request.match_info["name"], _parse_number(request, "offset")
-        data, is_complete = await read_body(request, CHUNK_BYTES), request.query.get("complete") == "1"
+        outcome = await asyncio.to_thread(holder.append, context, *target, await read_body(request, CHUNK_BYTES))
+        return web.Response(status=APPEND_STATUSES[outcome])
+
+    async def retire_backups(request: web.Request) -> web.Response:
+        """Set which of the requester's logs may be deleted after the retention period."""
+        owner_id = identify_owner(request)
         try:
-            await asyncio.to_thread(holder.append, context, *target, data, is_complete=is_complete)
-        except (StoreRefusedError, OSError):
-            return web.Response(status=507)
-        except StoreError:
-            return web.Response(status=409)
+            names = msgspec.msgpack.decode(await read_body(request, CHUNK_BYTES), type=set[str])
+        except (ValueError, RecursionError) as error:
+            raise web.HTTPBadRequest from error
+        await asyncio.to_thread(holder.retire, context, owner_id, names)
         return web.Response()
 
     path = f"{BACKUPS_PATH}/{{name:{NAME_PATTERN}}}"
-    return [web.get(BACKUPS_PATH, list_backups), web.get(path, read_backup), web.post(path, append_backup)]
+    return [
+        web.get(BACKUPS_PATH, list_backups),
+        web.post(BACKUPS_PATH, retire_backups),
+        web.get(path, read_backup),
+        web.post(path, append_backup),
+    ]
 
 
 def _parse_number(request: web.Request, name: str) -> int:

@@ -7,11 +7,13 @@ from tests.conformance.adapters.base import VectorInput, VectorOutput
 
 
 def op_backup_read(inputs: VectorInput) -> VectorOutput:
-    position, plaintexts = None, []
+    seed = bytes.fromhex(inputs["recovery_seed"])
+    previous = None
+    key = backups.EntryKey(bytes(32))
+    plaintexts = []
     for entry in (backups.decode_backup_entry(bytes.fromhex(data)) for data in inputs["entries"]):
-        if "recovery_seed" in inputs:
-            position = position or backups.unwrap_start(entry, bytes.fromhex(inputs["recovery_seed"]))
-        position = position or backups.GenerationSecret(0, bytes.fromhex(inputs["secret"])).get_start(entry.generation)
-        plaintext, position = backups.decrypt_entry(position, entry)
-        plaintexts.append(plaintext.hex())
+        backups.check_successor(previous, entry)
+        key = backups.unwrap_commit_key(entry, seed) if entry.wrapped_key else key.derive_next()
+        plaintexts.append(backups.decrypt_entry(entry, key).hex())
+        previous = entry
     return {"plaintexts": plaintexts}

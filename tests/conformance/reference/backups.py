@@ -37,26 +37,20 @@ ENTRY = tuple_of(
 )
 
 
-def find_first_key(inputs: VectorInput, name: str, wrapped: bytes) -> bytes:
-    if "recovery_seed" in inputs:
-        private = hmac.digest(unhex(inputs["recovery_seed"]), b"coopnode/backup-key/v1", "sha256")
-        return unseal(wrapped, private, b"coopnode/backup/v1\0" + name.encode())
-    secret = unhex(inputs["secret"])
-    for _ in range(int(name.split("-")[1])):
-        secret = hmac.digest(secret, b"next", "sha256")
-    return hmac.digest(secret, name.encode(), "sha256")
-
-
 def op_backup_read(inputs: VectorInput) -> VectorOutput:
-    name, key, offset, previous, plaintexts = "", b"", 0, bytes(32), []
+    private = hmac.digest(unhex(inputs["recovery_seed"]), b"coopnode/backup-key/v1", "sha256")
+    name, signer, key, offset, previous, plaintexts = "", b"", b"", 0, bytes(32), []
     for number, data in enumerate(map(unhex, inputs["entries"])):
         signature, body = split_signed(data, 263168)
         ENTRY(row := decode_canonical(body, 263168))
         check_signature(row[4], signature, signing_input("backup", bytes(32), body))
-        name = name or row[0]
+        name, signer = name or row[0], signer or row[4]
+        require(row[:5] == [name, number, offset, previous, signer], "not_successor")
         try:
-            key = hmac.digest(key, b"next", "sha256") if number else find_first_key(inputs, name, row[5])
-            require(row[:4] == [name, number, offset, previous], "not_successor")
+            if row[5]:
+                key = unseal(row[5], private, b"coopnode/backup/v1\0" + name.encode())
+            else:
+                key = hmac.digest(key, b"next", "sha256")
             plaintexts.append(ChaCha20Poly1305(key).decrypt(row[6], row[7], None).hex())
         except InvalidTag as error:
             raise RejectionError("decryption_failed") from error

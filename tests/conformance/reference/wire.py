@@ -118,6 +118,8 @@ MESSAGE_SCHEMAS: dict[int, tuple[Validator, ...]] = {
     35: (one_of("accepted", "disabled", "not_allowed", "full", "over_quota"),),
     36: (),
     37: (binary(16),),
+    38: (U32, text_field(33, 33), COUNT, binary(1, 65_536)),
+    39: (U32, one_of("stored", "conflict", "full")),
 }
 
 

@@ -1660,10 +1660,10 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/node/backup.py",
+        "coopnode/common/data_dir.py",
         (
-            'INCLUDED_FILES = ("keys.json",',
-            'INCLUDED_FILES = ("tls/certificate.pem", "keys.json",',
+            '"setup.json", "tls"}',
+            '"setup.json"}',
             "unit/modules/https/test_cli.py::test_backup_omits_tls_keys_and_restore_keeps_them",
         ),
     ),
@@ -1986,10 +1986,10 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/node/backups/reader.py",
+        "coopnode/node/backups/download.py",
         (
-            "if copy.stored.name == name], file)",
-            "if copy.stored.name == name][-1:], file)",
+            "waiting = waiting[count:]",
+            "waiting = []",
             "unit/node/test_continuous_backup.py::test_one_good_holder_is_enough_and_none_is_believed",
         ),
     ),
@@ -2069,8 +2069,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/node/backups/stores.py",
         (
-            "GENERATION_MS = RETENTION_MS = 14 * DAY_MS",
-            "GENERATION_MS, RETENTION_MS = 14 * DAY_MS, 0",
+            "RETENTION_MS = 14 * DAY_MS",
+            "RETENTION_MS = 0",
             "unit/node/test_continuous_backup.py::test_thief_cannot_displace_backups_but_they_expire",
         ),
     ),

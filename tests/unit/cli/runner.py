@@ -28,6 +28,7 @@ class NodeCli:
         work_dir.mkdir(parents=True, exist_ok=True)
         self.home = work_dir / "home"
         self.work_dir = work_dir
+        self.recovery_key = ""
 
     def invoke(self, *args: str, stdin: str | None = None, **environment: str) -> Result:
         """Run a command in this process."""
@@ -68,7 +69,7 @@ class NodeCli:
 
     def init_node(self, *, coop: bool = True, name: str = "Mill") -> NodeCli:
         """Initialize the node and, unless `coop` is false, create a co-op."""
-        assert self.invoke("init", "--name", name, "--port", "0").exit_code == 0
+        self.recovery_key = self.run_json("init", "--name", name, "--port", "0")["recovery_key"]
         if coop:
             assert self.invoke("coop", "create", "Valley").exit_code == 0
         return self

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 import segno
 
+from coopnode.core.keystore import format_recovery_key
 from tests.unit.cli.runner import NodeCli
 
 PASSPHRASE_ENV = {"COOPNODE_PASSPHRASE": "mill stone"}
@@ -22,11 +23,11 @@ def member(tmp_path: Path) -> NodeCli:
 @pytest.mark.on_file
 def test_backup_is_created_verified_and_restored(member: NodeCli) -> None:
     file = str(member.work_dir / "mill.backup")
-    assert "This file contains your unencrypted keys" in member.invoke("backup", file).stdout
+    assert "Only your recovery sheet opens it" in member.invoke("backup", file).stdout
     assert "Backup is valid: 'Mill'" in member.invoke("backup", file, "--check").stdout
     assert "already exists" in member.run_failing("backup", file)
     member.invoke("stock", "add", "2", "Rolls", "--price", "1")
-    output = member.invoke("restore", file).stdout
+    output = member.invoke("restore", file, stdin=member.recovery_key).stdout
     assert "Restored 'Mill'" in output
     assert "Next: `coopnode run`" in output
     assert member.list_skus() == ["1"]
@@ -38,29 +39,34 @@ def test_backup_is_created_verified_and_restored(member: NodeCli) -> None:
 @pytest.mark.on_file
 def test_restore_to_an_earlier_time_says_that_stock_stays(member: NodeCli) -> None:
     file = member.run_json("backup", str(member.work_dir))["file"]
-    assert "Stock does not" in member.invoke("restore", file, "--before", "2099-01-01").stdout
+    assert (
+        "Stock does not" in member.invoke("restore", file, "--before", "2099-01-01", stdin=member.recovery_key).stdout
+    )
 
 
 @pytest.mark.on_file
-def test_encrypted_backup_restores_into_another_directory(member: NodeCli, tmp_path: Path) -> None:
-    file = member.run_json("backup", str(tmp_path), "--passphrase", "--keep", "1", **PASSPHRASE_ENV)["file"]
-    assert "Enter the passphrase" in member.run_failing("restore", file, str(tmp_path / "new"))
-    assert "passphrase is wrong" in member.run_failing("backup", file, "--check", COOPNODE_PASSPHRASE="mill")
-    (tmp_path / "secret").write_text("mill stone\n")
-    environment = {"COOPNODE_PASSPHRASE_FILE": str(tmp_path / "secret")}
-    assert member.run_json("restore", file, str(tmp_path / "new"), **environment)["previous_path"] is None
-    assert len(member.run_json("backup", str(tmp_path), "--keep", "1")["removed"]) == 1
+def test_backup_restores_into_another_directory_only_with_the_sheet(member: NodeCli, tmp_path: Path) -> None:
+    assert "has no effect" in member.invoke("backup", str(tmp_path), "--passphrase").stderr
+    result = member.run_json("backup", str(tmp_path), "--keep", "1")
+    assert len(result["removed"]) == 1
+    arguments = "restore", result["file"], str(tmp_path / "new")
+    assert "No backup for this" in member.run_failing(*arguments, stdin=format_recovery_key(bytes(32)))
+    assert member.invoke(*arguments, stdin=member.recovery_key).exit_code == 0
     member.home = tmp_path / "new"
     assert member.list_skus() == ["1"]
+
+
+@pytest.mark.on_file
+def test_sheet_is_tested_on_a_new_file_if_nobody_keeps_a_backup(member: NodeCli) -> None:
+    assert "--lost-sheet" in member.run_failing("backup", "--test", stdin=format_recovery_key(bytes(32)))
+    assert "from a new backup file" in member.invoke("backup", "--test", stdin=member.recovery_key).stdout
 
 
 def test_invalid_backup_arguments_are_reported(member: NodeCli) -> None:
     file = member.write_file("sku\n")
     assert "was not created by `coopnode backup`" in member.run_failing("backup", file, "--check")
     assert "was not created by `coopnode backup`" in member.run_failing("restore", file)
-    assert "cannot be combined with --passphrase or --keep" in member.run_failing(
-        "backup", file, "--check", "--keep", "3"
-    )
+    assert "Give only one of" in member.run_failing("backup", file, "--check", "--keep", "3")
     assert "--keep requires PATH to be a directory" in member.run_failing("backup", file, "--keep", "3")
     assert "No such file" in member.run_failing("restore", str(member.work_dir / "missing"))
     assert "Cannot read the file" in member.run_failing("key", "protect", COOPNODE_PASSPHRASE_FILE="/missing")

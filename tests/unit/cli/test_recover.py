@@ -60,7 +60,7 @@ def test_lost_data_is_restored_from_a_file(mill: NodeCli, tmp_path: Path, lost: 
         shutil.rmtree(mill.home)
     assert "Nothing was changed" in mill.invoke("recover", "--from", file).stdout
     assert diagnose(mill) == [code]
-    assert "Restored 'Mill'" in mill.invoke("recover", "--from", file, "--yes").stdout
+    assert "Restored 'Mill'" in mill.invoke("recover", "--from", file, "--yes", stdin=mill.recovery_key).stdout
     assert diagnose(mill) == []
     assert mill.list_skus() == ["flour"]
 
@@ -71,7 +71,7 @@ def test_terminal_asks_for_what_it_needs(mill: NodeCli, tmp_path: Path, monkeypa
     shutil.rmtree(mill.home)
     assert mill.invoke("recover", stdin="n\n").exit_code == 1
     assert not mill.home.exists()
-    assert mill.invoke("recover", stdin=f"y\ny\n{file}\n").exit_code == 0
+    assert mill.invoke("recover", stdin=f"y\ny\n{file}\n{mill.recovery_key}\n").exit_code == 0
     assert mill.list_skus() == ["flour"]
 
 

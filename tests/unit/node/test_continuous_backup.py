@@ -8,8 +8,10 @@ import os
 import shutil
 import subprocess
 import time
+from collections import Counter
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
@@ -27,35 +29,40 @@ from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.governance.operator_alerts import get_alerts
 from coopnode.inventory.rpc_schemas import AddListing, ListInventory, RemoveListing
-from coopnode.node import backup
-from coopnode.node.backups import holder
+from coopnode.node.backups import holder, records, restore
 from coopnode.node.backups.models import BackupReport
 from coopnode.node.backups.own_stores import open_store
-from coopnode.node.backups.service import ContinuousBackup
 from coopnode.node.backups.status import build_backup_report, describe_missing_period
-from coopnode.node.backups.stores import MAX_GENERATIONS, StoreError, rank_holders
+from coopnode.node.backups.stores import rank_holders
 from coopnode.node.doctor.data_directory_checks import run_checks
+from coopnode.node.notifications.security import get_backup_warnings
 from coopnode.node.recovery.rpc_schemas import DiagnoseNode
-from coopnode.node.rpc_schemas import DismissOtherCopy, MergeOtherCopy, SnapshotDatabase
-from coopnode.node.scheduled_backups import snapshot_database
-from coopnode.protocol.backups import format_name
+from coopnode.node.rpc_schemas import DismissOtherCopy, MergeOtherCopy, VerifyRecoverySheet
+from coopnode.protocol.backups import format_name, is_pack
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import unpack
+from coopnode.protocol.p2p.backup_messages import AppendOutcome, BackupRequest
+from coopnode.sales.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
 from coopnode.sales.orders.rpc_schemas import CreateOrder
 from coopnode.sales.schemas import OrderItemInput
+from coopnode.storage.change_log import ChangeLog
 from coopnode.storage.engines import open_read_only
 from coopnode.storage.image_store import ImageStore
 from coopnode.storage.tables.inventory import InventoryFilter
-from tests.support.members import seeded_random_bytes
+from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.orders import OrderFilter
+from tests.support.backups import get_sheet, write_file
 from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
+from tests.support.rpc import rpc
 from tests.system.network import find_free_port
+from tests.system.trade import BILLING
 from tests.unit.cli.runner import NodeCli
-from tests.unit.sales.order_environment import FLOUR
+from tests.unit.sales.order_environment import FLOUR, INVOICE_SETTINGS
 
 pytestmark = pytest.mark.on_file
 
-SHEET = keystore.format_recovery_key(keystore.generate_keys(seeded_random_bytes("keys of anna"))[1])
+SHEET = get_sheet("anna")
 
 
 @dataclass
@@ -64,14 +71,13 @@ class BackedUpShop:
 
     cluster: LiveCluster
     anna: LiveNode
-    service: ContinuousBackup
 
     async def save(self, value: bytes) -> None:
         await self.anna.node.write(lambda tx: tx.meta.set("note", value))
         await self.back_up()
 
     async def back_up(self) -> None:
-        await self.service.run_round()
+        await self.anna.node.continuous_backup.run_round()
 
     async def rotate_key(self, sheet: str | None) -> str:
         rotated, anna_id = await self.anna.node.execute(RotateKey(sheet)), self.anna.context.member_id
@@ -84,8 +90,29 @@ class BackedUpShop:
         )
         return rotated.recovery_key or ""
 
-    def list_held(self) -> list[Path]:
-        return sorted(self.cluster.path.glob(f"*/backups/held/{self.anna.context.member_id.hex()}/*.log"))
+    def list_held(self, *, are_packs: bool = False) -> list[Path]:
+        """Return the generations or the packs at all holders."""
+        files = self.cluster.path.glob(f"*/backups/held/{self.anna.context.member_id.hex()}/*.log")
+        return sorted(file for file in files if is_pack(file.stem) == are_packs)
+
+    async def prune(self) -> None:
+        for live in self.cluster.nodes.values():
+            await live.node.read(holder.prune, live.context)
+
+    async def sell(self, quantity: int = 1, *, is_invoiced: bool = False) -> str:
+        """Take an order at the counter."""
+        node = self.anna.node
+        if not (await node.execute(ListInventory())).listings:
+            await node.execute(AddListing("flour", FLOUR, quantity_milli=10_000))
+            await self.anna.run_operation(rpc(SetInvoiceSettings), **INVOICE_SETTINGS)
+        order_id = (await node.execute(CreateOrder([OrderItemInput(sku="flour", quantity=quantity)]))).id
+        if is_invoiced:
+            await self.anna.run_operation(rpc(IssueInvoice), order=order_id, billing=BILLING)
+        return order_id
+
+    def list_restored_orders(self) -> set[str]:
+        with open_read_only(self.target.database) as tx:
+            return {row.thread_id.hex() for row in tx.orders.search(OrderFilter("seller"))}
 
     def get_report(self) -> BackupReport:
         return self.anna.context.database.read(build_backup_report, self.anna.data_dir, self.anna.context.env.now_ms())
@@ -94,13 +121,10 @@ class BackedUpShop:
     def target(self) -> DataDirectory:
         return DataDirectory(self.cluster.path / "new machine")
 
-    async def restore(
-        self, source: str = "", sheet: str = SHEET, before_ms: int | None = None, previous_sheet: str = ""
-    ) -> backup.RestoreResult:
+    async def restore(self, source: str = "", sheet: str = SHEET, **options: Any) -> restore.RestoreResult:
         source = source or self.cluster.nodes["bert"].node.url
-        return await asyncio.to_thread(
-            backup.restore_with_recovery_key, source, sheet, self.target, Environment(), None, before_ms, previous_sheet
-        )
+        arguments = source, restore.RestoreOptions(sheet, **options), self.target, Environment()
+        return await asyncio.to_thread(restore.restore_with_sheet, *arguments)
 
     def get_restored_note(self) -> bytes | None:
         with open_read_only(self.target.database) as tx:
@@ -116,6 +140,7 @@ class BackedUpShop:
 def _patient_rounds(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("coopnode.node.backups.service.MAX_WAIT_S", 60)
     monkeypatch.setattr("coopnode.node.backups.replica.CHECK_INTERVAL_MS", 1)
+    monkeypatch.setattr("coopnode.node.backups.service.MAX_CONFIRMATION_S", 60)
     monkeypatch.setattr(NodeContext, "is_clock_ahead", lambda _: False)
 
 
@@ -129,7 +154,7 @@ async def shop(tmp_path: Path) -> AsyncIterator[BackedUpShop]:
             return len(live.context.database.read(rank_holders, roster, anna.context.member_id, 9)) == 2
 
         await wait_until(lambda: all(map(knows_holders, cluster.nodes.values())))
-        yield BackedUpShop(cluster, anna, ContinuousBackup(anna.node))
+        yield BackedUpShop(cluster, anna)
 
 
 def configure(live: LiveNode, **settings: Any) -> None:
@@ -157,7 +182,7 @@ async def test_sheet_restores_every_table_and_image_but_no_other_catalog(shop: B
     name = ImageStore(anna.data_dir.images).add_encoded_image(image).hex()
     await shop.save(b"second secret")
     assert shop.get_report().is_current
-    assert [image[1_000:1_016] in file.read_bytes() for file in shop.list_held()] == [False, False]
+    assert [image[1_000:1_016] in file.read_bytes() for file in shop.list_held(are_packs=True)] == [False, False]
 
     assert (await shop.restore()).problems == []
 
@@ -210,12 +235,11 @@ async def test_failed_restores_overwrite_nothing(shop: BackedUpShop, monkeypatch
 @pytest.mark.parametrize(
     "when", ["before the first backup", "in this generation", "in an earlier generation", "before a rotation"]
 )
-async def test_old_file_catches_up(shop: BackedUpShop, when: str) -> None:
+async def test_old_file_catches_up_with_the_sheet(shop: BackedUpShop, when: str) -> None:
     context = shop.anna.context
     if when != "before the first backup":
         await shop.save(b"old")
-    source = context.database.read(snapshot_database, context, SnapshotDatabase())
-    file = backup.write_backup(context.data_dir, source, shop.cluster.path, context.env, None)
+    file = write_file(context, shop.cluster.path)
     shop.advance_clocks(15 * (when == "in an earlier generation"))
     if when == "before a rotation":
         await shop.rotate_key(None)
@@ -223,15 +247,12 @@ async def test_old_file_catches_up(shop: BackedUpShop, when: str) -> None:
     await shop.anna.add_listing("1", "Rye bread")
     await shop.save(b"new")
     await shop.cluster.stop("anna")
-    await asyncio.to_thread(
-        backup.restore_backup, file, None, shop.target, Environment(), get_key_passphrase=lambda _: None
-    )
+    await shop.restore(str(file))
     assert shop.get_restored_note() == b"new"
-    if when == "before a rotation":
-        return
     restored = await shop.cluster.start(shop.target.path.name)
-    await ContinuousBackup(restored.node).run_round()
-    assert restored.context.publisher.halt_reason is None
+    await wait_until(lambda: len(restored.get_open_connections()) == 2)
+    await restored.node.continuous_backup.run_round()
+    assert not restored.context.database.read(fork_report.load_report).has_other_copy
 
 
 async def test_backup_from_before_a_new_sheet_needs_both_sheets(shop: BackedUpShop) -> None:
@@ -239,10 +260,10 @@ async def test_backup_from_before_a_new_sheet_needs_both_sheets(shop: BackedUpSh
     sheet = await shop.rotate_key(SHEET)
     with pytest.raises(NodeError, match="previous recovery sheet"):
         await shop.restore(sheet=sheet)
-    await shop.restore(sheet=sheet, previous_sheet=SHEET)
+    await shop.restore(sheet=sheet, previous_key=SHEET)
     assert shop.get_restored_note() == b"old"
     await shop.save(b"new")
-    assert "--before" in str((await shop.restore(sheet=sheet)).notes[0])
+    assert ((await shop.restore(sheet=sheet)).problems, shop.get_restored_note()) == ([], b"new")
     with pytest.raises(NodeError, match="does not go back that far"):
         await shop.restore(sheet=sheet, before_ms=1)
 
@@ -280,8 +301,7 @@ async def test_restore_to_before_a_theft_undoes_prices_but_not_sales(shop: Backe
 
     await offer("oil", 900, 10)
     await shop.back_up()
-    snapshot = await anna.node.execute(SnapshotDatabase())
-    file = backup.write_backup(anna.data_dir, snapshot, shop.cluster.path, anna.context.env, None)
+    file = write_file(anna.context, shop.cluster.path)
     await offer("rye", 400, 10)
     await shop.back_up()
     theft_ms = Environment().now_ms()
@@ -295,11 +315,7 @@ async def test_restore_to_before_a_theft_undoes_prices_but_not_sales(shop: Backe
     await wait_until(lambda: len({str(sorted(live.get_roots().items())) for live in shop.cluster.nodes.values()}) == 1)
     await shop.cluster.stop("anna")
 
-    if source == "sheet":
-        await shop.restore(before_ms=theft_ms)
-    else:
-        options: dict[str, Any] = {"get_key_passphrase": lambda _: None, "before_ms": theft_ms}
-        await asyncio.to_thread(backup.restore_backup, file, None, shop.target, Environment(), **options)
+    await shop.restore(str(file) if source == "file" else "", before_ms=theft_ms)
     restored = await shop.cluster.start(shop.target.path.name)
 
     await wait_until(lambda: read_copy("listing", "price_minor") == {b"oil": 900, b"rye": 400})
@@ -320,8 +336,8 @@ async def test_thief_cannot_displace_backups_but_they_expire(shop: BackedUpShop)
     shop.advance_clocks(14)
     await shop.save(b"ruined")
     bert = shop.cluster.nodes["bert"]
-    with pytest.raises(StoreError, match="holds"):
-        holder.append(bert.context, shop.anna.context.member_id, originals[0].stem, 0, b"junk", is_complete=True)
+    outcome = holder.append(bert.context, shop.anna.context.member_id, originals[0].stem, 0, b"junk")
+    assert outcome is AppendOutcome.CONFLICT
     shop.advance_clocks(13)
     await bert.node.read(holder.prune, bert.context)
     await shop.restore(before_ms=theft_ms)
@@ -362,30 +378,36 @@ async def test_late_news_of_a_thief_does_not_halt_the_recovered_node(shop: Backe
     assert shop.anna.phase is PublisherPhase.READY
 
 
-async def test_disk_image_stops_selling(shop: BackedUpShop) -> None:
+async def test_disk_image_goes_on_in_a_branch_of_its_own(shop: BackedUpShop) -> None:
     await shop.save(b"old")
     await shop.cluster.stop("anna")
     shutil.copytree(shop.anna.data_dir.path, shop.target.path)
     shop.anna = await shop.cluster.start("anna")
-    shop.service = ContinuousBackup(shop.anna.node)
     await shop.save(b"new")
     await shop.cluster.stop("anna")
     image = await shop.cluster.start(shop.target.path.name)
     held = {file: file.read_bytes() for file in shop.list_held()}
-    service = ContinuousBackup(image.node)
-    for _ in range(2):
-        await image.node.write(lambda tx: tx.meta.set("note", image.context.env.random_bytes(8)))
-        await service.run_round()
+    shop.anna = image
+    for _ in range(3):
+        await shop.save(b"image")
+        shop.advance_clocks(15)
+        await shop.prune()
     assert image.phase is PublisherPhase.READY
     assert image.context.database.read(fork_report.load_report).newer_backups
-    assert {file: file.read_bytes() for file in shop.list_held()} == held, "the true backup is untouched"
+    assert {file: file.read_bytes() for file in held} == held, "the true backup is untouched"
+    await shop.cluster.stop(image.name)
+    with pytest.raises(restore.SeveralBranchesError) as error:
+        await shop.restore()
+    for branch, note in zip(error.value.branches, (b"image", b"new"), strict=True):
+        assert len((await shop.restore(branch=branch)).notes) == 1
+        assert shop.get_restored_note() == note
 
 
 @pytest.mark.parametrize("is_asked_for", [False, True])
 async def test_holder_keeps_the_last_backup_while_its_owner_asks_for_it(
     shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch, *, is_asked_for: bool
 ) -> None:
-    """An owner whose backup is paused writes nothing, like one who has moved to other holders, but keeps asking."""
+    """An owner who is halted writes nothing, like one who has moved to other holders, but keeps asking."""
     await shop.save(b"last")
     bert, anna_id = shop.cluster.nodes["bert"], shop.anna.context.member_id
     directory = holder.get_directory(bert.data_dir, anna_id)
@@ -397,8 +419,8 @@ async def test_holder_keeps_the_last_backup_while_its_owner_asks_for_it(
         await bert.node.ingest_items([(heartbeat.kind, heartbeat.data)], None)
         await bert.node.read(holder.prune, bert.context)
         if is_asked_for:
-            await bert.node.read(holder.build_listing, bert.context, anna_id, 0)
-    assert bool(directory.list_generations()) == is_asked_for
+            holder.retire(bert.context, anna_id, ())
+    assert bool(directory.list_logs()) == is_asked_for
 
 
 @pytest.mark.parametrize("is_dismissed", [False, True])
@@ -418,7 +440,6 @@ async def test_sale_that_a_restore_missed_is_kept_until_its_owner_decides(
     for file, data in complete.items():
         file.write_bytes(data)
     shop.anna = await shop.cluster.start(shop.target.path.name)
-    shop.service = ContinuousBackup(shop.anna.node)
     await wait_until(lambda: len(shop.anna.get_open_connections()) == 2, "for the holders to accept the new key")
     await shop.save(b"restored")
     assert (len(shop.list_held()), [copy.problem for copy in shop.get_report().copies]) == (4, ["", ""])
@@ -432,12 +453,12 @@ async def test_sale_that_a_restore_missed_is_kept_until_its_owner_decides(
             await shop.cluster[name].node.read(holder.prune, shop.cluster[name].context)
     assert [file.exists() for file in sizes] == [not is_dismissed] * 2
     if not is_dismissed:
-        assert "unrestored_changes" in [finding.code for finding in shop.get_report().findings]
         assert (await shop.anna.node.execute(MergeOtherCopy(secret=SHEET))).orders == [lost]
-    assert "unrestored_changes" not in [finding.code for finding in shop.get_report().findings]
+    await shop.back_up()
+    assert (await shop.anna.node.execute(DiagnoseNode())).accidents == []
 
 
-async def test_old_image_adds_the_sales_in_its_backup_and_then_resumes_it(shop: BackedUpShop) -> None:
+async def test_old_image_adds_the_sales_in_its_backup_and_joins_the_branches(shop: BackedUpShop) -> None:
     async def sell(live: LiveNode, quantity: int) -> str:
         request = CreateOrder([OrderItemInput(sku="flour", quantity=quantity)])
         return (await live.node.execute(request)).id
@@ -448,10 +469,10 @@ async def test_old_image_adds_the_sales_in_its_backup_and_then_resumes_it(shop: 
     shutil.copytree(shop.anna.data_dir.path, shop.target.path)
     shop.anna = await shop.cluster.start("anna")
     lost = await sell(shop.anna, 3)
-    await ContinuousBackup(shop.anna.node).run_round()
+    await shop.anna.node.continuous_backup.run_round()
     await shop.cluster.stop("anna")
     image = await shop.cluster.start(shop.target.path.name)
-    service = ContinuousBackup(image.node)
+    service = image.node.continuous_backup
     await service.run_round()
     await sell(image, 2)
     with pytest.raises(NodeError, match="No backup of another copy"):
@@ -459,10 +480,10 @@ async def test_old_image_adds_the_sales_in_its_backup_and_then_resumes_it(shop: 
     assert (await image.node.execute(MergeOtherCopy(secret=SHEET))).orders == [lost]
     assert (await image.node.execute(ListInventory())).listings[0].quantity == "5"
     assert not image.context.database.read(fork_report.load_report).has_other_copy
-    held = set(shop.list_held())
-    await service.run_round()
-    assert len(set(shop.list_held()) - held) == 2, "each holder has a new generation"
     assert not image.data_dir.other_copies.exists()
+    await service.run_round()
+    await shop.cluster.stop(image.name)
+    assert ((await shop.restore()).notes, len(shop.list_restored_orders())) == ([], 2)
 
 
 async def put_back_old_image(shop: BackedUpShop, rotation: str) -> tuple[LiveNode, str]:
@@ -477,11 +498,11 @@ async def put_back_old_image(shop: BackedUpShop, rotation: str) -> tuple[LiveNod
     if rotation != "none":
         sheet = await shop.rotate_key(SHEET if rotation == "recovery" else None) or SHEET
     await shop.anna.node.execute(CreateOrder([OrderItemInput(sku="flour", quantity=1)]))
-    await ContinuousBackup(shop.anna.node).run_round()
+    await shop.anna.node.continuous_backup.run_round()
     await shop.cluster.stop("anna")
     image = await shop.cluster.start(shop.target.path.name)
     if rotation == "none":
-        await ContinuousBackup(image.node).run_round()
+        await image.node.continuous_backup.run_round()
     else:
         await wait_until(lambda: image.phase is PublisherPhase.HALTED)
     return image, sheet
@@ -496,7 +517,7 @@ async def test_new_keys_on_an_old_image_leave_a_warning_until_its_lost_orders_ar
     image, sheet = await put_back_old_image(shop, rotation)
     await image.node.execute(RotateKey(sheet if uses_sheet else None))
     await wait_until(lambda: image.context.database.read(key_acceptance.is_accepted, image.context))
-    await ContinuousBackup(image.node).run_round()
+    await image.node.continuous_backup.run_round()
     (accident,) = (await image.node.execute(DiagnoseNode())).accidents
     assert accident.code == "outdated_copy"
     assert ("previous recovery sheet" in str(accident.advice)) == uses_sheet
@@ -542,68 +563,55 @@ async def test_copy_that_was_merged_from_its_files_is_not_reported_again_by_a_ho
     await shop.cluster.stop("anna")
     shutil.copytree(shop.anna.data_dir.path, shop.target.path)
     shop.anna = await shop.cluster.start("anna")
-    shop.service = ContinuousBackup(shop.anna.node)
     await shop.save(b"new")
     await shop.cluster.stop("anna")
     image = await shop.cluster.start(shop.target.path.name)
-    service = ContinuousBackup(image.node)
+    service = image.node.continuous_backup
     await image.node.execute(MergeOtherCopy(str(shop.anna.data_dir.path)))
     held = set(shop.list_held())
     if is_compared_before:  # The comparison read the database just before the merge was committed.
-        monkeypatch.setattr("coopnode.node.backups.replica.BackupReplica._has_written", lambda *_: False)
+        monkeypatch.setattr("coopnode.node.backups.replica._load_accounts", lambda _: ({}, set()))
     await service.run_round()
     assert not image.context.database.read(fork_report.load_report).newer_backups
     assert len(set(shop.list_held()) - held) == 2, "each holder has a new generation"
 
 
-async def test_holder_cannot_stop_the_shop_by_replaying_entries(shop: BackedUpShop) -> None:
+async def test_holder_cannot_raise_an_alarm_by_replaying_entries(shop: BackedUpShop) -> None:
     await shop.save(b"first")
     file = shop.list_held()[0]
     file.write_bytes(file.read_bytes() * 2)
-    await ContinuousBackup(shop.anna.node).run_round()
-    assert shop.anna.phase is PublisherPhase.READY
+    await shop.back_up()
+    assert (await shop.anna.node.execute(DiagnoseNode())).accidents == []
 
 
-async def test_holders_cannot_stop_the_shop_by_passing_its_backup_on(shop: BackedUpShop) -> None:
+async def test_holders_cannot_raise_an_alarm_by_passing_its_backup_on(shop: BackedUpShop) -> None:
     configure(shop.anna, backup_holders=1)
     await shop.save(b"first")
     held = shop.list_held()[0].parents[1]
     shutil.copytree(held, shop.cluster.nodes["cora" if "bert" in held.parts else "bert"].data_dir.held_backups)
     configure(shop.anna, backup_holders=2)
     await shop.save(b"second")
-    assert shop.anna.phase is PublisherPhase.READY
+    assert (await shop.anna.node.execute(DiagnoseNode())).accidents == []
 
 
-async def test_thief_can_neither_backdate_changes_nor_crowd_out_the_recovery(shop: BackedUpShop) -> None:
+async def test_thief_can_neither_backdate_changes_nor_crowd_out_the_recovery(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(holder, "MAX_LOGS", 10)
     await shop.save(b"good")
     theft_ms = Environment().now_ms() + 1
     shop.advance_clocks(1)
     shop.anna.context.env = Environment(now_ms=lambda: theft_ms - 1)
     await shop.save(b"ruined")
     bert, anna_id = shop.cluster.nodes["bert"].context, shop.anna.context.member_id
-    for number in range(1, MAX_GENERATIONS):
-        holder.append(bert, anna_id, format_name(0, number, b"junk"), 0, b"", is_complete=False)
+    for number in range(1, holder.MAX_LOGS):
+        holder.append(bert, anna_id, format_name(0, number, b"junk"), 0, b"")
     await shop.restore(before_ms=theft_ms)
     assert shop.get_restored_note() == b"good"
     await shop.anna.node.execute(RotateKey(SHEET))
     await wait_until(lambda: bert.require_membership().identities[anna_id].current.era == 1)
     await shop.save(b"recovered")
     assert [copy.problem for copy in shop.get_report().copies] == ["", ""]
-
-
-async def test_changes_that_a_restore_missed_are_pointed_out(shop: BackedUpShop) -> None:
-    await shop.save(b"old")
-    old = shop.list_held()[0].read_bytes()
-    await shop.save(b"new")
-    new = shop.list_held()[0].read_bytes()
-    await shop.cluster.stop("anna")
-    for file in shop.list_held():
-        file.write_bytes(old)
-    await shop.restore()
-    shop.list_held()[1].write_bytes(new)
-    shop.anna = await shop.cluster.start(shop.target.path.name)
-    await ContinuousBackup(shop.anna.node).run_round()
-    assert "kept by cora" in str(shop.get_report().findings[-1].text)
 
 
 async def test_tenant_neither_relies_on_its_host_nor_holds_backups(shop: BackedUpShop) -> None:
@@ -644,16 +652,15 @@ async def test_coop_of_one_uses_its_own_storage(tmp_path: Path, request: pytest.
     location = request.getfixturevalue("s3_url") if setting == "backup_s3_url" else str(tmp_path)
     async with run_cluster(tmp_path) as cluster:
         [anna] = await cluster.create_coop("anna", settings={"anna": {setting: location}})
-        shop, note = BackedUpShop(cluster, anna, ContinuousBackup(anna.node)), os.urandom(700_000)
+        shop, note = BackedUpShop(cluster, anna), os.urandom(700_000)
         for value, days in ((b"first", 15), (b"second", 0), (note, 0)):
             await shop.save(value)
             shop.advance_clocks(days)
         assert shop.get_report().is_current == (setting == "backup_s3_url"), "the directory is on the same disk"
         assert "secret" not in str(shop.get_report())
         store = open_store(location, anna.context.member_id, lambda: anna.context.env.now_ms() + 15 * DAY_MS)
-        await store.list_generations()
-        await store.prune()
-        assert len(await store.list_generations()) == 1
+        await store.retire([stored.name for stored in await store.list_logs() if stored.retired_ms])
+        assert len(await store.list_logs()) == 1
         await shop.restore(location)
         assert shop.get_restored_note() == note
         restored = await cluster.start(shop.target.path.name)
@@ -671,3 +678,139 @@ async def test_holder_that_has_just_gone_off_is_not_said_to_have_the_newest_back
     await shop.cluster.stop("bert")
     await shop.save(b"second")
     assert "kept by cora." in str(shop.get_report().findings[0].text)
+
+
+async def test_confirmed_orders_and_invoices_survive_the_disk(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await shop.back_up()
+    tunnel = Mock(wraps=shop.anna.node.peer_client.request)
+    monkeypatch.setattr(shop.anna.node.peer_client, "request", tunnel)
+    monkeypatch.setattr("coopnode.node.backups.service.NEXT_STORE_DELAY_S", 60)
+    for replica in shop.anna.node.continuous_backup._replicas.values():
+        replica.next_check_ms = 2**60
+    sizes = {file: file.stat().st_size for file in shop.list_held()}
+    orders = {await shop.sell(is_invoiced=True)}
+    assert sum(file.stat().st_size > size for file, size in sizes.items()) >= 1
+    orders.update(await asyncio.gather(*(shop.sell() for _ in range(3))))
+    assert (tunnel.call_count, shop.get_report().unprotected_order_count) == (0, 0), "on the open connection"
+    with open_read_only(shop.anna.data_dir.database) as tx:
+        documents = ChangeLog(tx.connection).hash_documents()
+    await shop.cluster.stop("anna")
+    assert (await shop.restore()).problems == []
+    assert shop.list_restored_orders() == orders
+    with open_read_only(shop.target.database) as tx:
+        assert ChangeLog(tx.connection).hash_documents() == documents != set()
+
+
+async def test_order_tries_the_next_holder_and_then_goes_on_unprotected(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await shop.back_up()
+    answers = asyncio.Event()
+    silent = set[bytes]()
+    silent_count = 1
+
+    async def answer_late(live: LiveNode, connection: Any, request: BackupRequest) -> Any:
+        if len(silent) < silent_count or live.context.member_id in silent:
+            silent.add(live.context.member_id)
+            await answers.wait()
+        return await holder.serve_append(live.context, connection, request)
+
+    for name in ("bert", "cora"):
+        shop.cluster[name].node.gossiper.request_handlers[BackupRequest] = partial(answer_late, shop.cluster[name])
+    await shop.sell()
+    assert (len(silent), shop.get_report().unprotected_order_count) == (1, 0)
+    silent_count = 2
+    monkeypatch.setattr("coopnode.node.backups.service.MAX_CONFIRMATION_S", 0.05)
+    await shop.sell()
+    await shop.sell()
+    assert "Orders without a backup: 2." in str(shop.get_report().findings[0].text)
+    answers.set()
+    while shop.get_report().unprotected_order_count:
+        await shop.back_up()
+    assert shop.get_report().is_current
+
+
+async def test_blobs_are_sent_once_and_an_erased_document_leaves_within_30_days(shop: BackedUpShop) -> None:
+    def count_copies() -> Counter[str]:
+        """Read Bert's packs as the sheet can."""
+        directory = holder.get_directory(shop.cluster["bert"].data_dir, shop.anna.context.member_id)
+        seeds = [keystore.parse_recovery_key(SHEET)]
+        entries = (directory.iter_entries(log.name, log.size) for log in directory.list_logs() if is_pack(log.name))
+        found = (record for log in entries for record, _ in records.iter_records(log, seeds))
+        return Counter(record.name for record in found if isinstance(record, records.FileRecord))
+
+    async def pass_days(days: int) -> None:
+        shop.advance_clocks(days)
+        await shop.save(b"%d" % shop.anna.context.env.now_ms())
+        await shop.prune()
+
+    image = ImageStore(shop.anna.data_dir.images).add_encoded_image(os.urandom(100_000)).hex()
+    await shop.back_up()
+    erased = await shop.sell(is_invoiced=True)
+    await shop.sell(is_invoiced=True)
+    shop.anna = await shop.cluster.restart("anna")
+    for days in (0, 14, 14):
+        await pass_days(days)
+    packs = shop.list_held(are_packs=True)
+    assert (list(count_copies().values()), len(packs)) == ([1, 1, 1], 4)
+    assert max(file.stat().st_size for file in shop.list_held()) < 30_000, "no snapshot holds an invoice"
+
+    await shop.anna.node.write(lambda tx: tx.messages.erase_private_parts(bytes.fromhex(erased)))
+    for days in (14, 14):
+        await pass_days(days)
+    assert (list(count_copies().values()), image in count_copies()) == ([1, 1], True)
+    assert len(set(packs) & set(shop.list_held(are_packs=True))) == 2, "the image's pack stays"
+    assert (await shop.restore()).problems == []
+
+
+async def test_restore_says_which_documents_no_holder_had(shop: BackedUpShop) -> None:
+    await shop.back_up()
+    order = await shop.sell(is_invoiced=True)
+    await shop.back_up()
+    for file in shop.list_held(are_packs=True):
+        file.unlink()
+    assert "the files of 1 invoices" in str((await shop.restore()).problems[0])
+    assert shop.list_restored_orders() == {order}
+    with pytest.raises(NodeError, match="could not be restored in full"):
+        await shop.anna.node.execute(VerifyRecoverySheet(SHEET))
+
+
+@pytest.mark.parametrize("cause", ["full", "off"])
+async def test_stopped_backup_fails_doctor_and_notifies(shop: BackedUpShop, cause: str) -> None:
+    def get_state() -> tuple[bool, list[str]]:
+        context = shop.anna.context
+        arguments = context, "", DeliveryChannel.EMAIL
+        warnings = context.database.read(partial(get_backup_warnings, shop.anna.node.backups), *arguments)
+        errors = run_checks(shop.anna.data_dir, context.env, None, None).errors
+        return any(error.component == "backup" for error in errors), [warning.body["kind"] for warning in warnings]
+
+    await shop.save(b"first")
+    for name in ("bert", "cora"):
+        if cause == "full":
+            configure(shop.cluster[name], backup_quota_mb=0)
+        else:
+            await shop.cluster.stop(name)
+    await shop.save(b"second")
+    if cause == "off":
+        assert get_state() == (False, []), "members may switch off for the night"
+        shop.advance_clocks(1)
+        await shop.back_up()
+    assert get_state() == (True, ["backup"])
+
+
+async def test_sheet_is_asked_for_once_a_year(shop: BackedUpShop) -> None:
+    def is_due() -> bool:
+        return "sheet_test_due" in [finding.code for finding in shop.get_report().findings]
+
+    await shop.sell()
+    await shop.back_up()
+    shop.advance_clocks(364)
+    assert not is_due()
+    shop.advance_clocks(1)
+    with pytest.raises(NodeError, match="not your current recovery key"):
+        await shop.anna.node.execute(VerifyRecoverySheet(get_sheet("bert")))
+    assert is_due()
+    result = await shop.anna.node.execute(VerifyRecoverySheet(SHEET))
+    assert (result.order_count, result.places, is_due()) == (1, ["bert", "cora"], False)

@@ -15,16 +15,8 @@ from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.governance.operator_alerts import get_alerts
 from coopnode.inventory.rpc_schemas import AddListing, ListInventory, RemoveListing, SetStock
-from coopnode.node import backup
 from coopnode.node.backups import other_copy, status
-from coopnode.node.rpc_schemas import (
-    DismissOtherCopy,
-    MergeOtherCopy,
-    MergeResult,
-    SnapshotDatabase,
-    TakeOverPublishing,
-)
-from coopnode.node.scheduled_backups import snapshot_database
+from coopnode.node.rpc_schemas import DismissOtherCopy, MergeOtherCopy, MergeResult, TakeOverPublishing
 from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.sales.cart import checkout
@@ -35,6 +27,7 @@ from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import CreateOrder, SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from tests.support.backups import get_sheet, write_file, write_old_file
 from tests.support.members import seeded_random_bytes, sign_head
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import CUSTOMER, FLOUR, OrderEnvironment, create_environment
@@ -362,18 +355,18 @@ def test_order_changed_on_both_copies_keeps_both_changes(market: OrderEnvironmen
     assert market.net["anna"].context.database.read(fork_report.load_report).changed_twice == [order]
 
 
-def test_backup_file_is_a_source_and_another_members_directory_is_not(market: OrderEnvironment) -> None:
+@pytest.mark.parametrize("is_old", [False, True])
+def test_backup_file_is_a_source_and_another_members_directory_is_not(market: OrderEnvironment, is_old: bool) -> None:
     lost = sell(market, 3)
     context = market.net["anna"].context
-    with backup.backup_lock(context.data_dir):
-        header = context.database.read(snapshot_database, context, SnapshotDatabase())
-        file = backup.write_backup(context.data_dir, header, market.net.path, context.env, "mill stone")
+    secret = "mill stone" if is_old else get_sheet("anna")
+    file = write_old_file(context, market.net.path, secret) if is_old else write_file(context, market.net.path)
     boot_image(market)
     market.net.stop("bert")
     for source, error in (("bert", "not a copy of this shop"), ("nowhere", "neither a data directory")):
         with pytest.raises(InvalidInputError, match=error):
             merge(market, source)
-    assert merge(market, file, secret="mill stone").orders == [lost]
+    assert merge(market, file, secret=secret).orders == [lost]
     assert get_stock(market)["flour"] == 47
 
 

@@ -15,8 +15,7 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.governance.members.rpc_schemas import CreateCoop
-from coopnode.node import backup
-from coopnode.node.backups import search
+from coopnode.node.backups import restore, search
 from coopnode.node.backups.rendezvous import HolderRendezvous
 from coopnode.node.backups.stores import MemberStore, StoreError
 from coopnode.p2p.peer_client import AnyListener, PeerClient, TunnelTarget
@@ -27,6 +26,7 @@ from tests.unit.node import test_continuous_backup
 from tests.unit.node.test_continuous_backup import SHEET, BackedUpShop
 
 pytestmark = pytest.mark.on_file
+OPTIONS = restore.RestoreOptions(SHEET)
 shop = test_continuous_backup.shop
 _patient_rounds = test_continuous_backup._patient_rounds
 
@@ -36,12 +36,10 @@ async def keep_dialing(live: LiveNode, url: str) -> None:
     live.node.dial_now()
 
 
-def start_restore(shop: BackedUpShop, url: str, progress: list[Message]) -> asyncio.Future[backup.RestoreResult]:
+def start_restore(shop: BackedUpShop, url: str, progress: list[Message]) -> asyncio.Future[restore.RestoreResult]:
     rendezvous = HolderRendezvous(NodeConfig(port=0), progress.append)
     return asyncio.ensure_future(
-        asyncio.to_thread(
-            backup.restore_with_recovery_key, url, SHEET, shop.target, Environment(), None, rendezvous=rendezvous
-        )
+        asyncio.to_thread(restore.restore_with_sheet, url, OPTIONS, shop.target, Environment(), rendezvous)
     )
 
 
@@ -80,7 +78,7 @@ async def test_deadline_uses_the_copies_so_far_and_names_the_absent(
     monkeypatch.setattr(search.HolderSearch, "ask", lambda self, *args: searches.append(self) or ask(self, *args))  # type: ignore[func-returns-value]
     rendezvous = HolderRendezvous(NodeConfig(port=0), progress.append)
     restoring = asyncio.ensure_future(
-        asyncio.to_thread(backup.restore_with_recovery_key, url, SHEET, shop.target, env, None, rendezvous=rendezvous)
+        asyncio.to_thread(restore.restore_with_sheet, url, OPTIONS, shop.target, env, rendezvous)
     )
     await wait_until(lambda: searches and searches[0].answered)
     assert not restoring.done()
@@ -119,6 +117,6 @@ def test_bad_export_changes_nothing(tmp_path: Path, fault: str) -> None:
     if fault == "truncated":
         file.write_bytes(file.read_bytes()[:50_000])
     target = DataDirectory(tmp_path / "node")
-    with pytest.raises(NodeError, match="not a complete backup file"):
-        backup.restore_with_recovery_key(str(file), SHEET, target, Environment(), None)
+    with pytest.raises(NodeError, match="corrupt or incomplete"):
+        restore.restore_with_sheet(str(file), OPTIONS, target, Environment())
     assert not target.exists()

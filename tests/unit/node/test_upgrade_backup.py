@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import errno
 import os
-import shutil
 import sqlite3
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -16,11 +13,14 @@ from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core import context, keystore
-from coopnode.node import backup, upgrade_backup
+from coopnode.node.backups import upgrade
 from coopnode.storage import StorageError, open_database
-from coopnode.storage.image_store import ImageStore, get_image_path
+from coopnode.storage.image_store import get_image_path
+from tests.support.backups import read_single_copy
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 from tests.unit.storage.test_versions import create_old_database, read_applied_migrations
+
+KEYS, RECOVERY_SEED = keystore.generate_keys(os.urandom)
 
 
 @pytest.fixture(autouse=True)
@@ -34,7 +34,7 @@ def data_dir(tmp_path: Path) -> DataDirectory:
     """Return a data directory as an earlier version left it, with one image."""
     directory = DataDirectory(tmp_path / "home")
     directory.create()
-    keystore.save_keys(directory.keys, keystore.generate_keys(os.urandom)[0], None, os.urandom)
+    keystore.save_keys(directory.keys, KEYS, None, os.urandom)
     config.save_config(directory.config, config.NodeConfig(name="Mill"))
     image_path = get_image_path(directory.images / "own", "0a" * 32)
     image_path.parent.mkdir(parents=True)
@@ -44,56 +44,43 @@ def data_dir(tmp_path: Path) -> DataDirectory:
 
 
 def back_up(directory: DataDirectory, passphrase: str | None = None) -> str:
-    return upgrade_backup.backup_before_upgrade(directory, passphrase, Environment())
+    return upgrade.backup_before_upgrade(directory, passphrase, Environment())
 
 
 def test_pre_upgrade_backup_holds_the_earlier_version(data_dir: DataDirectory, tmp_path: Path) -> None:
     before = read_applied_migrations(data_dir.database)
     message = back_up(data_dir)
-    (copy,) = upgrade_backup.list_upgrade_backups(data_dir)
-    assert f"coopnode restore {copy}" in message
+    (copy,) = upgrade.list_upgrade_backups(data_dir)
+    assert f"coopnode restore --from {copy}" in message
     assert copy.stat().st_mode & 0o077 == 0
-    assert backup.verify_backup(copy, None).name == "Mill"
     assert back_up(data_dir) == message, "an interrupted upgrade makes no second backup"
 
     open_database(data_dir.database).close()
     assert back_up(data_dir) == "", "nothing is left to upgrade"
-    extracted = DataDirectory(tmp_path / "taken")
-    extracted.create()
-    backup.extract_backup(copy, None, extracted)
-    assert read_applied_migrations(extracted.database) == before
-    assert [image.path.read_bytes() for image in ImageStore(extracted.images).iter_own_images()] == [b"image"]
+    assert read_single_copy(copy, RECOVERY_SEED, tmp_path / "taken.db")["0a" * 32] == b"image"
+    assert read_applied_migrations(tmp_path / "taken.db") == before
 
 
 def test_only_latest_pre_upgrade_backup_is_kept(data_dir: DataDirectory) -> None:
     back_up(data_dir)
-    (first,) = upgrade_backup.list_upgrade_backups(data_dir)
-    (data_dir.path / f"{upgrade_backup.UPGRADE_BACKUP_PREFIX}0.backup.part").touch()
+    (first,) = upgrade.list_upgrade_backups(data_dir)
+    (data_dir.path / f"{upgrade.UPGRADE_BACKUP_PREFIX}0.backup").touch()  # as an earlier release would leave it
     connection = sqlite3.connect(data_dir.database)
     connection.execute("INSERT INTO meta (name, value) VALUES ('later', x'02')")
     connection.commit()
     connection.close()
     os.utime(data_dir.database)
     back_up(data_dir)
-    (second,) = upgrade_backup.list_upgrade_backups(data_dir)
+    (second,) = upgrade.list_upgrade_backups(data_dir)
     assert second != first
-    assert not list(data_dir.path.glob("*.part"))
 
 
 def test_full_disk_gives_warning_instead_of_backup(data_dir: DataDirectory, monkeypatch: pytest.MonkeyPatch) -> None:
+    get_image_path(data_dir.images / "own", "0a" * 32).write_bytes(os.urandom(200_000))
     monkeypatch.setattr(DataDirectory, "get_free_bytes", lambda _: 1_000_000)
-    assert "No backup was made: not enough disk space (67 MB more needed)" in back_up(data_dir)
-
-    def raise_disk_full(*_: Any) -> None:
-        raise OSError(errno.ENOSPC, "No space left on device")
-
-    monkeypatch.undo()
-    monkeypatch.setattr(backup, "write_backup", raise_disk_full)
-    monkeypatch.setattr(os, "link", raise_disk_full)  # also disable hard links
-    monkeypatch.setattr(shutil, "copyfile", lambda source, target: Path(target).write_bytes(Path(source).read_bytes()))
-    assert "No backup was made: it could not be written to disk" in back_up(data_dir)
-    assert not data_dir.database_copy.exists()
-    assert not upgrade_backup.list_upgrade_backups(data_dir)
+    assert "No backup was made: No space left on device" in back_up(data_dir)
+    assert not data_dir.single_copy.exists()
+    assert not upgrade.list_upgrade_backups(data_dir)
 
 
 def test_older_version_suggests_restoring_the_backup(data_dir: DataDirectory) -> None:
@@ -104,7 +91,7 @@ def test_older_version_suggests_restoring_the_backup(data_dir: DataDirectory) ->
     connection.commit()
     connection.close()
     with pytest.raises(
-        StorageError, match=r"Nothing was changed\. Or restore the backup .*: coopnode restore .*\.backup$"
+        StorageError, match=r"Nothing was changed\. Or restore the backup .*: coopnode restore --from .*$"
     ):
         back_up(data_dir)
 
@@ -116,7 +103,7 @@ def test_data_directory_of_version_0_1_is_not_upgraded(data_dir: DataDirectory) 
     connection.close()
     with pytest.raises(StorageError, match=r"created by coopnode 0\.1 .* Nothing was changed\.$"):
         back_up(data_dir)
-    assert not upgrade_backup.list_upgrade_backups(data_dir)
+    assert not upgrade.list_upgrade_backups(data_dir)
 
 
 def test_unreadable_database_is_not_backed_up(data_dir: DataDirectory) -> None:

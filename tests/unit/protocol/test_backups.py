@@ -1,4 +1,4 @@
-"""The random part of a backup's encryption, which vectors cannot cover."""
+"""The names of a backup's logs, and the random part of their encryption, which vectors cannot cover."""
 
 from __future__ import annotations
 
@@ -8,10 +8,16 @@ from tests.conformance.reference.backups import op_backup_read
 
 
 def test_reference_reads_a_wrapped_key() -> None:
-    seed, start = bytes(range(32)), backups.GenerationSecret(0, bytes(32)).get_start(backups.format_name(0, 0, b"name"))
-    wrapped = backups.wrap_start(start, derive_encryption_public_key(derive_backup_secret(seed)))
-    data, after = backups.encrypt_entry(start, b"order", bytes(32), bytes(12), wrapped)
-    assert op_backup_read({"entries": [data[4:].hex()], "recovery_seed": seed.hex()}) == {
-        "plaintexts": [b"order".hex()]
-    }
-    assert after.offset == len(data)
+    seed = bytes(range(32))
+    start = backups.LogPosition(backups.format_name(0, 0, b"name"))
+    key = backups.wrap_commit_key(start.log, bytes(32), derive_encryption_public_key(derive_backup_secret(seed)))
+    data, after = backups.encrypt_entry(start, b"order", key, bytes(32), bytes(12))
+    result = op_backup_read({"entries": [data[4:].hex()], "recovery_seed": seed.hex()})
+    assert result == {"plaintexts": [b"order".hex()]}
+    assert (after.offset, backups.decode_backup_entry(data[4:]).to_bytes()) == (len(data), data)
+
+
+def test_name_gives_the_era_and_the_kind() -> None:
+    assert backups.get_era("000002000000007-10000001-0a0b0c0d") == 2
+    assert not backups.is_pack("000002000000007-10000001-0a0b0c0d")
+    assert backups.is_pack("000002000000007-10000000-0a0b0c0d")

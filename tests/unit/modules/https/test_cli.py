@@ -80,7 +80,7 @@ def test_backup_omits_tls_keys_and_restore_keeps_them(tmp_path: Path) -> None:
     (old.home / "tls" / "certificate.pem").write_text("secret")
     backup = str(tmp_path / "mill.backup")
     old.run_json("backup", backup)
-    new.run_json("restore", backup)
+    assert new.invoke("restore", backup, stdin=old.recovery_key).exit_code == 0
     assert not (new.home / "tls").exists()
-    old.run_json("restore", backup)
+    assert old.invoke("restore", backup, stdin=old.recovery_key).exit_code == 0
     assert (old.home / "tls" / "certificate.pem").read_text() == "secret"

@@ -71,7 +71,7 @@ def test_postgresql_backup_restores_as_sqlite(member: NodeCli, url: str, tmp_pat
     member.invoke("db", "migrate", url)
     assert member.invoke("backup", str(tmp_path / "hub.backup")).exit_code == 0
     member.invoke("stock", "remove", "A1")
-    assert member.invoke("restore", str(tmp_path / "hub.backup")).exit_code == 0
+    assert member.invoke("restore", str(tmp_path / "hub.backup"), stdin=member.recovery_key).exit_code == 0
     assert config.load_config(member.home / "config.toml").database_url == ""
     assert member.list_skus() == ["A1", "B2"]
 

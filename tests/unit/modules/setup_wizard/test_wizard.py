@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import html
 import re
 from collections.abc import AsyncIterator
@@ -25,6 +24,7 @@ from coopnode.core.context import open_context
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, ListInvitations
 from coopnode.modules.setup_wizard.builder import NodeBuilder
 from coopnode.modules.setup_wizard.server import create_setup_app
+from tests.support.backups import write_old_file
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import AdminSession, coop, log_in_admin, member, node
 from tests.unit.web.admin.test_settings import cheap_key_derivation
@@ -282,11 +282,9 @@ async def test_applicant_waits_until_the_members_admit_them(tmp_path: Path) -> N
 
 
 @pytest.mark.on_file
-async def test_backup_is_restored_at_this_machines_address(home: DataDirectory, node: RunningNode) -> None:
-    update_settings(node.node.context.data_dir.config, {"backup_passphrase": PASSWORD, "port": 9999})
-    node.node.settings.reload()
-    await node.node.backups.back_up()
-    data = await asyncio.to_thread(node.node.backups.list_backups()[0].path.read_bytes)
+async def test_old_backup_file_is_restored_at_this_machines_address(home: DataDirectory, node: RunningNode) -> None:
+    update_settings(node.node.context.data_dir.config, {"port": 9999})
+    data = write_old_file(node.node.context, home.path.parent, PASSWORD).read_bytes()
     async with run_wizard(home) as wizard:
         await wizard.open_link()
         await wizard.submit("restore", backup=data, passphrase="wrong")

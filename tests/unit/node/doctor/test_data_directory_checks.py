@@ -10,8 +10,8 @@ import pytest
 from coopnode.common.data_dir import DataDirectory
 from coopnode.core import keystore
 from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.node.backups.models import BackupCopy
-from coopnode.node.backups.status import save_copies
+from coopnode.node.backups.models import BackupCopy, BackupProgress
+from coopnode.node.backups.status import save_progress
 from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.node.doctor.models import CheckResult, CheckStatus
 from coopnode.node.doctor.repair import repair_data_directory
@@ -27,7 +27,8 @@ def data_dir(net: InMemoryCoop) -> DataDirectory:
     net.create_coop("anna", "bert")
     net.publish_listings("anna", {"bread": "Rye bread"})
     net.stop("anna")
-    save_copies(net.get_data_dir("anna"), [BackupCopy("bert", "", current_at_ms=net.clock.now_us // 1_000)])
+    copy = BackupCopy("bert", "", current_at_ms=net.clock.now_us // 1_000)
+    save_progress(net.get_data_dir("anna"), BackupProgress([copy]))
     return net.get_data_dir("anna")
 
 

@@ -10,6 +10,7 @@ from msgspec.structs import fields
 
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.p2p import circuits, messages
+from coopnode.protocol.p2p.backup_messages import BackupRequest, BackupResponse
 from coopnode.protocol.p2p.dial_back import DialBackRequest, DialBackResponse
 from coopnode.protocol.p2p.messages import WireMessage
 from tests.unit.protocol.builders import MemoryCatalog, derive_bytes, make_listings, make_member, raises_rejection
@@ -52,6 +53,8 @@ EXAMPLES: list[WireMessage] = [
     circuits.ReservationMessage("accepted"),
     circuits.ReleaseMessage(),
     circuits.CallerMessage(HASH[:16]),
+    BackupRequest(1, "000000000000000-10000001-0a0b0c0d", 0, HASH),
+    BackupResponse(1, "stored"),
 ]
 """One example of each message type."""
 

@@ -15,7 +15,7 @@ import pytest
 
 from coopnode.common import config
 from coopnode.core import keystore
-from coopnode.node import backup
+from coopnode.node.backups import files
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.notifications.channels import send_test_notification
 from coopnode.node.notifications.scheduler import run_notification_scheduler
@@ -112,7 +112,7 @@ async def test_backups_stay_within_the_disk_quota(coop: LocalCoop, node: Running
     context = node.node.context
     (context.data_dir.path / "filler").write_bytes(bytes(1_000_000))
     for quota_mb, count in ((100, 1), (100, 2), (1, 1)):
-        context.config = replace(context.config, backup_passphrase=PASSPHRASE, max_disk_mb=quota_mb)
+        context.config = replace(context.config, max_disk_mb=quota_mb)
         coop.clock.ahead_ms += 2_000
         await node.node.backups.back_up()
         assert len(node.node.backups.list_backups()) == count
@@ -195,7 +195,7 @@ async def test_backups_follow_the_schedule_and_the_newest_are_kept(
 ) -> None:
     scheduler = node.node.backups
     assert scheduler.get_next_due_ms() is None
-    await member.post_form("/admin/settings/backups", backup_passphrase=PASSPHRASE, backup_keep="2")
+    await member.post_form("/admin/settings/backups", backup_files="1", backup_keep="2")
     hours, newest = iter((0, 23, 2, 25)), list[str]()
 
     async def advance(_seconds: float) -> None:
@@ -213,7 +213,7 @@ async def test_backups_follow_the_schedule_and_the_newest_are_kept(
     url, headers = f"{node.url}/admin/settings/backups/download", {"Cookie": member.cookie}
     async with node.client.post(url, data={"form": member.form, "name": newest[3]}, headers=headers) as response:
         (tmp_path / "copy").write_bytes(await response.read())
-    assert backup.verify_backup(tmp_path / "copy", PASSPHRASE).is_encrypted
+    assert files.verify_file(tmp_path / "copy", None).name == "Anna's Tools"
     assert (await member.post_form("/admin/settings/backups/download", name="../keys.json")).status == 404
     coop.clock.ahead_ms = HOUR_MS // 3
     stale = await member.post_form("/admin/settings/backups/download", name=newest[3])
@@ -224,7 +224,7 @@ async def test_backups_follow_the_schedule_and_the_newest_are_kept(
 async def test_failed_backup_is_shown_until_one_succeeds(
     member: AdminSession, node: RunningNode, tmp_path: Path
 ) -> None:
-    values = {"backup_passphrase": PASSPHRASE, "backup_directory": str(tmp_path / "usb")}
+    values = {"backup_directory": str(tmp_path / "usb")}
     config.update_settings(node.node.context.data_dir.config, values)
     node.node.settings.reload()
     await member.post_form("/admin/settings/backups/create")
@@ -235,14 +235,14 @@ async def test_failed_backup_is_shown_until_one_succeeds(
 
 
 async def test_failed_backup_is_emailed(node: RunningNode, smtp: FakeSmtpServer, tmp_path: Path) -> None:
-    values = {"backup_passphrase": PASSPHRASE, "backup_directory": str(tmp_path / "usb"), **mail_settings(smtp)}
+    values = {"backup_directory": str(tmp_path / "usb"), **mail_settings(smtp)}
     node.node.context.config = replace(node.node.context.config, **values)
     await node.node.backups.back_up()
     task = asyncio.create_task(run_notification_scheduler(node.node))
     await wait_until(lambda: bool(smtp.received))
     task.cancel()
     await asyncio.wait([task])
-    assert smtp.received[0]["Subject"] == "Anna's Tools: the backup failed"
+    assert smtp.received[0]["Subject"] == "Anna's Tools: the backup needs your attention"
 
 
 async def test_checklist_follows_the_state(member: AdminSession, node: RunningNode) -> None:

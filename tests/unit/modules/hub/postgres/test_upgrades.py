@@ -13,10 +13,11 @@ from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core import keystore
-from coopnode.node import backup, upgrade_backup
+from coopnode.node.backups import upgrade
 from coopnode.storage import StorageError
 from coopnode.storage.migrations import MIGRATIONS
 from tests.support import postgres
+from tests.support.backups import read_single_copy
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 from tests.unit.storage.test_versions import read_applied_migrations
 
@@ -47,7 +48,8 @@ def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pyt
     data_dir, restored_dir = DataDirectory(tmp_path / "home"), DataDirectory(tmp_path / "taken")
     data_dir.create()
     restored_dir.create()
-    keystore.save_keys(data_dir.keys, keystore.generate_keys(os.urandom)[0], None, os.urandom)
+    keys, recovery_seed = keystore.generate_keys(os.urandom)
+    keystore.save_keys(data_dir.keys, keys, None, os.urandom)
     url = postgres.get_server().url(data_dir.database)
     config.save_config(data_dir.config, config.NodeConfig(name="Mill", database_url=url))
     names = [migration.__name__ for migration in MIGRATIONS]
@@ -59,11 +61,11 @@ def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pyt
         db.write(lambda tx: tx.meta.set("kept", b"\x01"))
         db.close()
 
-    assert "to roll back" in upgrade_backup.backup_before_upgrade(data_dir, None, Environment()).lower()
-    (copy,) = upgrade_backup.list_upgrade_backups(data_dir)
+    assert "to roll back" in upgrade.backup_before_upgrade(data_dir, None, Environment()).lower()
+    (copy,) = upgrade.list_upgrade_backups(data_dir)
     database.PostgresDatabase(data_dir.database, url).close()
-    assert upgrade_backup.backup_before_upgrade(data_dir, None, Environment()) == "", "no migration is pending"
-    backup.extract_backup(copy, None, restored_dir)
+    assert upgrade.backup_before_upgrade(data_dir, None, Environment()) == "", "no migration is pending"
+    read_single_copy(copy, recovery_seed, restored_dir.database)
     assert set(read_applied_migrations(restored_dir.database)) == {migration.__name__ for migration in old_migrations}
     connection = sqlite3.connect(restored_dir.database)
     assert connection.execute("SELECT value FROM meta WHERE name = 'kept'").fetchone() == (b"\x01",)

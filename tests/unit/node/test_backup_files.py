@@ -1,4 +1,4 @@
-"""Tests for backup and restore, including corruption and interruption."""
+"""Backup files of this release and of 0.3, including corruption and interruption."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 
 from coopnode.common.data_dir import DataDirectory
@@ -14,14 +15,13 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import high_water_mark, keystore
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
-from coopnode.node import backup
-from coopnode.node.archives import archive
-from coopnode.node.rpc_schemas import SnapshotDatabase
-from coopnode.node.scheduled_backups import snapshot_database
+from coopnode.node.backups import files, records, restore
+from coopnode.node.backups.stores import LogDirectory
 from coopnode.storage import StorageError, snapshot
 from coopnode.storage.database import IncompatibleSchemaError
 from coopnode.storage.image_store import ImageStore, get_image_path
-from tests.support.members import InMemoryCoop, make_environment, seeded_random_bytes
+from tests.support.backups import get_sheet, restore_file, write_file, write_old_file
+from tests.support.members import InMemoryCoop, make_environment
 from tests.support.rpc import rpc
 
 IMAGE_DIGEST = "0a" * 32
@@ -38,34 +38,40 @@ def pair(net: InMemoryCoop) -> InMemoryCoop:
     return net
 
 
-def create_backup(
-    net: InMemoryCoop, name: str = "anna", passphrase: str | None = None, destination: Path | None = None
-) -> Path:
+def create_backup(net: InMemoryCoop, name: str = "anna", destination: Path | None = None) -> Path:
     """Back up a node while it is open."""
     net.clock.tick()
-    data_dir = net.get_data_dir(name)
-    with backup.backup_lock(data_dir):
-        context = net[name].context
-        manifest = context.database.read(snapshot_database, context, SnapshotDatabase())
-        return backup.write_backup(
-            data_dir, manifest, destination or net.path, make_environment(net.clock, "backup"), passphrase
-        )
+    return write_file(net[name].context, destination or net.path)
 
 
-def restore_backup(
-    net: InMemoryCoop, file: Path, name: str = "anna", passphrase: str | None = None
-) -> backup.RestoreResult:
+def create_old_backup(net: InMemoryCoop, passphrase: str | None = None) -> Path:
     net.clock.tick()
-    return backup.restore_backup(file, passphrase, net.get_data_dir(name), make_environment(net.clock, "restore"))
+    return write_old_file(net["anna"].context, net.path, passphrase)
 
 
-@pytest.mark.parametrize("passphrase", [None, "mill stone"])
-def test_restored_old_backup_catches_up_from_peers(pair: InMemoryCoop, passphrase: str | None) -> None:
-    file = create_backup(pair, passphrase=passphrase)
+def restore_backup(net: InMemoryCoop, file: Path, passphrase: str | None = None) -> restore.RestoreResult:
+    net.clock.tick()
+    data_dir, env = net.get_data_dir("anna"), make_environment(net.clock, f"restore {net.clock.now_us}")
+    if file.name.startswith("old"):
+        return restore.restore_old_file(file, passphrase, data_dir, env)
+    return restore_file(file, get_sheet("anna"), data_dir, env)
+
+
+def create_any_backup(net: InMemoryCoop, kind: str) -> tuple[Path, str | None]:
+    passphrase = "mill stone" if kind == "old, encrypted" else None
+    return create_backup(net) if kind == "new" else create_old_backup(net, passphrase), passphrase
+
+
+every_kind = pytest.mark.parametrize("kind", ["new", "old", "old, encrypted"])
+
+
+@every_kind
+def test_restored_file_catches_up_from_peers(pair: InMemoryCoop, kind: str) -> None:
+    file, passphrase = create_any_backup(pair, kind)
     pair.publish_listings("anna", {"2": "Rolls"})
-    assert not pair.get_data_dir("anna").database_copy.exists()
+    assert not pair.get_data_dir("anna").single_copy.exists()
     assert file.stat().st_mode & 0o077 == 0
-    assert backup.verify_backup(file, passphrase).name == "anna"
+    assert files.verify_file(file, passphrase).name == "anna"
     pair.stop("anna")
     result = restore_backup(pair, file, passphrase=passphrase)
     assert result.previous_path is not None
@@ -75,38 +81,52 @@ def test_restored_old_backup_catches_up_from_peers(pair: InMemoryCoop, passphras
     pair.connect("anna")
     pair.publish_listings("anna", {"3": "Cake"})
     assert pair["bert"].get_titles(anna) == anna.get_titles() == {"1": "Bread", "2": "Rolls", "3": "Cake"}
-    assert anna.version.epoch == 1
+    assert anna.context.keys.identity.current.era == (kind == "new")
+    assert anna.version.epoch > 0
     assert ImageStore(pair.get_data_dir("anna").images).get_own_image(IMAGE_DIGEST) == b"image"
 
 
-def test_encrypted_backup_requires_its_passphrase(pair: InMemoryCoop) -> None:
-    file = create_backup(pair, passphrase="mill stone")
+def test_only_the_sheet_opens_a_file_and_it_has_no_signing_key(pair: InMemoryCoop) -> None:
+    file = create_backup(pair)
+    target = DataDirectory(pair.path / "finder")
+    with pytest.raises(NodeError, match="No backup for this recovery key"):
+        restore_file(file, get_sheet("bert"), target, make_environment(pair.clock, "finder"))
+    files.extract_zip(file, target.path)
+    directory = LogDirectory(target.path)
+    (log,) = directory.list_logs()
+    seeds = [keystore.parse_recovery_key(get_sheet("anna"))]
+    plaintext = b"".join(
+        msgspec.msgpack.encode(record)
+        for record, _ in records.iter_records(directory.iter_entries(log.name, log.size), seeds)
+    )
+    keys = pair["anna"].context.keys
+    assert (keys.backup_key in plaintext, keys.signing_seed in plaintext) == (True, False)
+
+
+def test_old_encrypted_backup_requires_its_passphrase(pair: InMemoryCoop) -> None:
+    file = create_old_backup(pair, "mill stone")
     for wrong in (None, "mill"):
         with pytest.raises(keystore.WrongPassphraseError):
-            backup.verify_backup(file, wrong)
-    seed = pair["anna"].context.keys.signing_seed
-    assert seed not in file.read_bytes()
+            files.verify_file(file, wrong)
 
 
-@pytest.mark.parametrize("passphrase", [None, "mill stone"])
-@pytest.mark.parametrize("where", [30, 300, 0.5, -1])
-def test_corrupt_or_truncated_backup_leaves_node_unchanged(
-    pair: InMemoryCoop, where: float, passphrase: str | None
-) -> None:
-    file = create_backup(pair, passphrase=passphrase)
+@every_kind
+def test_corrupt_or_truncated_backup_leaves_node_unchanged(pair: InMemoryCoop, kind: str) -> None:
+    file, passphrase = create_any_backup(pair, kind)
     original = file.read_bytes()
-    offset = int(len(original) * where) if 0 < where < 1 else int(where)
     pair.stop("anna")
     before = sorted(path.name for path in pair.get_data_dir("anna").path.iterdir())
-    for corrupt in (original[:offset] + bytes([original[offset] ^ 1]) + original[offset:][1:], original[:offset]):
-        file.write_bytes(corrupt)
-        with pytest.raises(NodeError, match=r"corrupt|not created by `coopnode backup`"):
-            restore_backup(pair, file, passphrase=passphrase)
-        assert sorted(path.name for path in pair.get_data_dir("anna").path.iterdir()) == before
+    # The last bytes of a ZIP archive are the length of its comment.
+    for offset in (30, 300, len(original) // 2, -22 if kind == "new" else -1):
+        for corrupt in (original[:offset] + bytes([original[offset] ^ 1]) + original[offset:][1:], original[:offset]):
+            file.write_bytes(corrupt)
+            with pytest.raises(NodeError, match=r"corrupt|not created by `coopnode backup`"):
+                restore_backup(pair, file, passphrase=passphrase)
+            assert sorted(path.name for path in pair.get_data_dir("anna").path.iterdir()) == before
     assert pair.start("anna").get_titles() == {"1": "Bread"}
 
 
-def test_corrupt_database_page_is_detected(pair: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_corrupt_database_page_in_an_old_file_is_detected(pair: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     copy = snapshot.create_snapshot
 
     def copy_and_corrupt(tx: Any, path: Path) -> None:
@@ -117,7 +137,7 @@ def test_corrupt_database_page_is_detected(pair: InMemoryCoop, monkeypatch: pyte
 
     monkeypatch.setattr(snapshot, "create_snapshot", copy_and_corrupt)
     with pytest.raises(StorageError, match="Use another backup"):
-        backup.verify_backup(create_backup(pair), None)
+        files.verify_file(create_old_backup(pair), None)
 
 
 class SimulatedCrash(BaseException):
@@ -202,16 +222,16 @@ def test_restore_keeps_images_added_after_backup(pair: InMemoryCoop) -> None:
 
 
 def test_image_deleted_during_backup_is_skipped(pair: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
-    list_images = archive.find_own_images
+    list_images = records.list_images
 
-    def list_and_delete(data_dir: DataDirectory) -> dict[str, Path]:
+    def list_and_delete(data_dir: DataDirectory) -> list[Path]:
         images = list_images(data_dir)
-        for path in images.values():
+        for path in images:
             path.unlink()
         return images
 
-    monkeypatch.setattr(archive, "find_own_images", list_and_delete)
-    assert backup.verify_backup(create_backup(pair), None).name == "anna"
+    monkeypatch.setattr(records, "list_images", list_and_delete)
+    assert files.verify_file(create_backup(pair), None).name == "anna"
 
 
 def test_interrupted_backup_keeps_only_older_backups(pair: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -221,7 +241,7 @@ def test_interrupted_backup_keeps_only_older_backups(pair: InMemoryCoop, monkeyp
         create_backup(pair)
     monkeypatch.undo()
     assert sorted(pair.path.glob("coopnode-*")) == [first]
-    assert backup.verify_backup(first, None).member == pair["anna"].member_id.hex()
+    assert files.verify_file(first, None).member == pair["anna"].member_id.hex()
 
 
 @pytest.fixture
@@ -253,40 +273,48 @@ def test_pruning_keeps_latest_backups_and_unrelated_files(pair: InMemoryCoop) ->
     directory.mkdir()
     other = create_backup(pair, "bert", destination=directory)
     (directory / "letter.backup").write_text("mine")
-    files = [create_backup(pair, destination=directory)]
-    files[0].with_name(files[0].name + ".part").write_text("of a backup that was killed")
-    files += [create_backup(pair, destination=directory) for _ in range(3)]
-    assert backup.prune_backups(files[-1], 2) == files[1::-1]
-    assert set(directory.iterdir()) == {other, directory / "letter.backup", *files[2:]}
+    paths = [create_backup(pair, destination=directory)]
+    paths[0].with_name(paths[0].name + ".part").write_text("of a backup that was killed")
+    paths += [create_backup(pair, destination=directory) for _ in range(3)]
+    assert files.prune_files(paths[-1], 2) == paths[1::-1]
+    assert set(directory.iterdir()) == {other, directory / "letter.backup", *paths[2:]}
+
+
+def test_new_backup_outlives_those_made_while_the_clock_was_ahead(tmp_path: Path) -> None:
+    new, future = (tmp_path / f"coopnode-0123abcd-{year}0101-000000000.backup" for year in (2026, 2036))
+    new.touch()
+    future.touch()
+    assert files.prune_files(new, 1) == [future]
+    assert list(tmp_path.iterdir()) == [new]
 
 
 def test_existing_file_and_concurrent_backup_are_rejected(pair: InMemoryCoop) -> None:
     file = create_backup(pair)
     with pytest.raises(InvalidInputError, match="already exists"):
         create_backup(pair, destination=file)
-    with backup.backup_lock(pair.get_data_dir("anna")), pytest.raises(NodeError, match="Another backup"):
+    with files.backup_lock(pair.get_data_dir("anna")), pytest.raises(NodeError, match="Another backup"):
         create_backup(pair)
 
 
-def test_restore_keeps_newer_keys(pair: InMemoryCoop) -> None:
-    file = create_backup(pair)
+def test_old_file_keeps_newer_keys(pair: InMemoryCoop) -> None:
+    file = create_old_backup(pair)
     pair.run_operation("anna", rpc(RotateKey))
     pair.stop("anna")
-    assert restore_backup(pair, file).kept_existing_keys
+    assert restore_backup(pair, file).notes
     anna = pair.start("anna")
     pair.connect("anna")
     pair.publish_listings("anna", {"2": "Rolls"})
     assert pair["bert"].get_titles(anna) == {"1": "Bread", "2": "Rolls"}
 
 
-def test_backup_with_old_signing_key_recovers_by_rotation(pair: InMemoryCoop) -> None:
+def test_old_file_with_old_signing_key_recovers_by_rotation(pair: InMemoryCoop) -> None:
     """The newer keys are lost with the machine, but the rotation key is unchanged and still valid."""
-    file = create_backup(pair)
+    file = create_old_backup(pair)
     pair.run_operation("anna", rpc(RotateKey))
     pair.publish_listings("anna", {"2": "Rolls"})
     pair.stop("anna")
     pair.get_data_dir("anna").path.rename(pair.path / "lost")
-    assert not restore_backup(pair, file).kept_existing_keys
+    assert not restore_backup(pair, file).notes
     anna = pair.start("anna")
     pair.connect("anna")
     assert anna.phase is PublisherPhase.HALTED
@@ -296,9 +324,9 @@ def test_backup_with_old_signing_key_recovers_by_rotation(pair: InMemoryCoop) ->
     assert pair["bert"].get_titles(anna) == anna.get_titles() == {"1": "Bread", "2": "Rolls", "3": "Cake"}
 
 
-def test_backup_from_before_recovery_needs_new_recovery_key(pair: InMemoryCoop) -> None:
-    recovery_key = keystore.format_recovery_key(keystore.generate_keys(seeded_random_bytes("keys of anna"))[1])
-    file = create_backup(pair)
+def test_old_file_from_before_recovery_needs_new_recovery_key(pair: InMemoryCoop) -> None:
+    recovery_key = get_sheet("anna")
+    file = create_old_backup(pair)
     recovery_key = pair.run_operation("anna", rpc(RotateKey), recovery_key=recovery_key)["recovery_key"]
     pair.stop("anna")
     pair.get_data_dir("anna").path.rename(pair.path / "lost")
@@ -314,8 +342,8 @@ def test_backup_from_before_recovery_needs_new_recovery_key(pair: InMemoryCoop) 
 
 
 @pytest.mark.on_file
-def test_check_refuses_a_backup_with_an_unknown_schema(pair: InMemoryCoop) -> None:
+def test_check_refuses_an_old_file_with_an_unknown_schema(pair: InMemoryCoop) -> None:
     sql = "UPDATE _sqlite_migrations SET name = 'v001_baseline_0123abcd' WHERE name LIKE 'v001%'"
     pair["anna"].context.database.write(lambda tx: tx.connection.execute(sql))
     with pytest.raises(IncompatibleSchemaError):
-        backup.verify_backup(create_backup(pair), None)
+        files.verify_file(create_old_backup(pair), None)

@@ -1,4 +1,4 @@
-"""Encrypted backups on a schedule, with retention. The files in the backup directory are the only stored state."""
+"""Backup files on a schedule, with retention. The files in the backup directory are the only stored state."""
 
 from __future__ import annotations
 
@@ -10,19 +10,20 @@ from pathlib import Path
 
 from msgspec import Struct
 
+from coopnode.common.data_dir import PREVIOUS_PREFIX, delete_path
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import idle
-from coopnode.node.rpc_schemas import BackupSource, SnapshotDatabase
-from coopnode.protocol.durations import HOUR_MS
-from coopnode.storage import StorageError, Transaction, snapshot
+from coopnode.protocol.durations import DAY_MS, HOUR_MS
+from coopnode.storage import StorageError
 
 log = logging.getLogger(__name__)
 RETRY_MS = HOUR_MS // 4
 MAX_BACKUP_S = 6 * 3600.0
 """A backup that takes longer is reported as stalled."""
 CHECK_INTERVAL_S = 60.0
+SAFETY_COPY_MS = 28 * DAY_MS
 
 
 class StoredBackup(Struct, frozen=True):
@@ -64,10 +65,10 @@ class BackupScheduler:
         """Return this node's readable backups, newest first."""
         backups = []
         for path in sorted(self.directory.glob(f"coopnode-{self._context.member_id.hex()[:8]}-*.backup"), reverse=True):
-            from coopnode.node import backup
+            from coopnode.node.backups import files
 
             with suppress(OSError, NodeError):  # pruned in the meantime, or damaged and so of no use
-                backups.append(StoredBackup(path, backup.read_backup_info(path).created_at_ms, path.stat().st_size))
+                backups.append(StoredBackup(path, files.read_info(path).created_at_ms, path.stat().st_size))
         return backups
 
     def get_backup(self, name: str) -> StoredBackup:
@@ -80,7 +81,7 @@ class BackupScheduler:
     def get_next_due_ms(self) -> int | None:
         """Return when the next backup is due, or None if scheduled backups are off."""
         config, now_ms = self._context.config, self._context.env.now_ms()
-        if not config.backup_passphrase or not config.backup_interval_hours:
+        if not config.schedules_backups:
             return None
         if self.failure is not None:
             return self.failure.failed_at_ms + RETRY_MS
@@ -89,9 +90,7 @@ class BackupScheduler:
         return max(times_ms) + config.backup_interval_hours * HOUR_MS if times_ms else now_ms
 
     async def back_up(self) -> None:
-        """Create a backup and delete the oldest ones, or set `failure`. Raises NodeError without a passphrase."""
-        if not self._context.config.backup_passphrase:
-            raise NodeError("Set a backup passphrase first.")
+        """Create a backup and delete the oldest ones, or set `failure`."""
         try:
             await asyncio.to_thread(self._write_backup)
         except (OSError, NodeError, StorageError) as error:
@@ -105,24 +104,32 @@ class BackupScheduler:
         """Create backups when they are due. Never returns."""
         while True:
             await sleep(CHECK_INTERVAL_S)
+            await asyncio.to_thread(self._delete_safety_copies)
             due_ms = await asyncio.to_thread(self.get_next_due_ms)
             if due_ms is not None and due_ms <= self._context.env.now_ms():
                 await self.back_up()
 
+    def _delete_safety_copies(self) -> None:
+        """Delete the copies made before an upgrade or a repair, in time for the data that was erased since."""
+        data_dir = self._context.data_dir
+        cutoff_ms = self._context.get_confirmed_time_ms() - SAFETY_COPY_MS
+        for path in (*data_dir.path.glob(f"{PREVIOUS_PREFIX}upgrade-*"), *data_dir.backups.glob(f"{PREVIOUS_PREFIX}*")):
+            with suppress(OSError):
+                if path.stat().st_mtime * 1_000 < cutoff_ms:
+                    delete_path(path)
+
     def _write_backup(self) -> None:
-        from coopnode.node import backup
+        from coopnode.node.backups import files
 
         context = self._context
         if not context.config.backup_directory:
             self.directory.mkdir(mode=0o700, exist_ok=True)
         elif not self.directory.is_dir():  # creating it would hide a disk that is not mounted
             raise NodeError("The directory {path} does not exist.", path=self.directory)
-        with backup.backup_lock(context.data_dir):
-            source = context.database.read(snapshot_database, context, SnapshotDatabase())
-            file = backup.write_backup(
-                context.data_dir, source, self.directory, context.env, context.config.backup_passphrase
-            )
-        backup.prune_backups(file, context.config.backup_keep)
+        with files.backup_lock(context.data_dir):
+            info = context.database.read(files.copy_shop, context)
+            file = files.save_file(context.data_dir, info, self.directory)
+        files.prune_files(file, context.config.backup_keep)
         if context.config.max_disk_mb and not context.config.backup_directory:
             self._prune_to_quota(file)
 
@@ -133,10 +140,3 @@ class BackupScheduler:
             if excess_bytes > 0 and stored.path != newest:
                 stored.path.unlink(missing_ok=True)
                 excess_bytes -= stored.size_bytes
-
-
-def snapshot_database(tx: Transaction, context: NodeContext, request: SnapshotDatabase) -> BackupSource:
-    """Copy the database for a backup. The destination is fixed, so that RPC callers cannot overwrite other files."""
-    snapshot.create_snapshot(tx, context.data_dir.database_copy)
-    coop = "" if context.membership is None else context.membership.roster.name
-    return BackupSource(context.config.name, context.member_id.hex(), coop)

@@ -1,0 +1,66 @@
+"""What the database knows about its continuous backup. None of it is secret."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from coopnode.storage import Transaction
+from coopnode.storage.change_log import LOCAL_META_KEY
+
+MAX_KNOWN_GENERATIONS = 400
+"""A holder who returns with an older one causes a false alarm, never a loss."""
+
+
+class BackupChain(Struct, frozen=True):
+    """A generation with a snapshot, and those that continue it. Each run of the node adds one."""
+
+    generations: dict[str, int]
+    """Their sizes in bytes, oldest first."""
+    created_ms: int
+    schema_version: int
+    backup_key: bytes
+    seq: int = 0
+    """The last change of a row that it includes."""
+
+    @property
+    def name(self) -> str:
+        """The name of its first generation."""
+        return next(iter(self.generations))
+
+
+class BackupState(Struct, frozen=True):
+    """The progress of the backup, which is stored with the data that it describes."""
+
+    known_sizes: dict[str, int] = {}
+    """How much of each generation this database includes, or has given up. Anything more is another branch."""
+    chain: BackupChain | None = None
+
+
+def load_state(tx: Transaction) -> BackupState:
+    """Return the stored progress."""
+    data = tx.meta.get(LOCAL_META_KEY)
+    return BackupState() if data is None else msgspec.msgpack.decode(data, type=BackupState)
+
+
+def save_chain(tx: Transaction, chain: BackupChain | None, sizes: Mapping[str, int]) -> None:
+    """Store the chain that is being extended, and account for generations up to *sizes*."""
+    _save(tx, replace(load_state(tx), chain=chain), sizes)
+
+
+def account_for_generations(tx: Transaction, sizes: Mapping[str, int]) -> None:
+    """Record that the database includes these generations up to *sizes*, or that their owner does without them."""
+    _save(tx, load_state(tx), sizes)
+
+
+def merge_sizes(known: Mapping[str, int], sizes: Mapping[str, int]) -> dict[str, int]:
+    """Return the greater size of each log in either mapping."""
+    return {**known, **{name: size for name, size in sizes.items() if size > known.get(name, 0)}}
+
+
+def _save(tx: Transaction, state: BackupState, sizes: Mapping[str, int]) -> None:
+    known_sizes = dict(sorted(merge_sizes(state.known_sizes, sizes).items())[-MAX_KNOWN_GENERATIONS:])
+    tx.meta.set(LOCAL_META_KEY, msgspec.msgpack.encode(replace(state, known_sizes=known_sizes)))

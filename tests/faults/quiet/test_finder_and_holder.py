@@ -1,0 +1,164 @@
+"""The finder of an old file or disk, and a holder, turn a shop's backup against it with valid input."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.environment import Environment
+from coopnode.core import fork_report
+from coopnode.node.backups import holder, restore, state
+from coopnode.node.backups.replica import BackupReplica
+from coopnode.node.backups.stores import LogDirectory, MemberStore, StoreError
+from coopnode.node.doctor.data_directory_checks import run_checks
+from coopnode.protocol import backups
+from coopnode.protocol.backups import MAX_NUMBER, format_name
+from coopnode.sales.orders.rpc_schemas import CreateOrder
+from coopnode.sales.schemas import OrderItemInput
+from tests.unit.cli.runner import NodeCli
+from tests.unit.node import test_continuous_backup
+from tests.unit.node.test_continuous_backup import SHEET, BackedUpShop
+
+pytestmark = pytest.mark.on_file
+shop = test_continuous_backup.shop
+_patient_rounds = test_continuous_backup._patient_rounds
+MARKED_BUYER = "Marked Buyer 4711"
+
+
+def find_marked_files(directory: Path) -> list[Path]:
+    return [path for path in directory.rglob("*") if path.is_file() and MARKED_BUYER.encode() in path.read_bytes()]
+
+
+async def run_cli(home: Path, *arguments: str, stdin: str = "") -> Any:
+    cli = NodeCli(home.parent)
+    cli.home = home
+    return await asyncio.to_thread(partial(cli.invoke, *arguments, stdin=stdin))
+
+
+async def test_old_file_and_old_disk_open_no_later_order(shop: BackedUpShop) -> None:
+    path = shop.cluster.path
+    await shop.sell()
+    await shop.back_up()
+    await shop.cluster.stop("anna")
+    assert (await run_cli(shop.anna.data_dir.path, "backup", str(path / "old.backup"))).exit_code == 0
+    shutil.copytree(shop.anna.data_dir.path, path / "old disk")
+    shop.anna = await shop.cluster.start("anna")
+    await shop.anna.node.execute(
+        CreateOrder([OrderItemInput(sku="flour", quantity=1)], customer={"name": MARKED_BUYER})
+    )
+    await shop.back_up()
+    await shop.cluster.stop("anna")
+
+    await run_cli(path / "from file", "restore", str(path / "old.backup"))
+    finder = await shop.cluster.start("old disk")
+    await finder.node.continuous_backup.run_round()
+    await shop.cluster.stop("old disk")
+    await run_cli(path / "old disk", "recover", "--yes")
+    for name in ("from file", "old disk", "bert", "cora"):
+        assert find_marked_files(path / name) == [], name
+
+    assert (await run_cli(shop.anna.data_dir.path, "backup", "--test", stdin=SHEET)).exit_code == 0
+    assert find_marked_files(shop.anna.data_dir.path)
+
+
+async def write_branch_as_thief(shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch, trick: str) -> None:
+    """Run a copy of the disk without comparing, which writes another account into the backup."""
+
+    async def only_list(replica: BackupReplica) -> None:
+        replica._sizes = {stored.name: stored.size for stored in await replica.store.list_logs()}
+
+    await shop.cluster.stop("anna")
+    shutil.copytree(shop.anna.data_dir.path, shop.cluster.path / "thief")
+    shop.anna = await shop.cluster.start("anna")
+    await shop.save(b"own account")
+    names = {file.stem for file in shop.list_held()}
+    with monkeypatch.context() as patch:
+        patch.setattr("coopnode.p2p.dialer.PeerDialer.run", lambda _: asyncio.Future())  # without gossip
+        thief = await shop.cluster.start("thief")
+        patch.setattr(BackupReplica, "_check", only_list)
+        await thief.node.write(lambda tx: tx.meta.set("note", b"thief's account"))
+        if trick == "claims to continue":
+            await thief.node.write(state.account_for_generations, dict.fromkeys(names, 2**40))
+        await thief.node.continuous_backup.run_round()
+        for name in ("bert", "cora"):
+            holder.retire(shop.cluster[name].context, thief.context.member_id, names)
+        await shop.cluster.stop("thief")
+
+
+@pytest.mark.parametrize("trick", ["none", "claims to continue"])
+async def test_thiefs_branch_raises_an_alarm_and_hides_no_sale(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch, trick: str
+) -> None:
+    first = await shop.sell()
+    await shop.back_up()
+    await write_branch_as_thief(shop, monkeypatch, trick)
+    await shop.back_up()
+    assert shop.anna.context.database.read(fork_report.load_report).newer_backups
+    assert run_checks(shop.anna.data_dir, Environment(), None, None).stored_alerts
+    later = await shop.sell()
+    await shop.cluster.stop("anna")
+    shop.advance_clocks(15)
+    await shop.prune()
+
+    arguments = "restore", "--from", shop.cluster["bert"].node.url
+    refusal = await run_cli(shop.target.path, *arguments, stdin=SHEET)
+    branches = [line.split()[1].rstrip(":") for line in refusal.stderr.splitlines() if line.startswith("Branch")]
+    assert (refusal.exit_code, len(branches)) == (1, 2), refusal.output
+    assert (await run_cli(shop.target.path, *arguments, "--branch", branches[0], stdin=SHEET)).exit_code == 0
+    assert (shop.get_restored_note(), shop.list_restored_orders()) == (b"own account", {first, later})
+
+
+async def test_thief_who_appends_to_the_owners_log_is_noticed_at_once(shop: BackedUpShop) -> None:
+    await shop.save(b"first")
+    writer = shop.anna.node.continuous_backup._writer
+    position = writer.plan.chains[-1].position
+    assert position is not None
+    key = backups.wrap_commit_key(position.log, bytes(32), shop.anna.context.keys.backup_key)
+    entry, _ = backups.encrypt_entry(position, b"", key, shop.anna.context.keys.signing_seed, bytes(12))
+    for name in ("bert", "cora"):
+        holder.append(shop.cluster[name].context, shop.anna.context.member_id, position.log, position.offset, entry)
+    for note in (b"second", b"third"):
+        await shop.save(note)
+    assert list(shop.anna.context.database.read(fork_report.load_report).newer_backups) == [position.log]
+    await shop.restore()
+    assert shop.get_restored_note() == b"third"
+
+
+@pytest.mark.parametrize("lie", ["other logs", "longer logs", "never answers"])
+async def test_holder_who_lies_is_named_and_costs_little_time(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch, lie: str
+) -> None:
+    order = await shop.sell(is_invoiced=True)
+    await shop.back_up()
+    await shop.cluster.stop("anna")
+    directory = holder.get_directory(shop.cluster["cora"].data_dir, shop.anna.context.member_id)
+    for number in range(200 if lie == "other logs" else 0):
+        LogDirectory(directory.path).append(format_name(0, MAX_NUMBER - number, b"fake"), 0, b"fake", 1)
+    for name in directory.get_sizes() if lie == "longer logs" else ():
+        directory.append(name, directory.get_size(name), bytes(1_000), 1)
+    read = MemberStore.read
+    wasted_ms = 0
+
+    async def read_slowly(store: MemberStore, name: str, offset: int, size: int) -> bytes:
+        nonlocal wasted_ms
+        if store.label != "cora":
+            return await read(store, name, offset, size)
+        if lie == "never answers":
+            await asyncio.Future()
+        wasted_ms += 19_000
+        raise StoreError("it lacks a backup that it has listed")
+
+    monkeypatch.setattr(MemberStore, "read", read_slowly)
+    env = Environment(monotonic_ms=lambda: Environment().monotonic_ms() + wasted_ms)
+    source = shop.cluster["cora" if lie == "never answers" else "bert"].node.url
+    result = await asyncio.to_thread(
+        restore.restore_with_sheet, source, restore.RestoreOptions(SHEET), shop.target, env
+    )
+    assert shop.list_restored_orders() == {order}
+    assert wasted_ms <= 38_000
+    assert ["at cora" in str(problem) for problem in result.problems] == [True] * (lie != "never answers")
