@@ -32,6 +32,17 @@ from coopnode.protocol.governance.tally.ties import CountTie, find_ties
 _TWO_VOTE_EFFECTS = frozenset({"suspend", "hold", "expel", "recall", "spend"})
 """No member can remove another or spend money on a single vote. This does not depend on who is recused, because the
 subject may be dormant and the proposer may conceal the payee."""
+OBJECTION_WINDOWS = 3
+"""For how many voting periods an undecided own key request is reopened. By default it then takes 31 days in all."""
+
+
+def is_own_key_request(proposal: SignedStatement, rules_version: int) -> bool:
+    """Return whether a member proposes to replace their own keys, under rules that let this pass unopposed.
+
+    That is how a lost recovery sheet is replaced. See protocol/spec/voting.md, section 12.3.
+    """
+    effect = proposal.effect
+    return rules_version >= 2 and effect["kind"] == "rekey" and effect["member"] == proposal.member_id
 
 
 class PollResult(StrEnum):
@@ -102,6 +113,17 @@ class PollState(Struct, frozen=True, dict=True):
     def effect(self) -> Effect:
         """What the proposal changes if it passes."""
         return self.proposal.effect
+
+    @property
+    def is_own_key_request(self) -> bool:
+        """Whether the proposer asks to replace their own keys. They have no vote then, and silence is consent."""
+        return is_own_key_request(self.proposal, self.rules_version)
+
+    @property
+    def unopposed_at_ms(self) -> int:
+        """When an own key request passes if nobody votes on it, and its counts are not late."""
+        has_longer_wait = bool(self.voters) and not self.is_reopened
+        return self.closes_at_ms + has_longer_wait * OBJECTION_WINDOWS * self.rule.window_ms
 
     @property
     def base_id(self) -> bytes:
@@ -336,6 +358,8 @@ def advance_poll(poll: PollState, tally: PollTally, now_ms: int) -> tuple[PollSt
     has_changed = poll.last_count is not None and tally.has_quorum and last_count[:3] != poll.last_count[:3]
     if has_changed and not poll.is_extended and not poll.is_reopened:
         return replace(counted, closes_at_ms=now_ms + poll.extension_ms, is_extended=True), None
+    if poll.is_own_key_request:
+        return _advance_own_key_request(counted, tally, now_ms)
     if not tally.has_quorum:
         if poll.is_reopened:
             return counted, PollResult.NO_QUORUM
@@ -343,3 +367,15 @@ def advance_poll(poll: PollState, tally: PollTally, now_ms: int) -> tuple[PollSt
     if not tally.is_passed:
         return counted, PollResult.REJECTED
     return replace(counted, enact_at_ms=now_ms + poll.rule.timelock_ms, chosen=tally.count.chosen), None
+
+
+def _advance_own_key_request(poll: PollState, tally: PollTally, now_ms: int) -> tuple[PollState, PollResult | None]:
+    """Let a quorum decide as usual. Without one, wait longer, and then go by the ballots that there are, if any."""
+    has_yes_or_no = tally.count.voters > tally.count.abstain
+    is_decided = tally.has_quorum and has_yes_or_no
+    if not is_decided and poll.voters and not poll.is_reopened:
+        closes_ms = now_ms + OBJECTION_WINDOWS * poll.rule.window_ms
+        return replace(poll, closes_at_ms=closes_ms, is_reopened=True), None
+    if has_yes_or_no and not tally.count.passed:
+        return poll, PollResult.REJECTED
+    return replace(poll, enact_at_ms=now_ms + poll.rule.timelock_ms), None

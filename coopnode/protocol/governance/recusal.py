@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.effect_types import Effect
+from coopnode.protocol.governance.polls import is_own_key_request
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 
@@ -15,6 +16,8 @@ MIN_VOTERS_AFTER_RECUSAL = 2
 
 def select_voters(proposal: SignedStatement, state: CoopState) -> tuple[tuple[bytes, ...], bytes | None]:
     """Return a new poll's sorted voters, and the active member with a personal interest in it, recused or not."""
+    if is_own_key_request(proposal, state.rules_version):  # A thief must not shorten the wait with the stolen vote.
+        return tuple(member_id for member_id in state.active if member_id != proposal.member_id), proposal.member_id
     interested_id = get_interested_id(proposal.effect)
     parameter = "recuse_payee" if proposal.effect["kind"] == "spend" else "recuse_subject"
     others = tuple(member_id for member_id in state.active if member_id != interested_id)

@@ -176,6 +176,7 @@ def add_returning_voter(state: ReferenceState, member: bytes) -> None:
         effect = get_proposal(poll)["effect"]
         is_named = member == effect.get("payee" if effect["kind"] == "spend" else "member")
         is_interested = is_named and effect["kind"] in ("spend", "suspend", "hold", "expel", "recall")
+        is_interested = is_interested or member == poll["interested"]
         if "rules" in poll and poll["secret"] is None and state.time_ms < poll["opens"] and not is_interested:
             poll["voters"] = b"".join(sorted({*get_voters(poll), member}))
 

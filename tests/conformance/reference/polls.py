@@ -52,8 +52,9 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
     author, is_appeal = proposal["member"], proposal["effect"]["kind"] == "appeal"
     require(len(data) - 64 <= 12288, "too_large")
     require(proposal["id"] not in state.polls and proposal["id"] not in state.outcomes, "bad_action")
+    is_own_key = state.get_number("rules_version") >= 2 and names_own_key(proposal)
     if not is_appeal:
-        require(state.is_active(author), "not_entitled")
+        require(state.is_active(author) or (is_own_key and len(state.polls) < 128), "not_entitled")
         authors_polls = [item for item in state.polls.values() if parse_statement(item["proposal"])["member"] == author]
         require(len(state.polls) < 256 and len(authors_polls) < 16, "bad_action")
     decision = check_effect(state, proposal)
@@ -62,6 +63,8 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
         place_interim_hold(state, proposal)
     rule = state.charter[decision]
     voters, interested = select_voters(state, proposal["effect"])
+    if is_own_key:
+        voters, interested = [voter for voter in voters if voter != author], author
     responses = [[author, True]] if author in proposal["effect"].get("candidates", []) else []
     bounds = [0, 0]
     if proposal["method"] == "number":
@@ -90,18 +93,23 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
         values.append(state.get_number("rules_version"))
     poll = dict(zip(POLL_FIELDS, values, strict=False))
     check_question(get_question(poll))
-    secret_polls.decide_secrecy(state, poll)
+    if not is_own_key:
+        secret_polls.decide_secrecy(state, poll)
     for second in (parse_statement(item, "second") for item in seconds):
         require(second["proposal"] == proposal["id"], "bad_action")
         require(state.is_active(second["member"]) and second["member"] != author, "not_entitled")
         state.verify(second)
     needed = (
         0
-        if is_appeal or is_interim or proposal["effect"]["kind"] == "grant_vote"
+        if is_appeal or is_interim or is_own_key or proposal["effect"]["kind"] == "grant_vote"
         else min(state.get_number("seconders"), len(state.active()) - 1)
     )
     require(len({parse_statement(item)["member"] for item in seconds}) >= needed, "bad_action")
     state.polls[proposal["id"]] = poll
+
+
+def names_own_key(proposal: dict[str, Any]) -> bool:
+    return bool(proposal["effect"]["kind"] == "rekey" and proposal["effect"].get("member") == proposal["member"])
 
 
 def draw_lots(state: ReferenceState, options: int) -> list[int]:
@@ -208,7 +216,7 @@ def count_poll(state: ReferenceState, action: dict[str, Any]) -> None:
     if not secret:
         require(not action["result"][2] or own_count >= count_own_yes_needed(poll), "wrong_count")
         check_result(poll, action["result"], len(voted))
-        conclude_count(state, action["poll"], voted, action["result"][2], action["result"][3])
+        conclude_count(state, action["poll"], voted, action["result"][2], action["result"][3], action["result"][1])
     elif len(voted) < get_quorum(poll):
         require(not action["sum"], "wrong_count")
         conclude_count(state, action["poll"], voted, False, [])
@@ -250,7 +258,7 @@ def end_trustee_step(state: ReferenceState, action: dict[str, Any]) -> None:
 
 
 def conclude_count(
-    state: ReferenceState, poll_id: bytes, voted: list[bytes], has_result: bool, chosen: list[int]
+    state: ReferenceState, poll_id: bytes, voted: list[bytes], has_result: bool, chosen: list[int], abstentions: int = 0
 ) -> None:
     poll, now, number = state.polls[poll_id], state.time_ms, len(voted)
     voters, early = get_voters(poll), is_early_count(poll)
@@ -263,6 +271,15 @@ def conclude_count(
     has_changed = before is not None and [reached, passed, chosen] != before[:3]
     if has_changed and reached and not poll["extended"] and not poll["reopened"]:
         poll.update(extended=True, closes=now + poll["late"])
+        return
+    if "rules" in poll and names_own_key(get_proposal(poll)):
+        is_silent = number == abstentions
+        if voters and not poll["reopened"] and (is_silent or not reached):
+            poll.update(reopened=True, closes=now + 3 * poll["rule"][1])
+        elif is_silent or has_result:
+            poll["enact"] = now + poll["rule"][4]
+        else:
+            state.close_poll(poll_id, "rejected")
         return
     if not reached and not poll["reopened"]:
         poll.update(reopened=True, closes=now + poll["closes"] - poll["opens"])

@@ -1,7 +1,8 @@
-"""Vectors for polls under rules version 2: early closing, returning voters, the two yes votes and dated fees."""
+"""Vectors for polls under rules version 2: early closing, returning voters, yes votes, fees and own key requests."""
 
 from __future__ import annotations
 
+from fractions import Fraction
 from typing import Any
 
 from msgspec import structs
@@ -9,8 +10,8 @@ from msgspec import structs
 from coopnode.protocol.governance.polls import InterimResult, PollState
 from coopnode.protocol.governance.state import DORMANT, ProxyEntry, VersionEntry
 from tests.conformance.vectors.actions import AT_MS, BASE_STATE, COOP, add_block_vector
-from tests.conformance.vectors.builders import Vector, make_member_id, make_vector
-from tests.conformance.vectors.coop_builders import DAY_MS, make_member_entry, mark_passed
+from tests.conformance.vectors.builders import Vector, make_identity, make_key_change, make_member_id, make_vector
+from tests.conformance.vectors.coop_builders import DAY_MS, StateFixture, make_member_entry, mark_passed
 from tests.conformance.vectors.proposals import make_election_effect, make_member_effect, make_poll, make_proposal
 from tests.conformance.vectors.voting import make_ballot, make_count_action
 
@@ -135,6 +136,50 @@ def build_late_enactment_vectors() -> list[Vector]:
     return vectors
 
 
+def build_own_key_request_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+
+    def propose(name: str, by: str = "", **fields: Any) -> bytes:
+        statement = make_key_change(name, make_identity(name), "thief")
+        return make_proposal(make_member_effect("rekey", name, statement=statement), by or name, **fields)
+
+    def add_opening(name: str, text: str, proposal: bytes, fixture: StateFixture, expect: str = "ok") -> None:
+        action = {"kind": "open", "proposal": proposal, "seconds": []}
+        add_block_vector(vectors, f"own key request: {name}", text, [action], expect, fixture=fixture)
+
+    def add_count(name: str, text: str, poll: PollState, votes: str) -> None:
+        poll = structs.replace(poll, count_index=1)
+        actions, fixture = [make_count_action(poll, votes)], STATE.with_polls(poll)
+        add_block_vector(vectors, f"own key request: {name}", text, actions, fixture=fixture, at_ms=poll.closes_at_ms)
+
+    seconded = STATE.with_policy(seconders=1)
+    dormant = STATE.with_changes(make_member_entry("dora", status=DORMANT, ready_ms=None))
+    add_opening("opens", "without seconders, secrecy or its author's vote", propose("anna", secret=True), seconded)
+    add_opening("dormant author", "they need no vote", propose("dora"), dormant)
+    add_opening("for another member", "it needs seconders", propose("anna", "bert"), seconded, "bad_action")
+    add_opening("version 1", "it needs seconders", propose("anna"), BASE_STATE.with_policy(seconders=1), "bad_action")
+    poll = make_poll(propose("anna"), STATE)
+    strict = structs.replace(poll, rule=structs.replace(poll.rule, quorum=Fraction(2, 3)))
+    reopened = structs.replace(strict, is_reopened=True)
+    add_count("quorum for it", "it passes at once", poll, "y--")
+    add_count("quorum against it", "it is rejected at once", poll, "n--")
+    add_count("only abstentions", "it is reopened for three periods", poll, "aa-")
+    add_count("no quorum", "likewise", strict, "y--")
+    add_count("unopposed", "it passes, and nobody counts as absent", reopened, "---")
+    add_count("one objection", "it is rejected without a quorum", reopened, "n--")
+    add_count("one supporter", "it passes without a quorum", reopened, "y--")
+    announced = structs.replace(make_poll(propose("dora"), dormant), opens_at_ms=AT_MS + 1)
+    reactivate = COOP.sign_statement("reactivate", "dora", {"slot": dormant.state.slot})
+    add_block_vector(
+        vectors,
+        "own key request: its author returns",
+        "they do not become a voter",
+        [{"kind": "reactivate", "statement": reactivate}],
+        fixture=dormant.with_polls(announced),
+    )
+    return vectors
+
+
 def build_early_closing_vectors() -> list[Vector]:
     return [
         *build_early_count_vectors(),
@@ -142,4 +187,5 @@ def build_early_closing_vectors() -> list[Vector]:
         *build_own_yes_vectors(),
         *build_returning_voter_vectors(),
         *build_late_enactment_vectors(),
+        *build_own_key_request_vectors(),
     ]

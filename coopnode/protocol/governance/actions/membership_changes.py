@@ -136,7 +136,7 @@ def _join_announced_polls(state: CoopState, member_id: bytes) -> CoopState:
     for poll in state.polls.values():
         # The setup of a secret poll depends on its voters.
         is_joinable = poll.rules_version >= 2 and poll.secret is None and state.time_ms < poll.opens_at_ms
-        if is_joinable and member_id != recusal.get_interested_id(poll.effect):
+        if is_joinable and member_id not in (poll.interested_id, recusal.get_interested_id(poll.effect)):
             state = state.with_poll(structs.replace(poll, voters=tuple(sorted({*poll.voters, member_id}))))
     return state
 

@@ -106,8 +106,10 @@ def apply_open_poll(action: dict[str, Any], state: CoopState, block_context: Blo
 def count_required_seconds(proposal: SignedStatement, state: CoopState) -> int:
     """Return how many members must second a proposal, at most all other active members.
 
-    Appeals, objections to a newcomer and interim holds need none.
+    Appeals, objections to a newcomer, interim holds and own key requests need none.
     """
+    if polls.is_own_key_request(proposal, state.rules_version):
+        return 0
     if proposal.effect["kind"] in ("appeal", "grant_vote") or holds.is_interim(proposal.effect):
         return 0
     return min(parameters.get_int_parameter(state.policy, "seconders"), len(state.active) - 1)
@@ -125,7 +127,7 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
     if proposal.statement_id in state.polls or proposal.statement_id in state.outcomes:
         raise ProtocolError(RejectionReason.BAD_ACTION, "a poll was already opened for this proposal")
     if proposal.effect["kind"] != "appeal":
-        _check_can_propose(proposal.member_id, state)
+        _check_can_propose(proposal, state)
     decision = effects.check_effect(proposal, state)
     if holds.is_interim(proposal.effect):
         holds.get_interim_end_ms(proposal, state)  # Only now: the vote stands even if the steward leaves office.
@@ -154,9 +156,12 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
     return secrecy.apply_secrecy(poll, state)
 
 
-def _check_can_propose(proposer: bytes, state: CoopState) -> None:
-    """Raise ProtocolError if the proposer is not an active member, or they or the co-op have too many open polls."""
-    if not state.is_active(proposer):
+def _check_can_propose(proposal: SignedStatement, state: CoopState) -> None:
+    """Raise ProtocolError if the proposer lacks the right to propose, or they or the co-op have too many open polls."""
+    proposer = proposal.member_id
+    # Members without a vote lose sheets too, but must not be able to use up the room for polls.
+    is_exempt = polls.is_own_key_request(proposal, state.rules_version) and len(state.polls) < MAX_OPEN_POLLS // 2
+    if not state.is_active(proposer) and not is_exempt:
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only an active member can propose")
     own_poll_count = sum(poll.proposal.member_id == proposer for poll in state.polls.values())
     if len(state.polls) >= MAX_OPEN_POLLS or own_poll_count >= MAX_POLLS_PER_MEMBER:
@@ -238,7 +243,8 @@ def conclude_count(poll: PollState, result: CountResult, voters: Iterable[bytes]
     counted, status = polls.advance_poll(poll, PollTally(result, len(poll.voters), poll.quorum), state.time_ms)
     if status is None and counted.enact_at_ms is None:
         return state.with_poll(counted)
-    state = _record_participation(state, poll, frozenset(voters))
+    if not poll.is_own_key_request:  # Nobody is expected to vote on one.
+        state = _record_participation(state, poll, frozenset(voters))
     if status is not None:
         return state.with_outcome(counted, status)
     return suspend_pending_expulsion(counted, state.with_poll(counted))

@@ -257,6 +257,12 @@ def test_interim_count_is_due_one_day_before_closing() -> None:
     )
 
 
+def test_unopposed_time_includes_the_longer_wait_only_once_and_only_with_voters() -> None:
+    assert MOTION.unopposed_at_ms == SAMPLE_COOP.now_ms + 31 * DAY_MS
+    assert replace(MOTION, is_reopened=True).unopposed_at_ms == CLOSES_MS
+    assert replace(MOTION, voters=()).unopposed_at_ms == CLOSES_MS
+
+
 def test_no_interim_count_for_hidden_or_short_polls_or_zero_late_window() -> None:
     hidden = SAMPLE_COOP.open_poll(hidden=True)
     short = replace(MOTION, opens_at_ms=EARLY_MS)
