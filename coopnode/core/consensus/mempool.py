@@ -128,8 +128,12 @@ def _iter_key_actions(ctx: ValidationContext) -> Iterator[Action]:
 def _awaits_count(ctx: ValidationContext, member_id: bytes, key_change_id: bytes) -> bool:
     """Return whether the member has a ballot in a poll that closed before their key changed, and is not counted yet.
 
-    Recording the key would void a ballot that they can no longer cast again, only because the count is late.
+    Recording the key would void a ballot that they can no longer cast again, only because the count is late. But a key
+    change that voids a `rekey` never waits, or a thief could hold it back with a ballot until that poll has passed.
     """
+    open_effects = (poll.effect for poll in ctx.roster.polls.values())
+    if any(effect["kind"] == "rekey" and effect["member"] == member_id for effect in open_effects):
+        return False
     key_change = ctx.tx.gossip_items.get_by_id(key_change_id)
     changed_ms = 0 if key_change is None else key_change.received_ms
     return any(
