@@ -27,6 +27,7 @@ from coopnode.core import (
     keystore,
     local_coop_state,
     restore_detection,
+    sheet_replacement,
     suspect_threads,
 )
 from coopnode.core.catalog_merge import BranchRecords
@@ -144,6 +145,7 @@ class NodeContext:
         self.publisher.start(tx)
         restore_detection.add_sequence_gap(tx, self.publisher.instance)
         self._ingest_own_identity_log(tx)
+        self._follow_identity()
         version = __version__.encode()
         if tx.meta.get(DEFERRED_KEY) is not None or tx.meta.get(LAST_VERSION_KEY) != version:
             # Deferred items were lost with the previous process, and this version may accept items that another version
@@ -376,6 +378,8 @@ class NodeContext:
         """Run consensus, retry deferred gossip and publish pending catalog edits."""
         self._update_publisher(tx)
         while True:
+            self._follow_identity()
+            self._pursue_sheet_request(tx)
             progress = self.consensus.advance(tx)
             tx.post_commit.own_items.extend(progress.statements)
             tx.post_commit.roster_changed |= progress.finalized_count > 0
@@ -391,6 +395,23 @@ class NodeContext:
         self.consensus_due_ms = self.consensus.next_deadline_ms()
         self.publisher.update_phase(tx, self.membership)
         self.publish(tx)
+
+    def _follow_identity(self) -> None:
+        """Adopt a change of our identity that keeps the signing key, such as a new recovery sheet."""
+        known = None if self.membership is None else self.membership.get_identity(self.member_id)
+        if known is not None:
+            self.keys = self.publisher.keys = keystore.follow_identity(self.keys, known)
+
+    def _pursue_sheet_request(self, tx: Transaction) -> None:
+        if not self.keys.is_sheet_pending or not self.is_member or self.publisher.halt_reason is not None:
+            return
+        membership = self.require_membership()
+        if versions.is_left_behind(membership.roster) or not self.publisher.can_sign(tx, membership):
+            return
+        ctx = ValidationContext(tx, membership, self.env.now_ms())
+        with suppress(ProtocolError):  # It is tried again, and must not stop a sale. The status shows what is missing.
+            for item in sheet_replacement.pursue_request(ctx, self.keys, self.consensus.publish_statement):
+                tx.post_commit.own_items.append(item)
 
     def _update_publisher(self, tx: Transaction) -> None:
         """Update the publisher's phase, and pass on what a recovery means for consensus."""
@@ -652,6 +673,12 @@ class NodeContext:
             return
         item = self.consensus.publish_statement(tx, statements.RENAME, {"slot": roster.slot, "name": name})
         tx.post_commit.own_items.append(item)
+
+    def request_sheet(self, tx: Transaction, new_keys: keystore.MemberKeys) -> None:
+        """Ask the co-op for the recovery sheet that *new_keys* await. The key file must already be written."""
+        self.keys = self.publisher.keys = new_keys
+        if self.membership is not None:
+            self.process_pending(tx)
 
     def rotate_key(self, tx: Transaction, new_keys: keystore.MemberKeys) -> None:
         """Switch to a new signing key for everything signed from now on. The key file must already be written."""

@@ -5,7 +5,8 @@ signing key. The recovery key can replace both; it is printed once at `init` and
 does not reveal it.
 
 Each key change is signed and appended to the member's identity log. A member who loses all three keys creates new ones
-in a *claim*, which takes effect after a vote. Keys never leave the data directory and are never logged.
+in a *claim*, which takes effect after a vote. A lost recovery key is replaced in the same way, while the other two stay
+(`sheet_replacement.py`). Keys never leave the data directory and are never logged.
 """
 
 from __future__ import annotations
@@ -61,11 +62,23 @@ class MemberKeys(Struct, frozen=True):
     """Protect the secrets in the database, newest first. The older ones only decrypt."""
     backup_key: bytes = b""
     """The X25519 public key to which backups are encrypted. Only the recovery key yields its private half."""
+    sheet_hash: bytes = b""
+    """SHA-256 of the recovery key behind `backup_key`, if that may differ from the one that the identity announces."""
 
     @property
     def identity(self) -> MemberIdentity:
         """The member's public keys according to the local key file, even if a vote has yet to approve them."""
         return _reduce_identity(self.identity_log, self.claim_id)
+
+    @property
+    def is_sheet_pending(self) -> bool:
+        """Whether the operator has asked for a new recovery key, and it has not taken effect."""
+        return bool(self.sheet_hash) and all(entry.next_hash != self.sheet_hash for entry in self.identity.log)
+
+    @property
+    def is_sheet_outdated(self) -> bool:
+        """Whether the recovery key behind `backup_key` was replaced by one that this node knows nothing about."""
+        return self.sheet_hash not in (b"", self.identity.current.next_hash) and not self.is_sheet_pending
 
 
 @lru_cache(maxsize=16)
@@ -107,13 +120,15 @@ def rotate_keys(
         rotation=[keys.derive_public_key(rotation_seed)],
         key=keys.derive_public_key(new_signing),
         epoch=epoch,
-        next_hash=last.next_hash if next_seed is None else _sha256(keys.derive_public_key(next_seed)),
+        next_hash=last.next_hash if next_seed is None else hash_recovery_key(next_seed),
         signer_key=keys.derive_public_key(signer_seed),
     )
     signed = signing.sign_object(identity.IDENTITY_DOMAIN, signing.NO_COOP, body, signer_seed).to_bytes()
     new_keys = replace(
         current, signing_seed=new_signing, rotation_seed=rotation_seed, identity_log=(*current.identity_log, signed)
     )
+    if recovery_seed is not None:  # The sheet is not lost, so a request for a new one may be a thief's.
+        new_keys = replace(new_keys, sheet_hash=b"")
     if next_seed is not None:
         new_keys = _with_recovery_key(new_keys, next_seed)
     if new_keys.identity.current.key != keys.derive_public_key(new_signing):
@@ -142,7 +157,7 @@ def generate_claim_keys(
         rotation=[rotation],
         key=keys.derive_public_key(signing_seed),
         epoch=epoch,
-        next_hash=_sha256(keys.derive_public_key(recovery_seed)),
+        next_hash=hash_recovery_key(recovery_seed),
         signer_key=rotation,
     )
     signed = signing.sign_object(identity.IDENTITY_DOMAIN, signing.NO_COOP, body, rotation_seed)
@@ -153,10 +168,67 @@ def generate_claim_keys(
 
 
 def _with_recovery_key(member_keys: MemberKeys, recovery_seed: bytes) -> MemberKeys:
-    backup_key = derive_encryption_public_key(derive_backup_secret(recovery_seed))
-    return replace(
-        member_keys, vault_seeds=(member_keys.rotation_seed, *member_keys.vault_seeds), backup_key=backup_key
+    vault_seeds = (member_keys.rotation_seed, *member_keys.vault_seeds)
+    return replace(member_keys, vault_seeds=vault_seeds, backup_key=_derive_backup_key(recovery_seed))
+
+
+def _derive_backup_key(recovery_seed: bytes) -> bytes:
+    return derive_encryption_public_key(derive_backup_secret(recovery_seed))
+
+
+def hash_recovery_key(recovery_seed: bytes) -> bytes:
+    """Return the hash by which an identity statement announces a recovery key."""
+    return _sha256(keys.derive_public_key(recovery_seed))
+
+
+def request_sheet(current: MemberKeys, recovery_seed: bytes) -> MemberKeys:
+    """Return the same keys with a pending new recovery key, for which backups are encrypted from now on."""
+    return replace(current, sheet_hash=hash_recovery_key(recovery_seed), backup_key=_derive_backup_key(recovery_seed))
+
+
+def sign_sheet_change(member_keys: MemberKeys) -> bytes:
+    """Return the identity statement that announces the pending recovery key and keeps the others. Deterministic."""
+    last = member_keys.identity.current
+    return _sign_sheet_statement(member_keys, seq=last.seq + 1, prev=last.statement_id, epoch=last.epoch + 1)
+
+
+def restart_identity(member_keys: MemberKeys) -> MemberKeys:
+    """Return the same keys under a new member ID, whose identity announces the pending recovery key from the start."""
+    first = _sign_sheet_statement(member_keys, seq=0, prev=None, epoch=0)
+    return replace(member_keys, identity_log=(first,), claim_id=None, sheet_hash=b"")
+
+
+def _sign_sheet_statement(member_keys: MemberKeys, *, seq: int, prev: bytes | None, epoch: int) -> bytes:
+    body = identity.encode_identity_body(
+        seq=seq,
+        prev=prev,
+        rotation=member_keys.identity.current.rotation,
+        key=member_keys.identity.current.key,
+        epoch=epoch,
+        next_hash=member_keys.sheet_hash,
+        signer_key=keys.derive_public_key(member_keys.rotation_seed),
     )
+    return signing.sign_object(identity.IDENTITY_DOMAIN, signing.NO_COOP, body, member_keys.rotation_seed).to_bytes()
+
+
+def follow_identity(current: MemberKeys, known: MemberIdentity) -> MemberKeys:
+    """Return our keys with the co-op's view of their history, if that differs but still ends in our signing key.
+
+    No secret changes, so the key file need not be written, which would take its passphrase.
+    """
+    own = current.identity.current
+    if known.current.key != own.key or known.current.statement_id == own.statement_id:
+        return current
+    log = tuple(statement.signed.to_bytes() for statement in known.log)
+    sheet_hash = current.sheet_hash or own.next_hash or b""
+    return _drop_needless_claim(
+        replace(current, identity_log=log, claim_id=known.current.statement_id, sheet_hash=sheet_hash)
+    )
+
+
+def _drop_needless_claim(member_keys: MemberKeys) -> MemberKeys:
+    needs_claim = _reduce_identity(member_keys.identity_log, None) != member_keys.identity
+    return member_keys if needs_claim else replace(member_keys, claim_id=None)
 
 
 def recover_keys(
@@ -174,19 +246,26 @@ def recover_keys(
     recovery key is not the current one.
     """
     log = known.log
-    while len(log) > MAX_IDENTITY_STATEMENTS // 2 and log[-2].era == log[-1].era:
+    while len(log) > MAX_IDENTITY_STATEMENTS // 2 and _is_plain_rotation(log[-2], log[-1]):
         log = log[:-1]  # a thief has filled the log, which must fit in a handshake
     own_log = current.identity.log if current.identity_log else ()
     era = 1 + max(last_era, *(statement.era for statement in (*known.log, *own_log)))
     base = replace(current, identity_log=tuple(entry.signed.to_bytes() for entry in log), claim_id=log[-1].statement_id)
-    recovered = rotate_keys(base, era * EPOCHS_PER_ERA, random_bytes, recovery_seed, next_seed)
-    needs_claim = _reduce_identity(recovered.identity_log, None) != recovered.identity
-    return recovered if needs_claim else replace(recovered, claim_id=None)
+    return _drop_needless_claim(rotate_keys(base, era * EPOCHS_PER_ERA, random_bytes, recovery_seed, next_seed))
+
+
+def _is_plain_rotation(previous: IdentityStatement, statement: IdentityStatement) -> bool:
+    return (previous.era, previous.next_hash) == (statement.era, statement.next_hash)
 
 
 def is_current_recovery_key(member_keys: MemberKeys, recovery_seed: bytes) -> bool:
     """Return whether *recovery_seed* is the member's current recovery key."""
-    return member_keys.identity.current.next_hash == _sha256(keys.derive_public_key(recovery_seed))
+    return member_keys.identity.current.next_hash == hash_recovery_key(recovery_seed)
+
+
+def is_pending_recovery_key(member_keys: MemberKeys, recovery_seed: bytes) -> bool:
+    """Return whether *recovery_seed* is the new recovery key that is waiting to take effect."""
+    return member_keys.is_sheet_pending and member_keys.sheet_hash == hash_recovery_key(recovery_seed)
 
 
 def save_keys(path: Path, member_keys: MemberKeys, passphrase: str | None, random_bytes: RandomBytes) -> None:
@@ -199,6 +278,7 @@ def save_keys(path: Path, member_keys: MemberKeys, passphrase: str | None, rando
             "claim": None if member_keys.claim_id is None else _encode_base64(member_keys.claim_id),
             "vault": [_encode_base64(seed) for seed in member_keys.vault_seeds],
             "backup": _encode_base64(member_keys.backup_key),
+            "sheet": _encode_base64(member_keys.sheet_hash),
         }
     ).encode()
     if passphrase is None:
@@ -271,6 +351,7 @@ def load_keys(path: Path, passphrase: str | None) -> MemberKeys:
             None if claim is None else _decode_base64(claim),
             tuple(map(_decode_base64, value["vault"])),
             _decode_base64(value["backup"]),
+            _decode_base64(value.get("sheet", "")),  # absent before release 0.4
         )
         current_key = member_keys.identity.current.key
         matches = (

@@ -201,6 +201,8 @@ def _describe_result(poll: PollState, tally: PollTally, get_name: NameResolver) 
 def _describe_consequence(poll: PollState, after: CoopState) -> Phrase:
     """Describe the outcome of counting a poll, for example that it passed, was extended or stays open."""
     outcome, current = after.outcomes.get(poll.poll_id), after.polls.get(poll.poll_id)
+    if outcome is not None and outcome.result is PollResult.PASSED and poll.is_own_key_request:
+        return make_phrase("Passed: a member's request about their own keys needs no quorum.")
     if outcome is not None:
         return _describe_poll_result(outcome.result)
     assert current is not None, "a counted poll is either open or has an outcome"

@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 
 from coopnode.common.i18n import _, format_datetime
-from coopnode.core import fork_report, key_acceptance
+from coopnode.core import fork_report, key_acceptance, sheet_replacement
 from coopnode.core.consensus import block_dates, chain_forks
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.statement_rules import list_withdrawals
@@ -23,6 +23,7 @@ from coopnode.p2p import peer_clocks
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects, statements, versions
+from coopnode.protocol.governance.actions.poll_lifecycle import count_required_seconds
 from coopnode.protocol.governance.charter import EXPULSION
 from coopnode.protocol.governance.member_effects import get_open_appeals
 from coopnode.protocol.governance.polls import PollState
@@ -46,12 +47,13 @@ def get_alerts(tx: Transaction, context: NodeContext, *, is_public: bool = False
         storage_alerts.append(OperatorAlert(_format_storage_failure(context)))
     elif disk_reserve.is_disk_full(context.data_dir):
         storage_alerts.append(OperatorAlert(_format_low_disk_warning()))
+    sheet_alerts = [] if is_public else list(filter(None, [get_sheet_alert(tx, context)]))
     if membership is None or not context.is_member:
-        return storage_alerts
-    takeovers = [_build_takeover_alert(tx, context, proposal) for proposal in _iter_rekey_proposals(tx, context)]
+        return [*storage_alerts, *sheet_alerts]
+    takeovers = [_build_takeover_alert(tx, context, proposal) for proposal in _iter_takeover_proposals(tx, context)]
     if takeovers and is_public:
         takeovers = [OperatorAlert(_("An urgent message is waiting for you. Log in to read it."))]
-    alerts = [*storage_alerts, *takeovers]
+    alerts = [*storage_alerts, *takeovers, *sheet_alerts]
     identity = membership.get_identity(context.member_id)
     if identity is not None and identity.is_frozen:
         text = _("Someone else has your keys, so run `coopnode recover`.")
@@ -281,12 +283,59 @@ def _is_teller_election(poll: PollState) -> bool:
     return bool(poll.effect["kind"] == "elect" and poll.effect["office"] == effects.TELLERS_OFFICE)
 
 
-def _iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:
-    """Yield still-valid proposals that would replace this member's key with one that this node does not hold."""
-    state, own_key_log = context.require_roster(), set(context.keys.identity_log)
+def get_sheet_alert(tx: Transaction, context: NodeContext) -> OperatorAlert | None:
+    """Say in one sentence what a new recovery sheet is waiting for, or that the sheet has changed unasked."""
+    if context.keys.is_sheet_outdated:
+        text = _(
+            "Your recovery sheet was replaced from another copy of this node, and the new one does not open this "
+            "node's backups, so run `coopnode recover --lost-sheet`."
+        )
+        return OperatorAlert(text, code="sheet_outdated")
+    if not context.keys.is_sheet_pending:
+        return None
+    if not context.is_member:
+        text = _("Your new recovery sheet can take effect only once this node is a member of a co-op.")
+        return OperatorAlert(text, code="sheet_pending")
+    state = context.require_roster()
+    if (proposal := sheet_replacement.find_proposal(tx, state)) is not None:
+        return _build_pending_sheet_alert(proposal, state)
+    if not sheet_replacement.can_propose(state, context.member_id):
+        text = _("A member who has a vote must propose your new recovery sheet: see `coopnode key show`.")
+        return OperatorAlert(text, code="sheet_needs_proposer")
+    text = _("Your new recovery sheet has not passed, so ask again with `coopnode recover --lost-sheet`.")
+    return OperatorAlert(text, code="sheet_refused")
+
+
+def _build_pending_sheet_alert(proposal: SignedStatement, state: CoopState) -> OperatorAlert:
+    poll = state.polls.get(proposal.statement_id)
+    if poll is None and count_required_seconds(proposal, state):
+        progress = _("Your new recovery sheet is waiting for its proposal to be seconded and recorded")
+    elif poll is None:
+        progress = _("Your new recovery sheet is waiting for the other members' nodes to record the request")
+    elif poll.is_own_key_request:
+        time = format_datetime(poll.enact_at_ms or poll.unopposed_at_ms + poll.rule.timelock_ms)
+        progress = _("Your new recovery sheet takes effect by {time} unless members object", time=time)
+    else:
+        time = format_datetime(poll.enact_at_ms or poll.closes_at_ms + poll.rule.timelock_ms)
+        progress = _("Your new recovery sheet takes effect on {time} if the vote passes", time=time)
+    # Someone with access to this machine may have asked for it.
+    text = _("{progress}; if you did not ask for it, run `coopnode key rotate --recovery`.", progress=progress)
+    return OperatorAlert(text, proposal.statement_id.hex(), "sheet_pending")
+
+
+def _iter_takeover_proposals(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:
+    """Yield the valid rekey proposals that this node has not asked for. A thief's copy can propose in our name."""
+    for proposal in iter_rekey_proposals(tx, context):
+        own_statements = (*context.keys.identity_log, sheet_replacement.get_own_statement(tx))
+        if proposal.fields["effect"]["statement"] not in own_statements:
+            yield proposal
+
+
+def iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:
+    """Yield the proposals to replace this member's keys that can still take effect."""
+    state = context.require_roster()
     for proposal in _iter_proposals_about_us(tx, context):
-        effect = proposal.effect
-        if effect["kind"] != "rekey" or effect["statement"] in own_key_log:
+        if proposal.effect["kind"] != "rekey":
             continue
         try:
             effects.check_effect(proposal, state)
@@ -298,6 +347,12 @@ def _iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[Sig
 def _build_takeover_alert(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> OperatorAlert:
     state = context.require_roster()
     poll = state.polls.get(proposal.statement_id)
+    if proposal.member_id == context.member_id:
+        text = _(
+            "POSSIBLE TAKEOVER OF YOUR MEMBERSHIP. Another copy of this node has asked for a new recovery sheet, so "
+            "run `coopnode key rotate --recovery` now with yours."
+        )
+        return OperatorAlert(text, proposal.statement_id.hex())
     proposer_name = context.get_trading_names(tx).get_name(proposal.member_id)
     until = "" if poll is None else _(", open for voting until {moment}", moment=format_datetime(poll.closes_at_ms))
     text = _(

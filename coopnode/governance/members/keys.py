@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from coopnode.catalog import member_names as catalog_member_names
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.core import fork_report, key_acceptance, keystore
+from coopnode.common.i18n import _
+from coopnode.core import fork_report, key_acceptance, keystore, sheet_replacement
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import labels as governance_labels
+from coopnode.governance import operator_alerts
 from coopnode.governance.members import founding, rpc_schemas
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
+from coopnode.protocol.governance.charter import ADMISSION
 from coopnode.protocol.limits import EPOCHS_PER_ERA, EPOCHS_PER_KEY
 from coopnode.storage import Transaction
+
+_WORKING_STATES = ("valid", "unconfirmed")
 
 
 def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.RotateKey) -> rpc_schemas.RotatedKey:
@@ -27,6 +32,7 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.Rota
     was_replaced = get_key(tx, context, rpc_schemas.GetKey()).state in ("replaced", "contested")
     known = _get_replicated_identity(context) or context.keys.identity
     if seed is None:
+        _check_sheet_is_not_due(tx, context)
         epoch = _next_key_epoch(max(context.publisher.get_epoch(tx), known.current.epoch))
         new_keys = keystore.rotate_keys(_get_rotation_base(context.keys, known), epoch, context.env.random_bytes)
     else:
@@ -46,6 +52,50 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.Rota
     current = new_keys.identity.current
     recovery_key = None if next_seed is None else keystore.format_recovery_key(next_seed)
     return rpc_schemas.RotatedKey(current.epoch, current.key.hex(), recovery_key)
+
+
+def _check_sheet_is_not_due(tx: Transaction, context: NodeContext) -> None:
+    """Raise NodeError if a new sheet may have taken effect unseen. A rotation would then lock this node out."""
+    if context.membership is None or not context.keys.is_sheet_pending or context.publisher.is_confirmed:
+        return
+    state = context.require_roster()
+    proposal, rule = sheet_replacement.find_proposal(tx, state), state.charter[ADMISSION]
+    if proposal is not None and context.env.now_ms() >= proposal.revision // 1_000 + rule.notice_ms + rule.window_ms:
+        raise NodeError(
+            "Your new recovery sheet may have taken effect meanwhile. Let the node connect to another member first."
+        )
+
+
+def replace_recovery_sheet(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.ReplaceRecoverySheet
+) -> rpc_schemas.RequestedSheet:
+    """Create a recovery key in place of a lost one. Backups use it at once, and the co-op after a vote or a delay.
+
+    A shop that no co-op has ever known needs nobody's consent: it gets a new member ID instead. Raises NodeError.
+    """
+    passphrase = _check_passphrase(context, request.passphrase)
+    if context.publisher.halt_reason or get_key(tx, context, rpc_schemas.GetKey()).state not in _WORKING_STATES:
+        raise NodeError(
+            "The co-op does not accept this node's signatures, so it cannot ask for a new sheet. Run `coopnode "
+            "recover`."
+        )
+    if context.is_member and any(operator_alerts.iter_rekey_proposals(tx, context)):
+        rotate_keys(tx, context, rpc_schemas.RotateKey(passphrase=passphrase))  # voids all earlier requests
+    seed = context.env.random_bytes(32)
+    new_keys = keystore.request_sheet(context.keys, seed)
+    # A node that has published, and then lost its database, must keep its member ID.
+    is_unknown = context.membership is None and not context.data_dir.high_water.exists()
+    saved_keys = keystore.restart_identity(new_keys) if is_unknown else new_keys
+    keystore.save_keys(context.data_dir.keys, saved_keys, passphrase, context.env.random_bytes)
+    context.request_sheet(tx, new_keys)
+    sheet = get_recovery_sheet(tx, context, rpc_schemas.GetRecoverySheet(keystore.format_recovery_key(seed)))
+    status = get_key(tx, context, rpc_schemas.GetKey())
+    return rpc_schemas.RequestedSheet(
+        **asdict(replace(sheet, member=saved_keys.identity.member_id.hex())),
+        notice=_("The new recovery sheet has replaced the lost one.") if is_unknown else status.sheet_notice or "",
+        claim=status.claim,
+        needs_restart=is_unknown,
+    )
 
 
 def was_restored_elsewhere(context: NodeContext) -> bool:
@@ -69,8 +119,9 @@ def set_key_passphrase(
 def get_recovery_sheet(
     tx: Transaction, context: NodeContext, request: rpc_schemas.GetRecoverySheet
 ) -> rpc_schemas.RecoverySheet:
-    """Verify a recovery key and return the member it belongs to. Raises NodeError if it is not current."""
-    if not keystore.is_current_recovery_key(context.keys, keystore.parse_recovery_key(request.recovery_key)):
+    """Verify a recovery key and return the member it belongs to. Raises NodeError if it is not current or pending."""
+    keys, seed = context.keys, keystore.parse_recovery_key(request.recovery_key)
+    if not keystore.is_current_recovery_key(keys, seed) and not keystore.is_pending_recovery_key(keys, seed):
         raise NodeError(
             "This is not the member's current recovery key. It belongs to another member or has been replaced. "
             "Use the most recent recovery sheet."
@@ -136,7 +187,11 @@ def get_key(tx: Transaction, context: NodeContext, request: rpc_schemas.GetKey) 
             state = "unconfirmed"
     if state in ("pending", "contested") and own_statement is not None:
         claim = _build_claim(own_statement.signed.to_bytes())
-    return rpc_schemas.KeyStatus(context.member_id.hex(), current.key.hex(), current.epoch, state, claim)
+    alert = operator_alerts.get_sheet_alert(tx, context)
+    if alert is not None and alert.code == "sheet_needs_proposer" and claim is None:
+        claim = _build_claim(keystore.sign_sheet_change(context.keys))
+    notice = None if alert is None else alert.text
+    return rpc_schemas.KeyStatus(context.member_id.hex(), current.key.hex(), current.epoch, state, claim, notice)
 
 
 def _build_claim(statement: bytes) -> rpc_schemas.KeyClaim:
@@ -207,6 +262,7 @@ def _statement_chain(identity: MemberIdentity, last_id: bytes) -> list[IdentityS
 
 OPERATIONS = (
     mutation(rpc_schemas.RotateKey, rotate_keys),
+    mutation(rpc_schemas.ReplaceRecoverySheet, replace_recovery_sheet),
     mutation(rpc_schemas.SetKeyPassphrase, set_key_passphrase),
     query(rpc_schemas.GetRecoverySheet, get_recovery_sheet),
     query(rpc_schemas.GetKey, get_key),

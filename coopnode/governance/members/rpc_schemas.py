@@ -331,7 +331,9 @@ class KeyStatus(Struct):
     epoch: int
     state: KeyState
     claim: KeyClaim | None
-    """The request to put to a vote, if the members must approve this key."""
+    """The request to put to a vote, if the members must approve this key or a new recovery sheet."""
+    sheet_notice: str | None = None
+    """What the replacement of the recovery sheet is waiting for, if one is not finished."""
 
 
 class GetKey(RpcRequest[KeyStatus], tag="key.show"):
@@ -392,6 +394,25 @@ class GetRecoverySheet(RpcRequest[RecoverySheet], tag="key.recovery_sheet"):
     permission = Permission.SECURITY_WRITE
     sensitive_action = Message("Exported the recovery sheet")
     recovery_key: str
+
+
+class RequestedSheet(RecoverySheet):
+    """A new recovery sheet. It opens the backups made from now on."""
+
+    notice: str = ""
+    """When it replaces the lost one, in one sentence."""
+    claim: KeyClaim | None = None
+    """The request for another member to propose, if this one cannot."""
+    needs_restart: bool = False
+    """Whether the member ID has changed, so that a running node must restart at once."""
+
+
+class ReplaceRecoverySheet(RpcRequest[RequestedSheet], tag="key.replace_sheet"):
+    """Ask for a new recovery sheet in place of a lost one. The shop keeps its keys and data."""
+
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Asked for a new recovery sheet")
+    passphrase: str | None = None
 
 
 class RecoveredIdentity(RecoverySheet):

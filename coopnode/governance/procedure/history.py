@@ -108,6 +108,10 @@ def describe_interest(poll: PollState) -> Phrase | None:
     member = poll.interested_id
     if member is None:
         return None
+    if poll.is_own_key_request:
+        return make_phrase(
+            "This passes unless members object, so ask {member} in person whether the request is theirs.", member=member
+        )
     reason = _("the money would go to them") if poll.effect["kind"] == "spend" else _("the proposal is about them")
     if member not in poll.electorate:
         return make_phrase(

@@ -108,6 +108,14 @@ def iter_poll_notices(context: NodeContext, poll_id: bytes) -> Iterator[tuple[by
         opens = format_moment(poll.opens_at_ms, poll.proposal.fields.get("time_zone"))
         text = _("“{title}” has been amended. Voting on the new wording opens on {time}.", title=title, time=opens)
         yield poll.poll_id, "proposal_amended", amendment.statement_id.hex(), text
+    if poll.is_own_key_request and member_id != poll.proposal.member_id:
+        # The proposer chooses the title, and may be a thief.
+        text = _(
+            "“{title}” replaces its proposer's recovery sheet or keys unless members object. Ask them in person "
+            "whether the request is theirs.",
+            title=title,
+        )
+        yield poll.poll_id, "alert", "key_request", text
     if member_id in list_candidates(poll.effect) and poll.revisions.get_status(member_id) == NOMINATED:
         text = _("You are nominated in “{title}”. Accept or decline before voting closes.", title=title)
         yield poll.poll_id, "nominated", "nominated", text

@@ -384,7 +384,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/governance/operator_alerts.py",
         (
-            'effect["kind"] != "rekey"',
+            'proposal.effect["kind"] != "rekey"',
             "True",
             "unit/governance/members/test_key_recovery.py::test_owner_is_warned_of_takeover_and_voids_it_by_rotating",
         ),

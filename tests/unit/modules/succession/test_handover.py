@@ -14,7 +14,7 @@ from coopnode.core.consensus import trustee_secrets
 from coopnode.core.context import NodeContext
 from coopnode.core.genesis import sign_sole_genesis
 from coopnode.core.publisher import CatalogPublisher
-from coopnode.governance.members.rpc_schemas import RotateKey
+from coopnode.governance.members.rpc_schemas import ReplaceRecoverySheet, RotateKey
 from coopnode.governance.rpc_schemas import GetMinutes
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.succession import handover, operations
@@ -90,6 +90,22 @@ def test_other_members_data_is_dropped_and_the_chain_is_archived(net: InMemoryCo
     assert old_state.block_id in [block.block_id for block in blocks.decode_certificate(certificates[-1]).blocks]
     with pytest.raises(NotFoundError):
         net.run_operation("anna", rpc(GetPredecessorFile), path="../keys.json")
+
+
+def test_successor_is_asked_again_for_a_replaced_sheet(net: InMemoryCoop) -> None:
+    """It cannot verify the predecessor's vote, so the lost sheet would otherwise work again."""
+    net.create_coop("anna")
+    net.run_operation("anna", rpc(ReplaceRecoverySheet))
+    advance_time(net)
+    sheet_hash = net["anna"].context.keys.identity.current.next_hash
+    assert not net["anna"].context.keys.is_sheet_pending
+
+    found_successor(net)
+    advance_time(net)
+
+    context = net["anna"].context
+    assert context.is_member
+    assert context.require_membership().identities[context.member_id].current.next_hash == sheet_hash
 
 
 def test_key_shares_for_unfinished_secret_polls_are_erased(net: InMemoryCoop) -> None:
