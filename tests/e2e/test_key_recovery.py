@@ -28,7 +28,7 @@ def test_lost_member_is_recovered_by_rekey_vote(
     )
     wait_until(lambda: others[0].rpc("order.show", order=order["id"])["status"] == "accepted", "the order's acceptance")
     if has_disk:
-        assert "Keep it running" in lost.try_cli("recover", "--lost-sheet").stderr
+        assert "Keep it running" in lost.try_cli("recover", "--member", "Anna", "--lost-sheet").stderr
     else:
         lost.kill()
 

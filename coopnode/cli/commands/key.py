@@ -17,11 +17,13 @@ from coopnode.cli.commands.init import (
     sheet_option,
     write_recovery_sheet,
 )
+from coopnode.cli.commands.run import restart_node
 from coopnode.cli.context import CliContext, add_command, get_key_passphrase, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.rpc_client import RpcClient
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance.members import rpc_schemas
+from coopnode.node.control_client import SocketRpcClient
 
 ACCEPTANCE_TIMEOUT_S = 30.0
 _AFTER_RECOVERY = (
@@ -83,6 +85,31 @@ def replace_key(state: CliContext, *, recovery: bool, sheet: Path | None) -> Key
     if recovery:
         output.print_line(_AFTER_RECOVERY)
     return KeyReplacement(recovery_key, has_failed)
+
+
+def replace_sheet(state: CliContext, sheet: Path | None) -> None:
+    """Ask for a new recovery sheet in place of a lost one, and print it. With --json, exit afterward."""
+    check_sheet_path(sheet)
+    key_passphrase = get_key_passphrase(state.data_dir)
+    with state.open_client(key_passphrase) as client:
+        result = client.execute(rpc_schemas.ReplaceRecoverySheet(key_passphrase))
+        is_running = client.is_running
+    if not output.wants_json():
+        print_recovery_key(result.recovery_key, sheet)  # first, because the steps below can fail
+    if sheet is not None:
+        write_recovery_sheet(sheet, result)
+    if result.needs_restart and (running := SocketRpcClient.find(state.data_dir)) is not None:
+        restart_node(state.data_dir, running)
+    output.exit_if_json(result)
+    output.print_line()
+    output.print_line("Your shop keeps its data, and its backups are encrypted for this sheet from now on.")
+    output.print_line(result.notice)
+    if result.claim is not None:
+        print_rekey_instructions(result.claim)
+    if result.coop and not is_running:
+        output.print_line("Next: `coopnode run`, so that the members get the request.")
+    if not result.coop:
+        output.print_line("To get back a membership from another machine, add --from INVITATION and --member NAME.")
 
 
 def _wait_for_acceptance(client: RpcClient, timeout_s: float) -> rpc_schemas.KeyState:
@@ -160,6 +187,8 @@ def _print_key(result: rpc_schemas.KeyStatus) -> None:
     output.print_line(f"Member: {result.member}")
     output.print_line(f"Key: {result.key}")
     output.print_line(KEY_STATE_MESSAGES[result.state])
+    if result.sheet_notice is not None:
+        output.print_line(result.sheet_notice)
     if result.claim is not None:
         print_rekey_instructions(result.claim)
 

@@ -73,7 +73,7 @@ class Remedy(Struct, frozen=True):
     help="A member's address or invitation, a backup file, another copy's directory, or 'backup' for the holders.",
 )
 @click.option("--member", metavar="NAME", help="Without a backup: recover only this membership and its products.")
-@click.option("--lost-sheet", "has_lost_sheet", is_flag=True, help="With --member: ask the members to vote on a key.")
+@click.option("--lost-sheet", "has_lost_sheet", is_flag=True, help="Ask the members for a new recovery sheet.")
 @sheet_option
 @click.option("--dismiss", is_flag=True, help="Stop reporting another copy's orders and the conflicts with them.")
 @click.option("--yes", is_flag=True, help="Apply the first remedy without asking for confirmation.")
@@ -95,6 +95,11 @@ def recover(
     another copy of it has.
     """
     options = RecoveryOptions(source, member, has_lost_sheet, sheet)
+    if has_lost_sheet and member is None and source is None and state.data_dir.exists():
+        if not yes and is_interactive():
+            click.confirm("Replace this shop's recovery sheet?", abort=True, err=True)
+        key_commands.replace_sheet(state, sheet)
+        return
     if member is not None or has_lost_sheet:
         _recover_membership(state, options)
         return
@@ -200,10 +205,8 @@ def _recover_membership(state: CliContext, options: RecoveryOptions) -> None:
 
     if options.has_lost_sheet and state.data_dir.exists() and _is_working_member(state):
         raise NodeError(
-            "This node works, and only its sheet is lost. Keep it running, and run this command with a new directory "
-            "as --home. Once the members have approved the new key, stop this node and add its orders to the new one "
-            "with `coopnode recover --from {path}`.",
-            path=state.data_dir.path,
+            "This node works, and only its sheet is lost. Keep it running, and run `coopnode recover --lost-sheet` "
+            "without --from and --member."
         )
     _require_stopped(state)
     check_sheet_path(options.sheet)

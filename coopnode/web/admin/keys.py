@@ -11,7 +11,13 @@ from aiohttp import web
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.permissions import Permission
 from coopnode.core import keystore
-from coopnode.governance.members.rpc_schemas import GetKey, GetRecoverySheet, RotateKey, SetKeyPassphrase
+from coopnode.governance.members.rpc_schemas import (
+    GetKey,
+    GetRecoverySheet,
+    ReplaceRecoverySheet,
+    RotateKey,
+    SetKeyPassphrase,
+)
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.pages import AdminPage, PageValues
@@ -33,6 +39,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "key": await admin.execute(request, GetKey()),
             "is_encrypted": await asyncio.to_thread(keystore.is_encrypted, node.context.data_dir.keys),
             "new_recovery_key": "",
+            "is_sheet_lost": False,
             "form": {},  # every field is a secret
         }
 
@@ -43,6 +50,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if rotated.recovery_key:
             return await page.render(request, new_recovery_key=rotated.recovery_key)
         return see_other(PATH, done=_KEY_ROTATED)
+
+    async def replace_sheet(request: web.Request, form: Form) -> web.StreamResponse:
+        """Ask for a new recovery sheet in place of a lost one, and show its key."""
+        node.context.require_membership()  # Without one, the page with the key could not be shown.
+        sheet = await admin.execute(request, ReplaceRecoverySheet(form.get("passphrase") or None))
+        return await page.render(request, new_recovery_key=sheet.recovery_key, is_sheet_lost=True)
 
     async def set_passphrase(request: web.Request, form: Form) -> web.StreamResponse:
         """Encrypt the key file with a new passphrase, or decrypt it with `remove`."""
@@ -67,5 +80,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     page = AdminPage(admin, PATH, "admin/keys.html", load)
     yield page.route(GetKey)
     yield page.form("/rotate", rotate_key, RotateKey)
+    yield page.form("/lost-sheet", replace_sheet, ReplaceRecoverySheet)
     yield page.form("/passphrase", set_passphrase, SetKeyPassphrase)
     yield admin.form_route(f"{PATH}/recovery-sheet", download_recovery_sheet, Permission.SECURITY_WRITE)

@@ -124,6 +124,14 @@ async def test_keys_are_encrypted_and_rotated(admin: AdminSession) -> None:
     assert keystore.load_keys(context.data_dir.keys, "secret").identity.current.key != old_key
 
 
+async def test_lost_sheet_is_replaced_and_only_two_pages_mention_it(admin: AdminSession) -> None:
+    page = (await admin.post_form("/admin/keys/lost-sheet")).text
+    recovery_key = page.split('name="sheet_key" value="')[1].split('"')[0]
+    assert recovery_key in (await admin.post_form("/admin/keys/recovery-sheet", sheet_key=recovery_key)).text
+    paths = ("/admin", "/admin/keys", "/admin/shipping", "/")
+    assert [(await admin.get(path)).text.count("Your new recovery sheet") for path in paths] == [1, 1, 0, 0]
+
+
 async def test_another_members_name_is_refused_in_the_settings(admin: AdminSession) -> None:
     response = await admin.post_form("/admin/settings/general", name="B\u0435rt")
     assert (response.status, 'id="name-error"' in response.text) == (400, True)
