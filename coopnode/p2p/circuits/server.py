@@ -5,8 +5,8 @@
     member -> relay     opens <circuit URL>/accept/<token>
     caller <-> member   frames, encrypted end to end
 
-The relay never dials out. Callers are anonymous, because they may be joining, so they are limited by client address and
-by reservation. A *client* is the rate limit key of an IP address, or None for localhost, which has no own limits.
+The relay never dials out. Callers are anonymous, because they may be joining, so each gets only a share of the
+relay and of a reservation; see `common.quotas`. A *client* is None for localhost, which has no own limits.
 """
 
 from __future__ import annotations
@@ -14,14 +14,15 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections import Counter
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 
 import msgspec
 from msgspec import Struct
 
+from coopnode.common.clients import NETWORK, Party, get_network
+from coopnode.common.quotas import ClientUsage, Quota
 from coopnode.core.supervision import idle
 from coopnode.p2p.circuits.call_limiter import CallLimiter
 from coopnode.p2p.circuits.splice import splice_sockets
@@ -54,8 +55,8 @@ MAX_CIRCUITS_PER_CLIENT = 32
 MAX_CIRCUITS_PER_CLIENT_AND_RESERVATION = 8
 DAILY_SHARE_PER_MEMBER = 1 / 32
 """The part of the monthly traffic that one member's circuits may use in a day. A month of this does not use it up."""
-DAILY_SHARE_PER_CLIENT = 1 / 50
-"""The same for one caller. It is smaller, so that a caller is cut off before the member that it calls."""
+DAILY_SHARE_PER_NETWORK = 1 / 50
+"""The part of the month's remaining traffic that the callers from one network may use in a day."""
 FRAME_OVERHEAD_BYTES = 64
 """Approximate size of a frame's WebSocket, TCP and IP headers, so that tiny frames count too."""
 
@@ -111,7 +112,9 @@ class CircuitRelayServer:
         self._tokens: dict[tuple[bytes, bytes], Circuit] = {}
         """Callers that wait to be picked up, by member ID and token."""
         self._traffic = self._saved_traffic = self._context.database.read(load_traffic)
-        self._member_traffic, self._client_traffic = DailyTraffic[bytes](), DailyTraffic[str]()
+        self._member_traffic, self._network_traffic = DailyTraffic[bytes](), DailyTraffic[str]()
+        self._caller_traffic = DailyTraffic[tuple[bytes, str]]()
+        """By the member that is called and the caller's network."""
         self._saved_ms = self._context.env.monotonic_ms()
         gossiper.message_handlers[ReserveMessage] = self._on_reserve
         gossiper.message_handlers[ReleaseMessage] = self._on_release
@@ -157,7 +160,7 @@ class CircuitRelayServer:
         status = self._check_member(member_id)
         if member_id not in self._reservations and status is ReservationStatus.ACCEPTED:
             if len(self._reservations) < self._context.config.max_circuit_members:
-                calls = CallLimiter(self._context.config.requests_per_minute, self._context.env.monotonic_ms())
+                calls = CallLimiter(self._context.config.requests_per_minute)
                 self._reservations[member_id] = Reservation(connection, calls)
             else:
                 status = ReservationStatus.FULL
@@ -206,7 +209,8 @@ class CircuitRelayServer:
         circuit = Circuit(member_id, client, asyncio.get_running_loop().create_future())
         if len(self._silent) >= MAX_SILENT_CALLERS:
             # Honest callers send their first frame at once, so they are never the oldest for long.
-            evicted = _select_oldest_of_busiest_client(self._silent)
+            busiest = ClientUsage(silent.client for silent in self._silent).find_busiest()
+            evicted = next(silent for silent in self._silent if silent.client == busiest)
             self._silent.remove(evicted)
             evicted.task.cancel()
         self._silent.append(circuit)
@@ -234,7 +238,7 @@ class CircuitRelayServer:
                 first_frame = await receive_frame(caller)
             self._silent.remove(circuit)
             reservation = self._reservations.get(circuit.member_id)
-            if first_frame is None or reservation is None or not self._has_capacity(reservation, circuit.client):
+            if first_frame is None or reservation is None or not self._has_capacity(reservation, circuit):
                 return
             if not reservation.calls.try_acquire(circuit.client, self._context.env.monotonic_ms()):
                 return
@@ -259,18 +263,13 @@ class CircuitRelayServer:
         finally:
             self._tokens.pop((circuit.member_id, token), None)
 
-    def _has_capacity(self, reservation: Reservation, client: str | None) -> bool:
-        circuits = self._list_circuits()
-        if (
-            len(circuits) >= self._context.config.max_circuits
-            or len(reservation.circuits) >= MAX_CIRCUITS_PER_RESERVATION
-            or self._is_client_over_budget(client)
-        ):
-            return False
-        own_circuits = {circuit for circuit in circuits if circuit.client == client}
-        return client is None or (
-            len(own_circuits) < MAX_CIRCUITS_PER_CLIENT
-            and len(own_circuits & reservation.circuits) < MAX_CIRCUITS_PER_CLIENT_AND_RESERVATION
+    def _has_capacity(self, reservation: Reservation, circuit: Circuit) -> bool:
+        relay_quota = Quota(self._context.config.max_circuits, MAX_CIRCUITS_PER_CLIENT)
+        member_quota = Quota(MAX_CIRCUITS_PER_RESERVATION, MAX_CIRCUITS_PER_CLIENT_AND_RESERVATION)
+        return (
+            ClientUsage(other.client for other in self._list_circuits()).has_room(circuit.client, relay_quota)
+            and ClientUsage(other.client for other in reservation.circuits).has_room(circuit.client, member_quota)
+            and not self._is_caller_over_budget(circuit)
         )
 
     def _list_circuits(self) -> list[Circuit]:
@@ -282,23 +281,39 @@ class CircuitRelayServer:
     def _max_bytes_per_month(self) -> int:
         return self._context.config.max_circuit_mb_per_month * MIB
 
-    def _is_member_over_budget(self, member_id: bytes) -> bool:
-        byte_count = self._member_traffic.get(member_id, self._context.env.now_ms())
-        return byte_count >= DAILY_SHARE_PER_MEMBER * self._max_bytes_per_month
+    @property
+    def _max_bytes_per_member_and_day(self) -> int:
+        return int(DAILY_SHARE_PER_MEMBER * self._max_bytes_per_month)
 
-    def _is_client_over_budget(self, client: str | None) -> bool:
-        byte_count = 0 if client is None else self._client_traffic.get(client, self._context.env.now_ms())
-        return byte_count >= DAILY_SHARE_PER_CLIENT * self._max_bytes_per_month
+    def _is_member_over_budget(self, member_id: bytes) -> bool:
+        return self._member_traffic.get(member_id, self._context.env.now_ms()) >= self._max_bytes_per_member_and_day
+
+    def _is_caller_over_budget(self, circuit: Circuit) -> bool:
+        """Return whether a caller has had its share of the relay's traffic, or of that of the member whom it calls.
+
+        Only whole networks are counted, since one honest caller with a backup needs as much as a network may have.
+        """
+        if (network := get_network(circuit.client)) is None:
+            return False
+        now_ms = self._context.env.now_ms()
+        left_bytes = self._max_bytes_per_month - self._traffic.roll_over(now_ms).byte_count
+        if self._network_traffic.get(network, now_ms) >= DAILY_SHARE_PER_NETWORK * left_bytes:
+            return True
+        quota = Quota(self._max_bytes_per_member_and_day, self._max_bytes_per_member_and_day)
+        own_bytes = self._caller_traffic.get((circuit.member_id, network), now_ms)
+        member_bytes = self._member_traffic.get(circuit.member_id, now_ms)
+        return not quota.allows(member_bytes, [(Party(network, NETWORK), own_bytes)])
 
     def _count_frame(self, circuit: Circuit, frame: bytes) -> None:
         """Count a frame before it is forwarded. Raises ConnectionError if the caller has used up its daily budget."""
-        if self._is_client_over_budget(circuit.client):
+        if self._is_caller_over_budget(circuit):
             raise ConnectionAbortedError
         now_ms, byte_count = self._context.env.now_ms(), len(frame) + FRAME_OVERHEAD_BYTES
         self._traffic = self._traffic.roll_over(now_ms).add(byte_count)
         self._member_traffic.add(circuit.member_id, byte_count, now_ms)
-        if circuit.client is not None:
-            self._client_traffic.add(circuit.client, byte_count, now_ms)
+        if (network := get_network(circuit.client)) is not None:
+            self._network_traffic.add(network, byte_count, now_ms)
+            self._caller_traffic.add((circuit.member_id, network), byte_count, now_ms)
         if self._traffic.byte_count >= self._max_bytes_per_month or self._is_member_over_budget(circuit.member_id):
             self._check_reservations()
 
@@ -312,8 +327,3 @@ class CircuitRelayServer:
             log.warning("Cannot save the circuit relay's traffic count: %s", error)
         else:
             self._saved_traffic = traffic
-
-
-def _select_oldest_of_busiest_client(circuits: Collection[Circuit]) -> Circuit:
-    [(client, _)] = Counter(circuit.client for circuit in circuits).most_common(1)
-    return next(circuit for circuit in circuits if circuit.client == client)

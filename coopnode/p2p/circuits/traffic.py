@@ -35,7 +35,7 @@ class MonthlyTraffic(Struct, frozen=True):
 
 
 class DailyTraffic(Generic[K]):
-    """The bytes forwarded today (UTC) for each member or client."""
+    """The bytes forwarded today (UTC) for each member or network."""
 
     def __init__(self) -> None:
         self._day = 0

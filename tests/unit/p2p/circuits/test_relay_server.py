@@ -17,7 +17,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
 from coopnode.p2p.circuits import server, splice
-from coopnode.p2p.circuits.call_limiter import CLIENTS_TO_DRAIN, MAX_CALL_BURST, CallLimiter
+from coopnode.p2p.circuits.call_limiter import MAX_CALL_BURST, CallLimiter
 from coopnode.p2p.circuits.traffic import MAX_DAILY_COUNTS, DailyTraffic
 from coopnode.p2p.secure_socket import CHANNEL_PATH, connect_websocket, receive_frame
 from coopnode.protocol.p2p.circuits import (
@@ -199,17 +199,17 @@ async def test_circuits_are_limited_per_address_per_reservation_and_in_total(
 ) -> None:
     monkeypatch.setattr(server, "MAX_CIRCUITS_PER_CLIENT_AND_RESERVATION", 2)
     monkeypatch.setattr(server, "MAX_CIRCUITS_PER_CLIENT", 3)
-    monkeypatch.setattr(server, "MAX_CIRCUITS_PER_RESERVATION", 3)
-    harness.configure(max_circuits=5)
+    monkeypatch.setattr(server, "MAX_CIRCUITS_PER_RESERVATION", 7)
+    harness.configure(max_circuits=12)
     bert, cora = await harness.connect_and_reserve("bert"), await harness.connect_and_reserve("cora")
     circuits = [await harness.open_circuit(bert, "11.0.0.1") for _ in range(2)]
     await harness.assert_declined(bert, "11.0.0.1")
     circuits.append(await harness.open_circuit(cora, "11.0.0.1"))
     await harness.assert_declined(cora, "11.0.0.1")
-    circuits.append(await harness.open_circuit(bert, "11.0.0.2"))
-    await harness.assert_declined(bert, "11.0.0.3")
-    circuits.append(await harness.open_circuit(cora, "11.0.0.3"))
-    await harness.assert_declined(cora, "11.0.0.4")
+    circuits += [await harness.open_circuit(bert, f"{number}.0.0.1") for number in range(20, 25)]
+    await harness.assert_declined(bert, "12.0.0.1")
+    circuits += [await harness.open_circuit(cora, f"{number}.0.0.1") for number in range(30, 34)]
+    await harness.assert_declined(cora, "12.0.0.1")
     for caller, callee in circuits:
         await assert_spliced(caller, callee)
         await callee.close()
@@ -223,40 +223,52 @@ async def test_bursts_of_calls_stay_within_the_relays_connection_limits(harness:
     now_ms = env.monotonic_ms()
     harness.relay.context.env = replace(env, monotonic_ms=lambda: now_ms)
     assert 2 * MAX_CALL_BURST < MAX_CONNECTIONS_PER_CLIENT
-    for number in range(CLIENTS_TO_DRAIN):
-        for _ in range(MAX_CALL_BURST // CLIENTS_TO_DRAIN):
-            caller, callee = await harness.open_circuit(bert, f"11.0.0.{number}")
-            await caller.close()
-            assert await receive(callee) is None
-        await harness.assert_declined(bert, f"11.0.0.{number}")
-    await harness.assert_declined(bert, "11.0.1.1")
-    now_ms += 1_000
-    await harness.open_circuit(bert, "11.0.0.0")
+
+    async def call(address: str) -> None:
+        caller, callee = await harness.open_circuit(bert, address)
+        await caller.close()
+        assert await receive(callee) is None
+
+    for _ in range(MAX_CALL_BURST // 4):
+        await call("11.0.0.1")
+    await harness.assert_declined(bert, "11.0.0.1")
+    for number in range(MAX_CALL_BURST // 4, MAX_CALL_BURST):
+        await call(f"{number}.0.0.1")
+    await harness.assert_declined(bert, "99.0.0.1")
+    now_ms += 3_000
+    await call("11.0.0.1")
 
 
 def test_call_rate_follows_a_lower_request_limit() -> None:
-    limiter = CallLimiter(requests_per_minute=20, now_ms=0)
-    assert [sum(limiter.try_acquire(None, now_ms) for _ in range(99)) for now_ms in (0, 30_000)] == [10, 5]
+    limiter = CallLimiter(requests_per_minute=20)
+    assert [sum(limiter.try_acquire(None, now_ms) for _ in range(99)) for now_ms in (0, 30_000, 60_000)] == [10, 0, 10]
 
 
 async def test_daily_budgets_cut_off_only_the_caller_or_member_that_exceeds_them(harness: RelayHarness) -> None:
-    harness.configure(max_circuit_mb_per_month=25)  # 8 full frames a day for a caller, and 12.5 for a member
+    harness.configure(max_circuit_mb_per_month=25)  # 12.5 full frames a day for a member, and 8 for a network
     env = harness.relay.context.env
     now_ms = env.now_ms()
     harness.relay.context.env = replace(env, now_ms=lambda: now_ms)
     bert, cora = await harness.connect_and_reserve("bert"), await harness.connect_and_reserve("cora")
-    greedy, modest = await harness.open_circuit(bert, "11.0.0.1"), await harness.open_circuit(bert, "11.0.0.2")
-    to_cora = await harness.open_circuit(cora, "11.0.0.3")
-    for _ in range(7):
-        await assert_spliced(*greedy)
-    for frame in (FULL_FRAME, b"too much"):
-        await greedy[0].send_bytes(frame)
-    assert [await receive(greedy[1]) for _ in range(2)] == [FULL_FRAME, None]
-    await harness.assert_declined(cora, "11.0.0.1")
+    greedy, modest = await harness.open_circuit(bert, "11.0.0.1"), await harness.open_circuit(bert, "12.0.0.1")
+    to_cora = await harness.open_circuit(cora, "13.0.0.1")
 
-    for _ in range(4):
-        await assert_spliced(*modest)
-    await modest[0].send_bytes(FULL_FRAME)
+    async def send_last_frames(circuit: tuple[WebSocket, WebSocket], count: int) -> None:
+        for _ in range(count - 1):
+            await assert_spliced(*circuit)
+        for frame in (FULL_FRAME, b"too much"):
+            await circuit[0].send_bytes(frame)
+        assert [await receive(circuit[1]) for _ in range(2)] == [FULL_FRAME, None]
+
+    await send_last_frames(greedy, 7)  # half of the member's traffic
+    await harness.assert_declined(bert, "11.0.0.2")
+    await send_last_frames(await harness.open_circuit(cora, "11.0.0.2"), 1)  # the rest of the network's
+    await harness.assert_declined(cora, "11.0.0.3")
+
+    await send_last_frames(modest, 3)
+    await send_last_frames(await harness.open_circuit(bert, "14.0.0.1"), 2)
+    last, _ = await harness.open_circuit(bert, "15.0.0.1")
+    await last.send_bytes(FULL_FRAME)
     await wait_until(lambda: list_statuses(bert)[-1] == "over_quota", "for the reservation to end")
     assert await reserve(bert) == "over_quota"
     await assert_spliced(*to_cora)
