@@ -44,7 +44,7 @@ def _print_erased_guest_data(erased: rpc_schemas.ErasedGuestData) -> None:
 def _print_settings(settings: rpc_schemas.GuestSettingsView) -> None:
     output.exit_if_json(settings)
     limits = settings.limits
-    output.print_line(f"Unpaid orders may hold {limits.stock_percent} % of a product's stock or a day's places.")
+    output.print_line(f"Unpaid orders may hold {limits.stock_percent} % of the stock, a day's places or a code's uses.")
     output.print_line(f"With a confirmed email address: {max(limits.stock_percent, limits.confirmed_percent)} %.")
     output.print_line(f"Days until expiry: {limits.payment_days} if unpaid, {limits.pickup_days} if not picked up.")
     blocked = ", ".join(f"{entry.name} ({entry.kind})" for entry in settings.blocked)

@@ -7,7 +7,7 @@ protocol/spec/orders.md, section 11.1.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from fractions import Fraction
 from typing import Annotated, cast
 
@@ -32,6 +32,7 @@ from coopnode.protocol.orders.totals import compute_total, list_quoted_lines
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.amendments.drafts import price_with_allowance
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.guests import limits
 from coopnode.sales.guests.expiry import get_shown_status
 from coopnode.storage import Transaction
 
@@ -153,10 +154,35 @@ def delete_code(tx: Transaction, context: NodeContext, own: OwnCode) -> None:
     own_records.publish_records(tx, context, [(DISCOUNT_CODE, _get_record_key(own.key), None)])
 
 
-def update_use(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+def is_within_limit(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether one more unsecured order may hold a use of its code, if it has one.
+
+    As with stock, such orders together hold only a share of the uses that are left. One of them always may.
+    """
+    code = (order.quote or {}).get("discount_code")
+    own = load_code(tx, code) if code else None
+    if own is None or own.max_uses is None:
+        return True
+    percent = limits.get_share_percent(tx, thread_id)
+    used, unsecured = tx.orders.count_other_discount_uses(own.terms.code, thread_id)
+    share = (own.max_uses - (used - unsecured)) * percent // 100
+    return unsecured < max(share, 1 if percent else 0)
+
+
+def is_use_missing(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether an order's quote has a code of which the order holds no use, and none is left."""
+    code = (order.quote or {}).get("discount_code")
+    if not code or tx.orders.get_discount_use(thread_id) == code:
+        return False
+    own = load_code(tx, code)
+    return own is None or own.terms.is_used_up
+
+
+def update_use(mailbox: MessageBox, thread_id: bytes, order: OrderState, can_hold: Callable[[], bool]) -> bool:
     """Count a placed sale toward its code's limit, or give its use back.
 
-    Returns False if it needs one and none is left.
+    Returns False if it needs one and none is left. A sale that is not accepted yet gets one only if it *can_hold*
+    anything. Otherwise it keeps its price, and waits for payment or the seller.
     """
     if not any("discount_code" in event.body for event in order.history):
         return True
@@ -167,10 +193,12 @@ def update_use(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool
     previous = tx.orders.get_discount_use(thread_id)
     if code == previous:
         return True
-    own = load_code(tx, code)
-    if code and not order.number and (own is None or own.terms.is_used_up):
-        return False
+    if code and not order.number:
+        if is_use_missing(tx, thread_id, order):
+            return False
+        if not can_hold():
+            code = ""
     tx.orders.set_discount_use(thread_id, code)
-    for changed in filter(None, (own, load_code(tx, previous))):
+    for changed in filter(None, (load_code(tx, code), load_code(tx, previous))):
         save_code(tx, mailbox.context, changed)
     return True

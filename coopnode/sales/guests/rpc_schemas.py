@@ -15,7 +15,7 @@ class GuestLimits(Struct):
     """What a seller risks on orders that are not paid yet."""
 
     stock_percent: int = 50
-    """The share of a product's stock, or of a day's places, that unpaid orders without agreed terms hold together."""
+    """The share of a product's stock, a day's places or a code's uses that unsecured orders hold together."""
     confirmed_percent: int = 75
     """The share up to which buyers can still order whose email address was confirmed on this site."""
     payment_days: int = 7

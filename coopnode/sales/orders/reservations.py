@@ -28,6 +28,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.discounts import codes
 from coopnode.sales.guests import limits as guest_limits
 from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.payments.status import iter_events
@@ -98,13 +99,14 @@ def reserve_for_quote(
 
 
 def can_hold(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:
-    """Return whether a placed order may hold its goods and its day, and be accepted without the seller's review."""
+    """Return whether a placed order may hold its goods, day and discount code, and be accepted without review."""
     return (
         not guest_limits.is_unsecured(mailbox.tx, thread_id, order)
         or any(row.expires_at_ms == MAX_TIME_MS for row in mailbox.tx.orders.list_reservations(thread_id))
         or (
             guest_limits.is_within_limit(mailbox.tx, terms, thread_id, _get_quoted_quantities(order))
             and delivery_days.is_within_limit(mailbox, thread_id, order)
+            and codes.is_within_limit(mailbox.tx, thread_id, order)
         )
     )
 

@@ -62,14 +62,14 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         return
     if revocation.revoke_foreign_details(mailbox, thread_id, order):
         return
-    if not codes.update_use(mailbox, thread_id, order):
+    terms = SellerTerms(mailbox.tx, context, context.member_id)
+    if not codes.update_use(mailbox, thread_id, order, lambda: reservations.can_hold(mailbox, terms, thread_id, order)):
         send_quote(mailbox, thread_id, order)
         return
     if order.status is OrderStatus.REQUESTED:
         if "rfq" not in (order.request or {}):  # a person answers those
             send_quote(mailbox, thread_id, order)
         return  # sending the quote triggers this handler again
-    terms = SellerTerms(mailbox.tx, context, context.member_id)
     is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox, terms, thread_id, order)
     if order.status is OrderStatus.ORDERED and not is_waiting:
         is_near = customers.is_within_radius(mailbox, order)
@@ -216,13 +216,15 @@ def _apply_discount_code(terms: SellerTerms, order: OrderState, draft: QuoteDraf
 def check_can_accept(
     mailbox: MessageBox, thread_id: bytes, order: OrderState, quantities: Mapping[int, Quantity]
 ) -> None:
-    """Raise InvalidInputError if accepting the order would exceed the stock or its day's capacity.
+    """Raise InvalidInputError if accepting the order would exceed the stock, its day's capacity or its code's uses.
 
     *quantities* gives the quantity to accept for each order line; {} accepts everything.
     """
     require_recovered(mailbox, thread_id)
     if not delivery_days.has_place(mailbox, thread_id, order):
         raise InvalidInputError("This order's day is fully booked or closed. Change your delivery days, or reject it.")
+    if codes.is_use_missing(mailbox.tx, thread_id, order):
+        raise InvalidInputError("This order's discount code has been used up. Raise its limit, or reject the order.")
     requested = quantities or {number: line.ordered for number, line in enumerate(order.lines)}
     terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
     for number, line in enumerate(order.lines):

@@ -244,6 +244,16 @@ class OrderTable(Table):
         """Return how many sales hold a use of a discount code."""
         return self._get_int("SELECT count(*) FROM discount_uses WHERE code = ?", (code,))
 
+    def count_other_discount_uses(self, code: str, thread_id: bytes) -> tuple[int, int]:
+        """Return how many sales besides this one hold a use of a code, and how many of those are unsecured."""
+        total, unsecured = self._execute(
+            "SELECT count(*), count(CASE WHEN EXISTS (SELECT 1 FROM stock_reservations"
+            " WHERE stock_reservations.thread = discount_uses.thread AND is_unsecured = 1) THEN 1 END)"
+            " FROM discount_uses WHERE code = ? AND thread <> ?",
+            (code, thread_id),
+        ).fetchone()
+        return int(total), int(unsecured)
+
     def count_open_sales(self) -> int:
         """Return the number of this member's sales that are placed, accepted or on their way."""
         # The statuses are literals, so that the partial index applies.

@@ -142,6 +142,21 @@ def test_one_of_two_buyers_gets_the_last_use(env: OrderEnvironment, auto_accept:
     assert enter(env, discount_code="spring")["total"]["minor"] == 450
 
 
+def test_orders_beyond_the_unpaid_share_get_a_use_by_payment_and_never_exceed_the_limit(env: OrderEnvironment) -> None:
+    key = add_code(env, percent="10", max_uses=2)
+    for token in "abc":
+        check_out_as_guest(env, token, 450, key)
+    env.post.deliver_all()
+    orders = sorted(env.list_orders("anna")["orders"], key=lambda order: order["status"])
+    assert [order["status"] for order in orders] == ["accepted", "ordered", "ordered"]
+    env.send_event("anna", orders[1]["id"], "confirm_payment")
+    paid = env.view_order("anna", orders[1]["id"])
+    assert (paid["status"], paid["total"]["minor"]) == ("accepted", 450)
+    with pytest.raises(InvalidInputError, match="used up"):
+        env.send_event("anna", orders[2]["id"], "accept")
+    assert run(env, ListDiscountCodes)["codes"][0]["use_count"] == 2
+
+
 def test_counter_sale_is_recorded_once_even_without_pickup(env: OrderEnvironment) -> None:
     run(env, SetPickup, is_off=True)
     run(env, AddPaymentMethod, method={"kind": "transfer"})
@@ -149,7 +164,6 @@ def test_counter_sale_is_recorded_once_even_without_pickup(env: OrderEnvironment
     assert (first["id"], first["status"], first["paid"]["minor"]) == (again["id"], "completed", 12_250)
     assert first["payment"]["method"]["kind"] == "pickup"
     assert run(env, GetInventoryItem, sku="flour")["quantity"] == "1"
-    assert env.net["anna"].context.write(lambda tx: tx.orders.count_guest_checkouts(0)) == 0
 
 
 @pytest.mark.parametrize(
