@@ -37,6 +37,8 @@ KNOWN_SETTINGS_FILE = "known-settings"
 """Lists the settings of every version that has used a data directory, to tell them from typos after a rollback."""
 MAX_REQUESTS_PER_MINUTE = 1_000_000
 MAX_WORKERS = 64
+DEFAULT_GUEST_CHECKOUTS_PER_HOUR = 2_000
+"""Leaves 500 for the buyers of one mobile network while a household takes all that it can."""
 MAX_GUEST_CHECKOUTS_PER_HOUR = 100_000
 MAX_GUEST_RETENTION_DAYS = 3_650
 _FILE_HEADER = "# coopnode settings. See the configuration reference in the documentation.\n\n"
@@ -91,7 +93,7 @@ class NodeConfig:
         is_live=True,
     )
     guest_checkouts_per_hour: int = SettingSection.GENERAL.define(
-        60,
+        DEFAULT_GUEST_CHECKOUTS_PER_HOUR,
         Message("Guest checkouts per hour"),
         Message("Also limits goal rooms opened by guests; 0 disables both."),
         editor=SettingEditor.TENANT,

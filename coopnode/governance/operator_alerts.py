@@ -11,11 +11,12 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 
 from coopnode.common.i18n import _, format_datetime
-from coopnode.core import fork_report, key_acceptance, sheet_replacement
+from coopnode.core import fork_report, key_acceptance, refusals, sheet_replacement
 from coopnode.core.consensus import block_dates, chain_forks
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.statement_rules import list_withdrawals
 from coopnode.core.publisher import HaltReason
+from coopnode.core.refusals import RefusalKind
 from coopnode.core.trading_names import SHORT_ID_LENGTH
 from coopnode.governance.labels import describe_effect, format_duration
 from coopnode.governance.rpc_schemas import OperatorAlert
@@ -66,6 +67,7 @@ def get_alerts(tx: Transaction, context: NodeContext, *, is_public: bool = False
             *_iter_version_alerts(tx, membership.roster),
             *_iter_clock_alerts(tx, context),
             *_iter_membership_alerts(tx, context),
+            *_iter_refusal_alerts(tx, context),
         )
         alerts += (OperatorAlert(text) for text in get_name_warnings(tx, context).values())
     return alerts
@@ -80,6 +82,15 @@ def _iter_key_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operator
     known = context.require_membership().get_identity(context.member_id)
     if is_key_refused(tx, context) and not (known and known.is_frozen):
         yield OperatorAlert(HaltReason.KEY_MISMATCH.description.translate(), code="key_replaced")
+
+
+def _iter_refusal_alerts(tx: Transaction, context: NodeContext) -> Iterator[OperatorAlert]:
+    if refusals.is_recent(tx, context, RefusalKind.VISITORS):
+        text = _("A limit turned buyers away: if they were real, raise “Guest checkouts per hour” in the settings.")
+        yield OperatorAlert(text, code=RefusalKind.VISITORS.value)
+    elif refusals.is_recent(tx, context, RefusalKind.EMAILS):
+        text = _("A limit held back emails: if the buyers were real, raise “Guest checkouts per hour” in the settings.")
+        yield OperatorAlert(text, code=RefusalKind.EMAILS.value)
 
 
 def _iter_fork_alerts(tx: Transaction, context: NodeContext) -> Iterator[OperatorAlert]:

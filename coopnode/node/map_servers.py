@@ -18,6 +18,7 @@ from yarl import URL
 from coopnode import __version__
 from coopnode.catalog.geocoding import DEGREE_E7, FoundPlace
 from coopnode.common.environment import Environment
+from coopnode.common.quotas import ClientUsage, Quota
 from coopnode.p2p.peer_client import read_limited_body
 
 TIMEOUT_S = 3.0
@@ -25,6 +26,7 @@ MAX_RESPONSE_BYTES = 2_000_000
 REQUEST_INTERVAL_MS = 1_000
 """The usage policy of the public Nominatim server allows one request a second."""
 MAX_QUEUE_MS = 3_000
+_QUEUE_QUOTA = Quota(total=1 + MAX_QUEUE_MS // REQUEST_INTERVAL_MS, per_client=1)
 MAX_CACHED_PLACES = 2_000
 CACHE_TTL_MS = 86_400_000
 SOURCE = "© OpenStreetMap contributors"
@@ -80,12 +82,12 @@ class Geocoder:
         self._env = env
         self._cache: OrderedDict[URL, tuple[int, FoundPlace | None]] = OrderedDict()
         self._next_request_ms = 0
-        self._waiting_clients: set[str | None] = set()
+        self._waiting = ClientUsage()
 
     async def search(self, url: URL, client: str | None) -> FoundPlace | None:
         """Return the best result for a URL from `build_search_url`, or None. Raises MapServerError.
 
-        Each `client`, a rate limit key, gets one place in the queue.
+        Each `client`, a rate limit key, gets one place in the queue, and its network a share of them.
         """
         now_ms = self._env.monotonic_ms()
         while self._cache and (len(self._cache) > MAX_CACHED_PLACES or next(iter(self._cache.values()))[0] < now_ms):
@@ -93,10 +95,10 @@ class Geocoder:
         if url in self._cache:
             return self._cache[url][1]
         wait_ms = max(0, self._next_request_ms - now_ms)
-        if wait_ms > MAX_QUEUE_MS or (client is not None and client in self._waiting_clients):
+        if wait_ms > MAX_QUEUE_MS or not self._waiting.has_room(client, _QUEUE_QUOTA):
             raise MapServerError("too many searches are waiting")
         self._next_request_ms = now_ms + wait_ms + REQUEST_INTERVAL_MS
-        self._waiting_clients.add(client)
+        self._waiting.add(client)
         try:
             await asyncio.sleep(wait_ms / 1_000)
             features = msgspec.json.decode(await fetch(url), type=_FeatureCollection).features
@@ -105,7 +107,7 @@ class Geocoder:
             log.warning("The geocoding server failed: %s", reason)
             raise MapServerError(reason) from None
         finally:
-            self._waiting_clients.discard(client)
+            self._waiting.add(client, -1)
         place = _to_place(features[0]) if features else None
         self._cache[url] = self._env.monotonic_ms() + CACHE_TTL_MS, place
         return place

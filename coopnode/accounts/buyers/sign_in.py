@@ -64,7 +64,7 @@ def request_link(tx: Transaction, context: NodeContext, email: str, language: st
         is_allowed = email_quotas.try_reserve(tx, context, EmailPurpose.SIGN_IN, address)
     else:
         is_allowed = len(tx.buyer_users.list_links(address, now_ms - LINK_TTL_MS)) < MAX_VALID_LINKS
-    # A refused request is stored too. Otherwise the site's hourly quota would reveal which limit applied.
+    # A refused request is stored too. Otherwise the time of the response could reveal which limit applied.
     if not is_allowed or len(next_path) > MAX_NEXT_PATH_CHARS:
         next_path = ""
     tx.buyer_users.add_link(SignInLinkRow(link_id, address if is_allowed else "", language, next_path, now_ms))

@@ -8,11 +8,10 @@ import msgspec
 
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
+from coopnode.common.quotas import Quota, RecentUsage
 from coopnode.common.schemas import Json
 from coopnode.p2p.peer_client import fetch_untrusted
-from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.protocol.durations import HOUR_MS, MINUTE_MS
-from coopnode.web.middleware.rate_limit import ClientRateLimiter
 
 UCP_VERSION = "2026-08-25"
 SEARCH, LOOKUP = "dev.ucp.shopping.catalog.search", "dev.ucp.shopping.catalog.lookup"
@@ -65,8 +64,7 @@ class PlatformProfiles:
 
     def __init__(self, env: Environment) -> None:
         self._env = env
-        self._budget = TokenBucket(FETCHES_PER_MINUTE, FETCHES_PER_MINUTE, env.monotonic_ms())
-        self._clients = ClientRateLimiter(CLIENT_FETCHES_PER_MINUTE)
+        self._fetches = RecentUsage(MINUTE_MS)
         self._cache: dict[str, tuple[int, set[str] | str]] = {}
 
     async def negotiate(self, url: str, client: str | None) -> set[str]:
@@ -76,7 +74,7 @@ class PlatformProfiles:
         now_ms = self._env.monotonic_ms()
         expires_at_ms, result = self._cache.get(url, (now_ms, ""))
         if expires_at_ms <= now_ms:
-            if not ((client and self._clients.acquire(client, now_ms).wait_ms) or self._budget.try_consume(now_ms, 1)):
+            if self._fetches.try_acquire(client, Quota(FETCHES_PER_MINUTE, CLIENT_FETCHES_PER_MINUTE), now_ms):
                 result = await _fetch_capabilities(url)
                 self._cache.pop(url, None)
                 self._cache[url] = now_ms + (MINUTE_MS if isinstance(result, str) else HOUR_MS), result

@@ -29,9 +29,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Open a goal room for a guest (a buyer without an account)."""
         body = await parse_json_body(request, OpenRoomRequest)
         catalog.require_coop(node)
-        await limits.check_room_limit(request)
         site_url = catalog.get_site_url(node)
-        room = await node.run_action(lambda tx: operations.create_guest_room(tx, node.context, body, site_url))
+        async with limits.invitations.acquire(request):
+            room = await node.run_action(lambda tx: operations.create_guest_room(tx, node.context, body, site_url))
         return no_store_json_response(room)
 
     async def require_guest(request: web.Request) -> RoomGuestRow:

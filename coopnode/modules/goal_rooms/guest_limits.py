@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-from aiohttp import web
-
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
+from coopnode.common.quotas import Quota
+from coopnode.modules.goal_rooms.tables import RoomGuestRow
+from coopnode.protocol.durations import DAY_MS
 from coopnode.web.middleware.rate_limit import ClientRateLimiter
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.guest_quota import GuestQuota
 
 MAX_ROOM_ACTIONS_PER_MINUTE = 30
 """Limit per guest. This node signs each action and sends it to all participants."""
+INVITATIONS_PER_DAY = Quota(total=150, per_client=20)
+"""New rooms and later invitations. One network's half stays below what a member accepts from this node in a day."""
+FILES_PER_HOUR = Quota(total=60, per_client=10)
 
 
 class GuestRoomLimits:
@@ -20,17 +23,11 @@ class GuestRoomLimits:
 
     def __init__(self, services: WebServices) -> None:
         self._node = node = services.node
-        self._room_quota = GuestQuota(
-            node,
-            lambda tx, since_ms: tx.table(GoalRoomTable).count_guest_rooms(since_ms),
-            Message("Too many requests in the last hour. Try again later."),
-            disabled=Message("Guests cannot start projects on this site. Try another member's site."),
-        )
+        exceeded = Message("Too many requests. Try again later.")
+        disabled = Message("Guests cannot start projects on this site. Try another member's site.")
+        self.invitations = GuestQuota(node, exceeded, disabled=disabled, quota=INVITATIONS_PER_DAY, window_ms=DAY_MS)
+        self.files = GuestQuota(node, exceeded, disabled=disabled, quota=FILES_PER_HOUR)
         self._action_limiter = ClientRateLimiter(MAX_ROOM_ACTIONS_PER_MINUTE)
-
-    async def check_room_limit(self, request: web.Request) -> None:
-        """Count a guest's new goal room or invitation against the hourly quota. Raises NodeError."""
-        await self._room_quota.acquire(request)
 
     def check_action_limit(self, guest: RoomGuestRow) -> None:
         """Count a guest's goal room action. Raises NodeError if the guest has exceeded the per-minute limit."""

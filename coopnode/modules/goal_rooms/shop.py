@@ -7,6 +7,7 @@ pages disclose.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import nullcontext
 
 from aiohttp import web
 from markupsafe import Markup
@@ -81,11 +82,10 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             invitees = forms.parse_invitees(form)
             if not 0 < len(invitees) <= forms.MAX_INITIAL_INVITEES:
                 raise InvalidInputError("Select between 1 and 8 members.")
-            await limits.check_room_limit(request)
-
             fields = {name: form.get(name, "") for name in ("name", "email", "template")}
             new_room = OpenRoomRequest(title=title, invite=tuple(invitees), goal=goal, **fields)
-            result = await node.run_action(lambda tx: operations.create_guest_room(tx, node.context, new_room))
+            async with limits.invitations.acquire(request):
+                result = await node.run_action(lambda tx: operations.create_guest_room(tx, node.context, new_room))
         except NodeError as error:
             return await render_goal_form(request, form, translate_message(error), error.status)
         return mark_no_store(see_other(f"{PATH}/{result.access_token}"))
@@ -139,9 +139,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
         try:
             limits.check_action_limit(guest)
-            if form.get("member", "").strip():  # Inviting a member creates work for their node.
-                await limits.check_room_limit(request)
-            result = await node.run_action(perform)
+            is_invitation = form.get("member", "").strip()  # Inviting a member creates work for their node.
+            async with limits.invitations.acquire(request) if is_invitation else nullcontext():
+                result = await node.run_action(perform)
         except NodeError as error:
             return await render_room(request, guest, form, translate_message(error), error.status)
         tab = forms.get_tab(request)
@@ -155,9 +155,10 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             limits.check_action_limit(guest)
             name, content = await forms.read_upload(request)
             loaded = await node.read(service.require_room, node.context, guest.room_id, guest.seat)
-            if loaded.causal_order.order[0].author[-1]:  # Anyone can open a room as a guest, and files take disk space.
-                await limits.check_room_limit(request)
-            await node.execute(AttachRoomFile(guest.room_id.hex(), name, content, guest.seat))
+            # Anyone can open a room as a guest, and files take disk space.
+            is_guests_room = loaded.causal_order.order[0].author[-1]
+            async with limits.files.acquire(request) if is_guests_room else nullcontext():
+                await node.execute(AttachRoomFile(guest.room_id.hex(), name, content, guest.seat))
         except NodeError as error:
             return await render_room(request, guest, {}, translate_message(error), error.status)
         return mark_no_store(forms.redirect_to_result(_get_room_path(request), "messages"))

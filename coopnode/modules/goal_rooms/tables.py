@@ -245,14 +245,6 @@ class GoalRoomTable(ModuleTable):
             RoomSummaryRow, "SELECT * FROM room_seats WHERE seat <> 0 ORDER BY changed_ms DESC, room, seat"
         )
 
-    def count_guest_rooms(self, since_ms: int) -> int:
-        """Return the number of goal rooms that this node's guests have opened since *since_ms*, even if erased."""
-        return self._get_int(
-            "SELECT count(*) + (SELECT count(*) FROM erased_rooms WHERE guest_opened_ms >= ?)"
-            " FROM room_seats JOIN rooms USING (room) WHERE seat <> 0 AND role = 'buyer' AND received_ms >= ?",
-            (since_ms, since_ms),
-        )
-
     # Offers and files
 
     def add_offer(self, room_id: bytes, key: bytes, offer_id: bytes) -> None:
@@ -328,11 +320,7 @@ class GoalRoomTable(ModuleTable):
 
     def erase_room(self, room_id: bytes) -> None:
         """Delete a room like `delete_room`, and leave a tombstone so that it is never stored again."""
-        self._execute(
-            "INSERT OR IGNORE INTO erased_rooms VALUES (?, (SELECT received_ms FROM room_seats JOIN rooms USING (room)"
-            " WHERE room = ? AND seat <> 0 AND role = 'buyer'))",
-            (room_id, room_id),
-        )
+        self._execute("INSERT OR IGNORE INTO erased_rooms VALUES (?, NULL)", (room_id,))
         self.delete_room(room_id)
         for table in ("room_threads", "room_erasure_requests"):
             self._execute(f"DELETE FROM {table} WHERE room = ?", (room_id,))

@@ -13,17 +13,19 @@ import msgspec
 
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import prepare_listing, prepare_stock
+from coopnode.common.clients import current_client
 from coopnode.common.confusables import clean_name
 from coopnode.common.environment import Environment
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
+from coopnode.common.quotas import Quota, RecentUsage
 from coopnode.common.schemas import MemberId
 from coopnode.modules.partners import parameters
 from coopnode.modules.partners.tables import PartnerSellerRow, PartnerStateRow
 from coopnode.p2p.address_policy import AddressKind, classify_url
 from coopnode.p2p.peer_client import fetch_untrusted
 from coopnode.protocol.catalog import records
-from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.durations import MINUTE_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance.offer_proof import verify_offer_proof
 from coopnode.protocol.governance.state_proofs import verify_state_proof
@@ -31,7 +33,7 @@ from coopnode.protocol.limits import MAX_KEY_BYTES
 
 MAX_RESPONSE_BYTES = 512 * 1024
 REQUESTS_PER_MINUTE = 600
-"""For all buyers together. A search takes up to nine."""
+"""For all buyers together, each of whom gets a share. A search takes up to nine."""
 MAX_SIZE_COST = 16
 """The further requests that an answer of the maximum size counts as, because a padded proof is slow to verify."""
 T = TypeVar("T")
@@ -65,7 +67,7 @@ class PartnerClient:
 
     def __init__(self, coop_id: bytes, env: Environment, *, allows_loopback: bool) -> None:
         self._coop_id, self._env, self._allows_loopback = coop_id, env, allows_loopback
-        self._budget = TokenBucket(REQUESTS_PER_MINUTE, REQUESTS_PER_MINUTE, env.monotonic_ms())
+        self._budget = RecentUsage(MINUTE_MS)
         self._verifying = asyncio.Lock()
 
     async def fetch_state(self, url: str, own_coop_id: bytes, cost: int = 0) -> PartnerStateRow:
@@ -124,7 +126,8 @@ class PartnerClient:
         return data
 
     def _charge(self, cost: int) -> None:
-        if self._budget.try_consume(self._env.monotonic_ms(), cost):
+        quota = Quota(REQUESTS_PER_MINUTE, REQUESTS_PER_MINUTE)
+        if cost and not self._budget.try_acquire(current_client.get(), quota, self._env.monotonic_ms(), cost):
             raise ConnectionError("too many requests")
 
     async def _verify(self, function: Callable[[], T]) -> T:

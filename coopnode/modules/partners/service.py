@@ -151,7 +151,7 @@ class PartnerService(ModuleService[NodeRuntime]):
         now_ms, visitor = self.node.context.env.monotonic_ms(), current_client.get()
         expires_at_ms, offers = self._answers.get((partner.id, partner.urls, query), (now_ms, []))
         if expires_at_ms <= now_ms or any(offer.slot < partner.slot for offer in offers):
-            is_limited = visitor and self._visitors.acquire(f"{visitor} {partner.id}", now_ms).wait_ms
+            is_limited = visitor and self._visitors.acquire(visitor, now_ms, str(partner.id)).wait_ms
             if is_limited or (answer := await self._ask_sites(partner, query)) is None:
                 return None
             offers = answer

@@ -14,7 +14,9 @@ from coopnode.catalog import opening_hours, shipping_terms
 from coopnode.catalog.models import SearchLocation, SearchQuery
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
-from coopnode.common.errors import NodeError
+from coopnode.common.clients import current_client
+from coopnode.common.i18n import Message
+from coopnode.common.quotas import ClientUsage, Quota
 from coopnode.modules.shopping.match_models import LineMatch
 from coopnode.modules.shopping.matching import ShoppingListMatcher
 from coopnode.modules.shopping.models import ShoppingList
@@ -51,7 +53,7 @@ class ShoppingService(ModuleService[NodeRuntime]):
         self._planner = PlannerClient()
         self._solvers: set[PlannerClient] = set()
         self._warmup_task: asyncio.Task[None] | None = None
-        self._queued = 0
+        self._queued, self._solving = ClientUsage(), ClientUsage()
 
     async def match_list(
         self, shopping_list: ShoppingList, query: SearchQuery, *, customer_id: bytes | None = None
@@ -61,22 +63,16 @@ class ShoppingService(ModuleService[NodeRuntime]):
         Raises InvalidInputError if the list is too long and NodeError if too many lists are queued.
         """
         lines = await asyncio.to_thread(shopping_list.parse_lines)
-        if self._queued >= MAX_QUEUED_LISTS:
-            raise NodeError(
-                "Too many shopping lists are being processed. Try again in a moment.", status=503, code="busy"
-            )
-        if self._warmup_task is None or self._warmup_task.done():
-            self._warmup_task = asyncio.create_task(self._planner.warm_up())  # a planning request usually follows
+        busy = Message("Too many shopping lists are being processed. Try again in a moment.")
         matches: list[LineMatch] = []
-        self._queued += 1
-        try:
+        with self._queued.hold(current_client.get(), Quota(MAX_QUEUED_LISTS, MAX_QUEUED_LISTS), busy):
+            if self._warmup_task is None or self._warmup_task.done():
+                self._warmup_task = asyncio.create_task(self._planner.warm_up())  # a planning request usually follows
             for start in range(0, len(lines), _BATCH_SIZE):
                 async with self._reader_slot:
                     matches += await self.node.read(
                         self._match_batch, shopping_list, lines[start : start + _BATCH_SIZE], query, customer_id
                     )
-        finally:
-            self._queued -= 1
         return matches
 
     async def plan_trip(
@@ -116,15 +112,15 @@ class ShoppingService(ModuleService[NodeRuntime]):
 
         Uses a dedicated process so that other plans are not delayed.
         """
-        if len(self._solvers) >= MAX_CONCURRENT_SOLVERS:
-            raise NodeError("Too many routes are being optimized. Try again in a moment.", status=503, code="busy")
-        solver = PlannerClient()
-        self._solvers.add(solver)
-        try:
-            (plan,) = await solver.plan(problem, [PlanRequest(mode, solver_time_ms=1_000 * solver_time_s)])
-        finally:
-            await solver.close()
-            self._solvers.discard(solver)
+        busy = Message("Too many routes are being optimized. Try again in a moment.")
+        with self._solving.hold(current_client.get(), Quota(MAX_CONCURRENT_SOLVERS, 1), busy):
+            solver = PlannerClient()
+            self._solvers.add(solver)
+            try:
+                (plan,) = await solver.plan(problem, [PlanRequest(mode, solver_time_ms=1_000 * solver_time_s)])
+            finally:
+                await solver.close()
+                self._solvers.discard(solver)
         return plan
 
     def _match_batch(

@@ -9,9 +9,12 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
+from coopnode.common.clients import current_client, get_network
+from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.sales.cart.models import ShoppingCart, decode_cart, encode_cart
 from coopnode.storage import Transaction
+from coopnode.storage.tables.large_carts import GROUP_CHARS
 
 MAX_COOKIE_CHARS = 3_900
 """Browsers limit a cookie to 4,096 bytes, including its name."""
@@ -37,8 +40,13 @@ def load_large_cart(tx: Transaction, cookie: str) -> ShoppingCart:
 
 
 def save_large_cart(tx: Transaction, context: NodeContext, cart: ShoppingCart, token: str, *, is_guest: bool) -> str:
-    """Store a cart's items under *token*, or under a new one if it is "", and return the cookie's value."""
-    token = token or context.env.random_bytes(_TOKEN_BYTES).hex()
+    """Store a cart's items under *token*, or under a new one if it is unknown, and return the cookie's value.
+
+    A token begins with a short hash of the visitor's network, so that a flood displaces only that network's carts.
+    """
+    if tx.large_carts.get(token) is None:
+        network = keystore.derive_secret(context.keys, f"cart network {get_network(current_client.get())}")
+        token = network[:GROUP_CHARS] + context.env.random_bytes(_TOKEN_BYTES).hex()[GROUP_CHARS:]
     items = encode_cart(
         ShoppingCart(cart.items, cart.shipping_methods, referrals=cart.referrals, discount_keys=cart.discount_keys)
     )

@@ -2,28 +2,31 @@
 
 Such an email leaves the node only with a reservation. A form makes one in advance, so that it can show an error.
 Otherwise it is made on sending, and an email over a quota waits. Each purpose has its own quotas, so that a flood of
-one kind stops no other. Addresses and senders are stored only as keyed hashes.
+one kind stops no other, and each sender gets only a share of them; see `common.quotas`. Addresses and senders are
+stored only as keyed hashes.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from enum import StrEnum
 from functools import partial
 from typing import NamedTuple
 
-from coopnode.common.clients import current_client
+from coopnode.common.clients import NAMED, Party, current_client, list_parties, pseudonymize
+from coopnode.common.config import DEFAULT_GUEST_CHECKOUTS_PER_HOUR
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.core import keystore
+from coopnode.common.quotas import Quota
+from coopnode.core import keystore, refusals
 from coopnode.core.context import NodeContext
+from coopnode.core.refusals import RefusalKind
 from coopnode.protocol.durations import DAY_MS, HOUR_MS
 from coopnode.storage import Transaction
 
 KEY_BYTES = 16
 MAX_REPEATS_PER_HOUR = 5
 _REPEAT = "repeat"
-BASE_CHECKOUTS_PER_HOUR = 60
-"""The quotas per sender and site grow in proportion if `guest_checkouts_per_hour` is higher than this."""
 
 
 class EmailPurpose(StrEnum):
@@ -42,24 +45,24 @@ class EmailPurpose(StrEnum):
 
 
 class EmailQuota(NamedTuple):
-    """Numbers of emails: per day to one recipient, and per `window_ms` to all."""
+    """Numbers of emails, in total and from one sender: per day to one recipient, and per `window_ms` to all."""
 
-    per_recipient_and_sender: int
-    per_recipient: int
-    per_sender: int
-    per_site: int
+    recipient: Quota
+    site: Quota
+    """Grows in proportion if `guest_checkouts_per_hour` is higher than its default."""
     window_ms: int = HOUR_MS
 
 
 QUOTAS = {
-    EmailPurpose.ORDER: EmailQuota(3, 12, 30, 120),  # more than the site takes checkouts
-    EmailPurpose.PAYMENT: EmailQuota(5, 12, 60, 300),
-    EmailPurpose.BILLING: EmailQuota(40, 200, 120, 600),
-    EmailPurpose.WITHDRAWAL: EmailQuota(7, 12, 20, 120),
-    EmailPurpose.WITHDRAWAL_LINK: EmailQuota(5, 5, 20, 60),
-    EmailPurpose.SIGN_IN: EmailQuota(3, 3, 30, 60),
-    EmailPurpose.INVITATION: EmailQuota(3, 3, 20, 100, DAY_MS),
-    EmailPurpose.UPDATES: EmailQuota(3, 3, 20, 60),
+    EmailPurpose.ORDER: EmailQuota(Quota(12, 3), Quota(4_000, 200)),  # what guests and accounts can check out together
+    # The sender of these two is a member, through whom all of a shop's orders may come.
+    EmailPurpose.PAYMENT: EmailQuota(Quota(12, 5), Quota(3_000, 1_000)),
+    EmailPurpose.BILLING: EmailQuota(Quota(200, 40), Quota(3_000, 1_000)),
+    EmailPurpose.WITHDRAWAL: EmailQuota(Quota(28, 7), Quota(120, 20)),
+    EmailPurpose.WITHDRAWAL_LINK: EmailQuota(Quota(20, 5), Quota(120, 20)),
+    EmailPurpose.SIGN_IN: EmailQuota(Quota(12, 3), Quota(2_000, 100)),
+    EmailPurpose.INVITATION: EmailQuota(Quota(3, 3), Quota(100, 20), DAY_MS),
+    EmailPurpose.UPDATES: EmailQuota(Quota(12, 3), Quota(200, 20)),
 }
 _UNRELATED_TO_ORDERS = (EmailPurpose.SIGN_IN, EmailPurpose.INVITATION, EmailPurpose.UPDATES)
 """These share one quota per recipient."""
@@ -78,8 +81,9 @@ def hash_address(context: NodeContext, address: str) -> str:
 
 def identify_client(context: NodeContext) -> str:
     """Return the current HTTP client as a sender; "" for this machine, which has no quota of its own."""
-    client = current_client.get()
-    return client and keystore.derive_secret(context.keys, f"email sender {client}")[: 2 * KEY_BYTES]
+    return pseudonymize(
+        current_client.get(), lambda name: keystore.derive_secret(context.keys, f"email sender {name}")[:KEY_BYTES]
+    )
 
 
 def reserve(tx: Transaction, context: NodeContext, purpose: EmailPurpose, address: str, sender: str) -> bool:
@@ -89,9 +93,10 @@ def reserve(tx: Transaction, context: NodeContext, purpose: EmailPurpose, addres
         EmailQuotaError: The sender or the site has sent too many. Nothing is counted.
     """
     table, quota, now_ms = tx.email_subscriptions, QUOTAS[purpose], context.env.now_ms()
-    scale = max(1.0, context.config.guest_checkouts_per_hour / BASE_CHECKOUTS_PER_HOUR)
-    total, by_sender = table.count_reservations([purpose], sender, now_ms - quota.window_ms)
-    if total >= scale * quota.per_site or (sender and by_sender >= scale * quota.per_sender):
+    parties = list_parties(sender)
+    scale = max(1.0, context.config.guest_checkouts_per_hour / DEFAULT_GUEST_CHECKOUTS_PER_HOUR)
+    site_quota = Quota(int(scale * quota.site.total), int(scale * quota.site.per_client))
+    if not _has_room(tx, site_quota, [purpose], parties, now_ms - quota.window_ms):
         message = Message(
             "Too many emails of this kind have been sent. Try again after {time:datetime}.",
             time=now_ms + quota.window_ms,
@@ -99,21 +104,38 @@ def reserve(tx: Transaction, context: NodeContext, purpose: EmailPurpose, addres
         raise EmailQuotaError(message, status=429, code="too_many_emails").for_field("email")
     address_key = hash_address(context, address)
     purposes = _UNRELATED_TO_ORDERS if purpose in _UNRELATED_TO_ORDERS else (purpose,)
-    total, by_sender = table.count_reservations(purposes, sender, now_ms - DAY_MS, address_key)
-    is_limited = total >= quota.per_recipient or by_sender >= quota.per_recipient_and_sender
-    if is_limited or table.is_blocked(address_key, now_ms):
+    parties = parties or (Party(sender, NAMED),)  # For a recipient, this machine is a sender like any other.
+    has_room = _has_room(tx, quota.recipient, purposes, parties, now_ms - DAY_MS, address_key)
+    if not has_room or table.is_blocked(address_key, now_ms):
         return False
     table.add_reservation(purpose, address_key, sender, now_ms)
     return True
 
 
+def _has_room(
+    tx: Transaction,
+    quota: Quota,
+    purposes: Sequence[str],
+    parties: Sequence[Party],
+    since_ms: int,
+    address_key: str = "",
+) -> bool:
+    senders = [party.name for party in parties]
+    total, *counts = tx.email_subscriptions.count_reservations(purposes, senders, since_ms, address_key)
+    return quota.allows(total, zip(parties, counts, strict=True))
+
+
 def try_reserve(
     tx: Transaction, context: NodeContext, purpose: EmailPurpose, address: str, sender: str | None = None
 ) -> bool:
-    """Like `reserve`, but return False for any quota. The default sender is the current client."""
+    """Like `reserve`, but return False for any quota. The default sender is the current client.
+
+    Since the sender sees no error, the owner is told if the site's quota or the sender's share of it was the cause.
+    """
     try:
         return reserve(tx, context, purpose, address, identify_client(context) if sender is None else sender)
     except EmailQuotaError:
+        refusals.record_refusal(tx, context, RefusalKind.EMAILS)
         return False
 
 
@@ -127,7 +149,7 @@ def reserve_repeat(tx: Transaction, context: NodeContext, address: str, content:
     """Count an email to an account's address. Returns False if it has had the same *content* too often this hour."""
     table, address_key, now_ms = tx.email_subscriptions, hash_address(context, address), context.env.now_ms()
     content_key = keystore.derive_secret(context.keys, f"email content {address} {content}")[: 2 * KEY_BYTES]
-    if table.count_reservations([_REPEAT], content_key, now_ms - HOUR_MS, address_key)[1] >= MAX_REPEATS_PER_HOUR:
+    if table.count_reservations([_REPEAT], [content_key], now_ms - HOUR_MS, address_key)[1] >= MAX_REPEATS_PER_HOUR:
         return False
     table.add_reservation(_REPEAT, address_key, content_key, now_ms)
     return True

@@ -94,11 +94,6 @@ class BuyerUserTable(PasskeyTable):
         """Return an address's unused links that were requested since *since_ms*."""
         return self._list(SignInLinkRow, f"{_UNUSED_LINKS} AND email = ? ORDER BY created_at_ms", (since_ms, email))
 
-    def count_link_requests(self, since_ms: int) -> int:
-        """Return how many links were requested since *since_ms*, whether or not they were sent."""
-        sql = "SELECT count(*) FROM buyer_sign_in_links WHERE created_at_ms >= ?"
-        return self._get_int(sql, (since_ms,))
-
     def revoke_links(self, email: str) -> None:
         """Invalidate all links to an address. They still count as requests."""
         self._execute("UPDATE buyer_sign_in_links SET email = '', next_path = '' WHERE email = ?", (email,))

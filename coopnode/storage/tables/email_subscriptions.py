@@ -58,15 +58,20 @@ class EmailSubscriptionTable(Table):
         return self._execute(sql, (job_id, purpose, address_key, job_id)).rowcount > 0
 
     def count_reservations(
-        self, purposes: Sequence[str], sender: str, since_ms: int, address_key: str = ""
-    ) -> tuple[int, int]:
-        """Return the number of emails to an address, or with "" to any: in total, and from *sender*."""
-        total, by_sender = self._execute(
-            "SELECT count(*), count(CASE WHEN sender = ? THEN 1 END) FROM email_reservations"
+        self, purposes: Sequence[str], senders: Sequence[str], since_ms: int, address_key: str = ""
+    ) -> list[int]:
+        """Return the number of emails to an address, or with "" to any: in total, and then from each of *senders*.
+
+        A sender is a path, and includes those below it: "a/b" counts toward "a".
+        """
+        by_sender = ", count(CASE WHEN sender = ? OR sender LIKE ? THEN 1 END)" * len(senders)
+        patterns = [pattern for sender in senders for pattern in (sender, f"{sender}/%")]
+        counts = self._execute(
+            f"SELECT count(*){by_sender} FROM email_reservations"
             f" WHERE purpose IN ({', '.join('?' * len(purposes))}) AND at_ms >= ? AND ? IN ('', address_key)",
-            (sender, *purposes, since_ms, address_key),
+            (*patterns, *purposes, since_ms, address_key),
         ).fetchone()
-        return int(total), int(by_sender)
+        return [int(count) for count in counts]
 
     def block_address(self, address_key: str, until_ms: int) -> None:
         """Stop asking an address for consent, and delete its pending subscriptions."""

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from coopnode.storage.table import Table
 
+GROUP_CHARS = 4
+"""Carts whose tokens share this many first characters form a group."""
+
 
 class LargeCartTable(Table):
     """Access to the `large_carts` table."""
@@ -13,13 +16,14 @@ class LargeCartTable(Table):
         return self._get(str, "SELECT data FROM large_carts WHERE token = ?", (token,))
 
     def save(self, token: str, data: str, now_ms: int, *, is_guest: bool, max_carts: int) -> None:
-        """Insert or replace a cart, and keep only the latest *max_carts* of guests, or of signed-in buyers."""
+        """Insert or replace a cart. Beyond *max_carts* of its kind, the largest group loses its oldest."""
         self._execute("INSERT OR REPLACE INTO large_carts VALUES (?, ?, ?, ?)", (token, int(is_guest), now_ms, data))
-        self._execute(
-            "DELETE FROM large_carts WHERE is_guest = ? AND token NOT IN"
-            " (SELECT token FROM large_carts WHERE is_guest = ? ORDER BY updated_ms DESC, token LIMIT ?)",
-            (int(is_guest), int(is_guest), max_carts),
-        )
+        if self._get_int("SELECT count(*) FROM large_carts WHERE is_guest = ?", (int(is_guest),)) > max_carts:
+            self._execute(
+                "DELETE FROM large_carts WHERE token = (SELECT token FROM large_carts WHERE is_guest = ? ORDER BY"
+                f" count(*) OVER (PARTITION BY substr(token, 1, {GROUP_CHARS})) DESC, updated_ms, token LIMIT 1)",
+                (int(is_guest),),
+            )
 
     def delete(self, token: str) -> None:
         """Delete a cart if it exists."""

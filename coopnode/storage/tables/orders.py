@@ -417,11 +417,6 @@ class OrderTable(Table):
 
     # Guests
 
-    def count_guest_checkouts(self, since_ms: int) -> int:
-        """Return the number of guest checkouts since *since_ms*, without the orders that staff have entered."""
-        sql = "SELECT count(DISTINCT cart_id) FROM orders WHERE side = 'guest' AND contact = '' AND created_at_ms >= ?"
-        return self._get_int(sql, (since_ms,))
-
     def list_guest_checkout_ids(self) -> list[bytes]:
         """Return the IDs of the guest checkouts whose data has not been erased."""
         sql = "SELECT DISTINCT cart_id FROM orders WHERE side = 'guest' AND cart_id IS NOT NULL ORDER BY cart_id"

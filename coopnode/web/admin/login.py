@@ -16,6 +16,7 @@ from coopnode.accounts import passkeys, passwords, totp, users
 from coopnode.accounts.audit import AuditEvent
 from coopnode.accounts.rpc_schemas import AuditChannel, AuditOutcome
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common.clients import is_address
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.permissions import Permission
@@ -235,7 +236,7 @@ class Authenticator:
         async with self._hash_slots:
             password_hash = user.password_hash if user and not user.is_disabled else ""
             is_correct = await asyncio.to_thread(passwords.verify_password, password_hash, form.get("password", ""))
-        method = await self._check_code(user, form.get("code", "")) if user and is_correct else ""
+        method = await self._check_code(user, form.get("code", ""), client) if user and is_correct else ""
         if user is None or not method:
             if user is not None:  # an unknown name is not logged: it may be a password in the wrong field
                 await self._record(request, user, "password", AuditOutcome.FAILED)
@@ -246,7 +247,7 @@ class Authenticator:
             raise _login_error(Message("This shop requires a second factor. Use your passkey."))
         return Authentication(user, method)
 
-    async def _check_code(self, user: UserRow, code: str) -> str:
+    async def _check_code(self, user: UserRow, code: str, client: str | None) -> str:
         """Check the second factor of a user whose password was correct. Returns the method, or "" if it fails."""
         context, now_ms = self._node.context, self._node.context.env.now_ms()
         if user.totp_secret and not code:
@@ -260,11 +261,14 @@ class Authenticator:
                 return "password"
             return "recovery_code" if totp.consume_recovery_code(tx, current, code) else ""
 
-        # Six digits could be guessed from many addresses. Only someone who knows the password can trigger this limit.
-        self._code_throttle.begin_attempt(user.password_hash, now_ms)
+        # Six digits could be guessed from many addresses. Only someone who knows the password can trigger this limit,
+        # and known browsers have their own.
+        is_stranger = client is None or is_address(client)
+        guesser = user.password_hash if is_stranger else f"known {user.password_hash}"
+        self._code_throttle.begin_attempt(guesser, now_ms)
         method = await self._node.write(consume)
         if method:
-            self._code_throttle.record_success(user.password_hash, now_ms)
+            self._code_throttle.record_success(guesser, now_ms)
         return method
 
     async def _record(self, request: web.Request, user: UserRow, method: str, outcome: AuditOutcome) -> None:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import zlib
-from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from hashlib import sha256
@@ -21,7 +20,8 @@ from coopnode.catalog.change_feed import CatalogChangeEvent, CatalogChangeKind
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import ChangeStreamRequest, ListingExportRequest
 from coopnode.catalog.visibility import CatalogVisibility, load_visibility
-from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
+from coopnode.common.quotas import ClientUsage, Quota
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.governance.public_views import PublicGovernanceView
@@ -36,34 +36,11 @@ from coopnode.web.services.container import WebServices
 
 log = logging.getLogger(__name__)
 _ENCODER = msgspec.json.Encoder()
-EXPORT_LIMITS, EVENT_STREAM_LIMITS = (4, 2), (500, 10)
-"""Concurrent streams, as (total, per client)."""
+EXPORT_QUOTA = Quota(total=5, per_client=2)
+EVENT_STREAM_QUOTA = Quota(total=500, per_client=10)
 HEARTBEAT_INTERVAL_S = 20.0
 """Heartbeats keep proxies from closing idle streams."""
-
-
-class StreamLimiter:
-    """Limits concurrent streaming responses, in total and per client."""
-
-    def __init__(self, max_total: int, max_per_client: int) -> None:
-        self._max_total, self._max_per_client = max_total, max_per_client
-        self._active: Counter[str | None] = Counter()
-
-    @contextmanager
-    def acquire(self, request: web.Request) -> Iterator[None]:
-        """Count one open stream for the duration of the block. Raises NodeError if a limit is reached."""
-        client = get_client_key(request)
-        if self._active.total() >= self._max_total or (
-            client is not None and self._active[client] >= self._max_per_client
-        ):
-            raise NodeError("Too many concurrent streams. Try again in a moment.", status=503, code="busy")
-        self._active[client] += 1
-        try:
-            yield
-        finally:
-            self._active[client] -= 1
-            if not self._active[client]:
-                del self._active[client]
+_BUSY = Message("Too many concurrent streams. Try again in a moment.")
 
 
 @contextmanager
@@ -82,7 +59,7 @@ def abort_on_error(request: web.Request) -> Iterator[None]:
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the streaming routes."""
     node = services.node
-    export_limiter, event_limiter = StreamLimiter(*EXPORT_LIMITS), StreamLimiter(*EVENT_STREAM_LIMITS)
+    exports, event_streams = ClientUsage(), ClientUsage()
     read_lock = asyncio.Lock()
 
     async def export_listings(request: web.Request) -> web.StreamResponse:
@@ -102,7 +79,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             lines = _ENCODER.encode_lines(listings)
             return lines if compressor is None else compressor.compress(lines), next_cursor
 
-        with export_limiter.acquire(request):
+        with exports.hold(get_client_key(request), EXPORT_QUOTA, _BUSY):
             await response.prepare(request)
             if request.method == hdrs.METH_HEAD:
                 return response
@@ -128,7 +105,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         response = web.StreamResponse(
             headers={hdrs.CONTENT_TYPE: endpoints.EVENT_STREAM, hdrs.CACHE_CONTROL: "no-store"}
         )
-        with event_limiter.acquire(request):
+        with event_streams.hold(get_client_key(request), EVENT_STREAM_QUOTA, _BUSY):
             shown = await node.read(load_visibility, node.context)  # before the client can see that it is subscribed
             await response.prepare(request)
             if request.method == hdrs.METH_HEAD:

@@ -1,7 +1,7 @@
 """Per-client connection limits and timeouts for stalled connections, which aiohttp lacks.
 
-Once a second, stalled connections and connections over the limit are aborted. The idle connections of the client with
-the most connections go first.
+Once a second, stalled connections and connections over the limit are aborted. The idle connections of the busiest
+client in the busiest network go first.
 
 Clients that connect too often are rejected before anything is read. If they keep trying, they are blocked temporarily.
 """
@@ -19,8 +19,10 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 from msgspec import Struct
 
+from coopnode.common.clients import MAX_TRACKED_CLIENTS
 from coopnode.common.config import NodeConfig, parse_networks
 from coopnode.common.environment import Environment
+from coopnode.common.quotas import ClientUsage
 from coopnode.core.supervision import TaskSupervisor, cancel_tasks, idle
 from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.web.middleware import rate_limit
@@ -97,7 +99,7 @@ class ConnectionLimiter:
             TokenBucket(self.per_minute, self._max_per_client, now_ms), now_ms
         )
         self._rates[client] = rate  # reinsert as most recently used
-        if len(self._rates) > rate_limit.MAX_TRACKED_CLIENTS:
+        if len(self._rates) > MAX_TRACKED_CLIENTS:
             self._rates.popitem(last=False)
         if not rate.bucket.try_consume(now_ms, 1):
             return True
@@ -168,8 +170,12 @@ class ConnectionLimiter:
             # Proxies (client None) serve many users and are exempt.
             while client is not None and len(client_connections) > self._max_per_client:
                 aborted += self._abort_one(client_connections)
-        for _ in range(sum(map(len, by_client.values())) - self.max_total):
-            aborted += self._abort_one(max(by_client.values(), key=len))
+        if (excess := sum(map(len, by_client.values())) - self.max_total) > 0:
+            usage = ClientUsage(progress.client for progress in self._progress.values())
+            for _ in range(excess):
+                busiest = usage.find_busiest()
+                usage.add(busiest, -1)
+                aborted += self._abort_one(by_client[busiest])
         return aborted
 
     def _is_stalled(
@@ -253,7 +259,7 @@ def create_limited_runner(
     return runner
 
 
-@lru_cache(maxsize=rate_limit.MAX_TRACKED_CLIENTS)
+@lru_cache(maxsize=MAX_TRACKED_CLIENTS)
 def _get_client_key(address: str, proxies: rate_limit.Networks) -> str | None:
     """Return the key that identifies a client for connection limits, or None for localhost and trusted proxies."""
     return None if rate_limit.is_trusted_proxy(address, proxies) else rate_limit.address_to_client_key(address)

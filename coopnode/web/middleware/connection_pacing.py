@@ -15,14 +15,9 @@ from collections import OrderedDict
 from collections.abc import Callable
 from contextlib import suppress
 
+from coopnode.common.clients import MAX_TRACKED_CLIENTS
 from coopnode.web.middleware.fair_queue import MAX_QUEUED_PER_CLIENT, PACING_INTERVAL_S, TOO_MANY_REQUESTS_TEXT
-from coopnode.web.middleware.rate_limit import (
-    MAX_TRACKED_CLIENTS,
-    Networks,
-    address_to_client_key,
-    is_trusted_proxy,
-    resolve_forwarded_for,
-)
+from coopnode.web.middleware.rate_limit import Networks, address_to_client_key, is_trusted_proxy, resolve_forwarded_for
 
 BURST_CONNECTIONS = 8
 """Connections per client that are served without delay. A browser opens six at once."""

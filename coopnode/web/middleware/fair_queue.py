@@ -1,8 +1,8 @@
 """Per-client fair queuing, so that a burst of requests delays only the client that sent it.
 
 Each client may run a few requests at once, and the rest are queued. If its queue is long, its requests start a few
-milliseconds apart. Searches also share a global concurrency limit, which is divided fairly among clients. Nothing is
-rejected under light load.
+milliseconds apart. Searches also share a global concurrency limit, which is divided fairly among networks. Nothing
+is rejected under light load.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 from msgspec import Struct
 
+from coopnode.common.clients import get_network
 from coopnode.common.errors import NodeError
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.request_limiter import MAX_CONCURRENT_REQUESTS, PeerRequestLimiter, QueueFullError
@@ -151,7 +152,7 @@ def release_slot(request: web.Request) -> None:
 
 
 def create_search_limit_middleware(node: NodeRuntime) -> Middleware:
-    """Return middleware that shares search capacity fairly among clients."""
+    """Return middleware that shares search capacity fairly among networks, and within each among its clients."""
     limiters: list[PeerRequestLimiter[SearchClient]] = []
     search_slots = ClientSlots(SEARCH_SLOTS_PER_CLIENT)
 
@@ -172,7 +173,7 @@ def create_search_limit_middleware(node: NodeRuntime) -> Middleware:
             async with AsyncExitStack() as stack:
                 if client is not None and is_full_replica:
                     await search_slots.acquire(client, stack.enter_context(ExitStack()))
-                await stack.enter_async_context(limiters[0].acquire(SearchClient(client)))
+                await stack.enter_async_context(limiters[0].acquire(SearchClient(get_network(client))))
                 return await _handle_if_connected(request, handler)
         except QueueFullError as error:
             raise NodeError("Search is busy right now. Try again in a few seconds.", status=503, code="busy") from error

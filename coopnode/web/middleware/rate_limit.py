@@ -1,6 +1,6 @@
 """Per-client rate limiting with token buckets.
 
-A client is an IPv4 address or an IPv6 /64, which is typically one household. Localhost is never limited, which covers
+A client is an IPv4 address or an IPv6 /64; see `common.clients`. Localhost is never limited, which covers
 the operator's scripts and a local proxy that sends no X-Forwarded-For. That header is honored only from trusted
 proxies, and never inside a tunnel. Each tunnel that arrives through a circuit relay counts as a separate client.
 """
@@ -14,6 +14,7 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_add
 from aiohttp import web
 from msgspec import Struct
 
+from coopnode.common.clients import CLIENT, MAX_TRACKED_CLIENTS, Party, list_parties
 from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.protocol.durations import MINUTE_MS
 
@@ -24,8 +25,6 @@ IS_TUNNEL_KEY = web.AppKey("is_tunnel", bool)
 """Set on the application behind the HTTP tunnel, where no proxy can have added a header."""
 RELAY_CLIENT_PREFIX = "relay:"
 """Followed by the tunnel's handshake hash, this stands in for the unknown address of a relayed client."""
-MAX_TRACKED_CLIENTS = 10_000
-"""Beyond this many buckets, the least recently used one is dropped."""
 MAX_ADDRESS_CHARS = 64
 """Longer values are not IP addresses and would only fill the caches."""
 MAX_FAST_REJECTIONS = 10
@@ -55,30 +54,46 @@ class RateLimitStatus(Struct, frozen=True):
 
 
 class ClientRateLimiter:
-    """One token bucket per client."""
+    """One token bucket per client, and a larger one for each network around it.
+
+    Beyond *max_clients* buckets, the least recently used one is dropped.
+    """
 
     def __init__(self, per_minute: int, max_clients: int = MAX_TRACKED_CLIENTS) -> None:
         self._per_minute = per_minute
         self._max_clients = max_clients
-        self._buckets: OrderedDict[str, TokenBucket] = OrderedDict()
-        self._rejections: dict[str, int] = {}
+        self._buckets: OrderedDict[tuple[str, str], TokenBucket] = OrderedDict()
+        self._rejections: dict[tuple[str, str], int] = {}
 
-    def acquire(self, client: str, now_ms: int) -> RateLimitStatus:
-        """Count one request and return the client's remaining quota. `now_ms` must come from a monotonic clock."""
-        bucket = self._buckets.pop(client, None) or TokenBucket(self._per_minute, self._per_minute, now_ms)
-        self._buckets[client] = bucket  # reinsert as most recently used
+    def acquire(self, client: str, now_ms: int, scope: str = "") -> RateLimitStatus:
+        """Count one request and return the client's remaining quota. Each *scope* has its own buckets.
+
+        `now_ms` must come from a monotonic clock.
+        """
+        parties = list_parties(client) or (Party(client, CLIENT),)
+        buckets = [self._get_bucket(party, scope, now_ms) for party in parties]
+        wait_ms = max(bucket.get_wait_ms(now_ms, 1) for bucket in buckets)
+        if not wait_ms:  # a rejected request must cost the client's neighbors nothing
+            for bucket in buckets:
+                bucket.force_consume(now_ms, 1)
+        reset_ms = buckets[-1].get_wait_ms(now_ms, self._per_minute)
+        remaining = 0 if wait_ms else max(0, self._per_minute - -(-reset_ms * self._per_minute // MINUTE_MS))
+        key = client, scope
+        if wait_ms:
+            self._rejections[key] = self._rejections.get(key, 0) + 1
+        elif 2 * remaining >= self._per_minute:
+            self._rejections.pop(key, None)
+        return RateLimitStatus(
+            self._per_minute, remaining, reset_ms, wait_ms, self._rejections.get(key, 0) > MAX_FAST_REJECTIONS
+        )
+
+    def _get_bucket(self, party: Party, scope: str, now_ms: int) -> TokenBucket:
+        key, rate = (party.name, scope), party.level.client_count * self._per_minute
+        bucket = self._buckets.pop(key, None) or TokenBucket(rate, rate, now_ms)
+        self._buckets[key] = bucket  # reinsert as most recently used
         if len(self._buckets) > self._max_clients:
             self._rejections.pop(self._buckets.popitem(last=False)[0], None)
-        wait_ms = bucket.try_consume(now_ms, 1)
-        reset_ms = bucket.get_wait_ms(now_ms, self._per_minute)
-        remaining = max(0, self._per_minute - -(-reset_ms * self._per_minute // MINUTE_MS))
-        if wait_ms:
-            self._rejections[client] = self._rejections.get(client, 0) + 1
-        elif 2 * remaining >= self._per_minute:
-            self._rejections.pop(client, None)
-        return RateLimitStatus(
-            self._per_minute, remaining, reset_ms, wait_ms, self._rejections.get(client, 0) > MAX_FAST_REJECTIONS
-        )
+        return bucket
 
 
 def get_client_key(request: web.Request) -> str | None:

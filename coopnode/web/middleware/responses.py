@@ -124,11 +124,11 @@ def create_rate_limit_middleware(node: NodeRuntime) -> Middleware:
         current_client.set(client or "")
         if client is None or not node.context.config.requests_per_minute:
             return await handler(request)
-        if ADMIN_API_PATH in request.path:  # also a tenant's. Shoppers on a till's network must not use up its quota.
-            client += " admin"
+        # Also a tenant's. Shoppers on a till's network must not use up its quota.
+        scope = "admin" if ADMIN_API_PATH in request.path else ""
         is_forwarded = request.app.get(IS_TUNNEL_KEY) and request.path in (SEARCH_PATH, LISTINGS_PATH)
         quota = get_limiter(FORWARDED_QUERY_FACTOR if is_forwarded else 1).acquire(
-            client, node.context.env.monotonic_ms()
+            client, node.context.env.monotonic_ms(), scope
         )
         if quota.wait_ms:
             if quota.is_persistent:  # a 429 costs almost as much as a small response, so slow down persistent clients

@@ -13,6 +13,7 @@ from asyncio import sslproto
 from collections.abc import Callable
 from contextlib import suppress
 
+from coopnode.common.quotas import ClientUsage
 from coopnode.web.middleware.rate_limit import address_to_client_key
 
 HANDSHAKE_TIMEOUT_S = 10.0
@@ -27,8 +28,8 @@ READ_BUFFER_BYTES = 32 * 1024
 class TlsAcceptor:
     """Performs the handshakes of accepted connections and passes them to the protocols from `protocol_factory`.
 
-    Beyond `max_pending` handshakes, the client with the most loses its oldest. While `get_context` returns None,
-    connections are closed.
+    Beyond `max_pending` handshakes, the busiest client of the busiest network loses its oldest. While `get_context`
+    returns None, connections are closed.
     """
 
     def __init__(
@@ -43,6 +44,7 @@ class TlsAcceptor:
         self._max_pending = max_pending
         self._pending: dict[str | None, list[socket.socket]] = {}
         """Each client's connections that are in a handshake, oldest first."""
+        self._usage = ClientUsage()
         self._tasks: set[asyncio.Task[None]] = set()
 
     def intercept(self, connection: socket.socket, address: str) -> bool:
@@ -53,11 +55,12 @@ class TlsAcceptor:
             return True
         client = address_to_client_key(address)
         self._pending.setdefault(client, []).append(connection)
+        self._usage.add(client)
         task = asyncio.create_task(self._shake_hands(client, connection, context), name="tls-handshake")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
-        if sum(map(len, self._pending.values())) > self._max_pending:
-            self._abort_oldest(max(self._pending, key=lambda client: len(self._pending[client])))
+        if self._usage.total > self._max_pending:
+            self._abort_oldest(self._usage.find_busiest())
         return True
 
     async def flush(self) -> None:
@@ -92,5 +95,6 @@ class TlsAcceptor:
     def _remove(self, client: str | None, connection: socket.socket) -> None:
         if connection in self._pending.get(client, ()):
             self._pending[client].remove(connection)
+            self._usage.add(client, -1)
             if not self._pending[client]:
                 del self._pending[client]

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, nullcontext
 from dataclasses import replace
 from typing import Any
 
@@ -49,12 +50,11 @@ class CheckoutService:
     def __init__(self, node: NodeRuntime) -> None:
         self._node = node
         self._code_limiter, self._code_lock = ClientRateLimiter(MAX_CODES_PER_MINUTE), asyncio.Lock()
-        self._checkout_quota = GuestQuota(
-            node,
-            lambda tx, since_ms: tx.orders.count_guest_checkouts(since_ms),
-            Message("Too many orders were placed in the last hour. Try again later. Your cart has been kept."),
-            disabled=Message("This site does not accept guest orders. Try another member's site."),
-        )
+        exceeded = Message("Too many orders were placed in the last hour. Try again later. Your cart has been kept.")
+        disabled = Message("This site does not accept guest orders. Try another member's site.")
+        self._guest_quota = GuestQuota(node, exceeded, disabled=disabled)
+        self._account_quota = GuestQuota(node, exceeded, disabled=disabled)
+        """For buyers who are signed in, so that no anonymous visitor can turn them away."""
 
     @property
     def accepts_guests(self) -> bool:
@@ -137,16 +137,28 @@ class CheckoutService:
                 verified_email=verified_email,
             )
 
-        if not await node.read(lambda tx: tx.orders.list_by_cart(checkout.hash_access_token(access_token))):
-            await self.run_checkout(request, access_token, place, is_guest=seat == buyer_automation.GUEST_SEAT)
+        if await node.read(lambda tx: tx.orders.list_by_cart(checkout.hash_access_token(access_token))):
+            return
+        if seat != buyer_automation.GUEST_SEAT:
+            await self._run_checkout(access_token, place, nullcontext())
+            return
+        quota = self._account_quota if verified_email else self._guest_quota
+        # Otherwise one checkout could bring a seller twenty orders for the price of one.
+        orders_per_seller = max(Counter(order.seller for order in seller_orders).values(), default=1)
+        await self._run_checkout(access_token, place, quota.acquire(request, orders_per_seller))
 
-    async def run_checkout(
-        self, request: web.Request, access_token: str, place: Callable[[Transaction], object], *, is_guest: bool = True
+    async def run_account_checkout(
+        self, request: web.Request, access_token: str, place: Callable[[Transaction], object]
     ) -> None:
-        """Run *place* within the guest limits. If it returns a true value, wait briefly for the sellers."""
-        if is_guest:
-            await self._checkout_quota.acquire(request)
-        if await self._node.run_action(place):
+        """Run *place* within the limits for buyers' accounts. If it returns a true value, wait for the sellers."""
+        await self._run_checkout(access_token, place, self._account_quota.acquire(request))
+
+    async def _run_checkout(
+        self, access_token: str, place: Callable[[Transaction], object], quota: AbstractAsyncContextManager[None]
+    ) -> None:
+        async with quota:
+            is_placed = await self._node.run_action(place)
+        if is_placed:
             await _wait_while(self._node, lambda tx: _is_response_expected(tx, access_token))
 
 

@@ -1,60 +1,77 @@
-"""Hourly limits on what anonymous visitors can start. Each feature has its own, so abusing one closes no other."""
+"""Limits on what visitors can start. Each feature has its own, so abusing one closes no other."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 
 from aiohttp import web
 
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
+from coopnode.common.quotas import Quota, RecentUsage
+from coopnode.core import refusals
+from coopnode.core.refusals import RefusalKind
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.durations import HOUR_MS
-from coopnode.storage import Transaction
-from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
+from coopnode.web.middleware.rate_limit import get_client_key
 
-MAX_PER_CLIENT = 10
-MAX_PER_CLIENT_WHEN_BUSY = 2
-"""Applies once half of the node's quota is used, so that a few clients cannot take the rest."""
-_MINUTES_PER_HOUR = 60
-"""Slowing the limiter's clock by this factor turns its per-minute limit into a per-hour limit."""
+MIN_PER_CLIENT = 10
+CLIENTS_PER_QUOTA = 20
+"""One client may use the quota divided by this. It may be a carrier's NAT or a market's Wi-Fi."""
 
 
 class GuestQuota:
-    """The hourly quota of one feature, for each client and, by the setting `guest_checkouts_per_hour`, for the node."""
+    """One feature's quota, which its visitors share. By default it is the setting `guest_checkouts_per_hour`."""
 
     def __init__(
         self,
         node: NodeRuntime,
-        count_since: Callable[[Transaction, int], int],
         exceeded: Message,
         *,
         disabled: Message | None = None,
-        node_limit: int = 0,
+        quota: Quota | None = None,
+        window_ms: int = HOUR_MS,
     ) -> None:
-        """*count_since* returns the uses of the feature since a time in ms. The messages are those of the errors.
+        """The messages are those of the errors.
 
-        A feature that the setting must not turn off has its own *node_limit* instead of a *disabled* message.
+        The setting can lower a feature's own *quota*, and turn it off, only if there is a *disabled* message.
         """
-        self._node_limit = node_limit
         self._node = node
-        self._count_since = count_since
-        self._disabled, self._exceeded = disabled, exceeded
-        self._limiter = ClientRateLimiter(MAX_PER_CLIENT)
+        self._exceeded = exceeded
+        self._disabled = disabled
+        self._own_quota = quota
+        self._usage = RecentUsage(window_ms)
 
-    async def acquire(self, request: web.Request) -> None:
-        """Count one use. Raises NodeError with status 404 if guests are disabled, or 429 if a limit is reached."""
-        context = self._node.context
-        node_limit = self._node_limit or context.config.guest_checkouts_per_hour
-        if not node_limit and self._disabled is not None:
+    @asynccontextmanager
+    async def acquire(self, request: web.Request, amount: int = 1) -> AsyncIterator[None]:
+        """Count a use, and take it back if the block raises an error for the visitor.
+
+        Raises NodeError with status 404 if guests are disabled, or 429 if the visitor's share is used up.
+        """
+        quota, now_ms = self._get_quota(), self._node.context.env.monotonic_ms()
+        if not quota.total and self._disabled is not None:
             raise NodeError(self._disabled, status=404, code="no_guests")
-        used = await self._node.read(self._count_since, context.env.now_ms() - HOUR_MS)
-        if used >= node_limit or not self._admit_client(request, is_busy=2 * used >= node_limit):
+        use = self._usage.try_acquire(get_client_key(request), quota, now_ms, amount)
+        if use is None:
+            if self._own_quota is None:  # otherwise there is no setting for the owner to raise
+                await self._tell_owner()
             raise NodeError(self._exceeded, status=429, code="too_many_orders")
+        try:
+            yield
+        except NodeError:
+            self._usage.refund(use)
+            raise
 
-    def _admit_client(self, request: web.Request, *, is_busy: bool) -> bool:
-        client = get_client_key(request)
-        if client is None:
-            return True
-        status = self._limiter.acquire(client, self._node.context.env.monotonic_ms() // _MINUTES_PER_HOUR)
-        return not status.wait_ms and (not is_busy or MAX_PER_CLIENT - status.remaining <= MAX_PER_CLIENT_WHEN_BUSY)
+    def _get_quota(self) -> Quota:
+        setting = self._node.context.config.guest_checkouts_per_hour
+        if self._own_quota is None:
+            return Quota(setting, max(MIN_PER_CLIENT, setting // CLIENTS_PER_QUOTA))
+        if self._disabled is None:
+            return self._own_quota
+        return self._own_quota._replace(total=min(setting, self._own_quota.total))
+
+    async def _tell_owner(self) -> None:
+        node, kind = self._node, RefusalKind.VISITORS
+        if not await node.read(refusals.is_recent, node.context, kind, refusals.RECORD_INTERVAL_MS):
+            await node.write(refusals.record_refusal, node.context, kind)

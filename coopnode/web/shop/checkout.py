@@ -247,7 +247,7 @@ class _CheckoutPage:
         }
         for extension in state.extensions:
             if place := extension.take_over(review, orders, details):
-                await self._service.run_checkout(request, form["access_token"], place)
+                await self._service.run_account_checkout(request, form["access_token"], place)
                 return
         customer = checkout_form.parse_customer(
             form, state.errors, needs_address=review.needs_address, is_guest=not state.is_member

@@ -9,6 +9,7 @@ from aiohttp import web
 from coopnode.catalog.listing_views import ListingView
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
+from coopnode.common.quotas import Quota
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.moderation import reports
@@ -24,17 +25,15 @@ from coopnode.web.services.container import WebServices
 from coopnode.web.services.guest_quota import GuestQuota
 
 PATH = "/report"
-MAX_REPORTS_PER_HOUR = 200
-"""For the whole site. It is not a setting, because a site that takes no guest orders must still take reports."""
+REPORTS_PER_HOUR = Quota(total=200, per_client=10)
+"""It is not a setting, because a site that takes no guest orders must still take reports."""
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the report routes."""
     node = services.node
     exceeded = Message("Too many requests in the last hour. Try again later.")
-    quota = GuestQuota(
-        node, lambda tx, since_ms: tx.listing_reports.count_since(since_ms), exceeded, node_limit=MAX_REPORTS_PER_HOUR
-    )
+    quota = GuestQuota(node, exceeded, quota=REPORTS_PER_HOUR)
 
     async def find_listing(fields: Form) -> ListingView:
         member_id, sku = parse_member_id(fields.get("member", "")), fields.get("sku", "")
@@ -63,8 +62,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         listing = await find_listing(form)
         try:
             draft = reports.check_draft(_parse_draft(listing, form))
-            await quota.acquire(request)
-            token = await node.write(reports.submit_report, node.context, draft)
+            async with quota.acquire(request):
+                token = await node.write(reports.submit_report, node.context, draft)
         except NodeError as error:
             values = {"listing": listing, "form": form, "errors": {error.field: error.message}}
             return await render(request, "shop/new_report.html", values, error.status)

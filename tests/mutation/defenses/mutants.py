@@ -119,8 +119,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/web/shop/reports.py",
         (
-            "await quota.acquire(request)",
-            "pass",
+            "async with quota.acquire(request):",
+            "if True:",
             "unit/web/test_moderation.py::test_reports_are_validated_limited_and_expire",
         ),
     ),
@@ -492,7 +492,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "unit/p2p/circuits/test_relay_server.py::test_silent_callers_are_bounded_and_never_reach_the_member",
         ),
         (
-            " or not self._has_capacity(reservation, circuit.client)",
+            " or not self._has_capacity(reservation, circuit)",
             "",
             "unit/p2p/circuits/test_relay_server.py::test_circuits_are_limited_per_address_per_reservation_and_in_total",
         ),
@@ -1265,7 +1265,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "unit/web/admin/test_users.py::test_only_the_guesser_is_slowed_down",
         ),
         (
-            "        self._code_throttle.begin_attempt(user.password_hash, now_ms)\n",
+            "        self._code_throttle.begin_attempt(guesser, now_ms)\n",
             "",
             "unit/web/admin/test_users.py::test_codes_cannot_be_guessed_from_many_addresses",
         ),
@@ -1322,7 +1322,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         "coopnode/sales/guests/email_quotas.py",
         (
             "QUOTAS[purpose]",
-            "EmailQuota(99, 99, 99, 99)",
+            "EmailQuota(Quota(999, 99), Quota(999, 99))",
             "unit/web/shop/test_legal_pages.py::test_number_and_email_only_send_the_buyer_a_link",
             "unit/web/shop/test_account.py::test_requests_for_links_are_limited_and_reveal_no_account",
         ),
@@ -1334,13 +1334,13 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/sales/guests/email_quotas.py",
         (
-            "total >= scale * quota.per_site",
-            "False",
+            "if not _has_room(tx, site_quota,",
+            "if False and _has_room(tx, site_quota,",
             "unit/web/test_jobs.py::test_invitations_are_limited_and_stop_no_order_confirmation",
         ),
         (
-            " or by_sender >= quota.per_recipient_and_sender",
-            "",
+            "quota.recipient, purposes, parties,",
+            "quota.recipient, purposes, (),",
             "unit/web/test_jobs.py::test_orders_in_a_buyers_name_lose_no_confirmation",
         ),
     ),
@@ -1536,7 +1536,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/web/middleware/tls_handshakes.py",
         (
-            "max(self._pending, key=lambda client: len(self._pending[client]))",
+            "self._usage.find_busiest()",
             "next(iter(self._pending))",
             "unit/web/middleware/test_tls_handshakes.py::test_stalled_handshakes_displace_only_their_own_client",
         ),
@@ -1714,8 +1714,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "unit/web/middleware/test_connection_limits.py::test_per_client_limit_closes_idle_connections_first",
         ),
         (
-            "        for _ in range(sum(map(len, by_client.values())) - self.max_total):",
-            "        for _ in range(0):",
+            "for _ in range(excess):",
+            "for _ in range(0):",
             "unit/web/middleware/test_connection_limits.py::test_global_limit_closes_connections_of_largest_client",
         ),
         (
@@ -1766,7 +1766,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "unit/web/middleware/test_rate_limit.py::test_trusted_proxy_header_identifies_the_client",
         ),
         (
-            "self._rejections.get(client, 0) > MAX_FAST_REJECTIONS\n        )",
+            "self._rejections.get(key, 0) > MAX_FAST_REJECTIONS\n        )",
             "False)",
             "unit/web/middleware/test_rate_limit.py::test_persistent_client_stays_flagged_until_quiet",
         ),
@@ -2048,7 +2048,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     ),
     *_in_file(
         "coopnode/modules/assistants/profiles.py",
-        ("self._budget.try_consume(now_ms, 1)", "False", "unit/modules/assistants/test_api.py::test_platform_profiles"),
+        (
+            "if self._fetches.try_acquire(",
+            "if True or self._fetches.try_acquire(",
+            "unit/modules/assistants/test_api.py::test_platform_profiles",
+        ),
     ),
     *_in_file(
         "coopnode/modules/assistants/shop.py",

@@ -16,7 +16,7 @@ from coopnode.core.isolation import MAX_SET_ASIDE_PER_MEMBER, set_aside
 from coopnode.node import job_runner
 from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.node.registry import get_job_kind
-from coopnode.node.rpc_schemas import ListFailedJobs
+from coopnode.node.rpc_schemas import GetStatus, ListFailedJobs
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.sales.guests.emails import QueuedEmail, erase_emails, queue_email
 from coopnode.sales.orders import notifications
@@ -147,6 +147,7 @@ async def test_invitations_are_limited_and_stop_no_order_confirmation(shop: Runn
     for number in range(80):
         await queue(shop, f"{number}@example.com", f"sender {number}")
     assert len(await list_recipients(shop, smtp)) == 100
+    assert [alert.code for alert in (await shop.node.execute(GetStatus())).alerts] == ["emails_held_back"]
     await check_out(shop, "gil@example.org")
     assert (await list_recipients(shop, smtp))[100:] == ["gil@example.org"]
 

@@ -18,8 +18,11 @@ from dataclasses import dataclass
 from functools import partial
 from typing import BinaryIO
 
+from coopnode.common.clients import current_client
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
+from coopnode.common.quotas import ClientUsage, Quota
 from coopnode.modules.shopping.planner.cp_sat import is_solver_available, solve_exactly
 from coopnode.modules.shopping.planner.plan import PurchasePlan
 from coopnode.modules.shopping.planner.problem import InvalidProblemError, PlanningMode, PurchaserProblem
@@ -56,7 +59,7 @@ class PlannerClient:
         self._idle_s = idle_s
         self._process: Process | None = None
         self._lock = asyncio.Lock()
-        self._queued = 0
+        self._queued = ClientUsage()
         self._idle_timer: asyncio.TimerHandle | None = None
 
     async def plan(self, problem: PurchaserProblem, requests: Sequence[PlanRequest]) -> list[PurchasePlan]:
@@ -64,14 +67,10 @@ class PlannerClient:
 
         Raises InvalidProblemError for an inconsistent problem, and NodeError if the queue is full or the process fails.
         """
-        if self._queued >= MAX_QUEUED:
-            raise NodeError("Too many trips are being planned. Try again in a moment.", status=503, code="busy")
-        self._queued += 1
-        try:
+        busy = Message("Too many trips are being planned. Try again in a moment.")
+        with self._queued.hold(current_client.get(), Quota(MAX_QUEUED, MAX_QUEUED), busy):
             async with self._lock:
                 return await self._request_plans(problem, requests)
-        finally:
-            self._queued -= 1
 
     async def warm_up(self) -> None:
         """Start the planner subprocess ahead of an expected request."""

@@ -26,12 +26,7 @@ _SIGNED_OUT = flash("signed_out", "You have signed out.", for_buyers=True)
 def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     """Return the routes for signing in and out."""
     node = auth.node
-    quota = GuestQuota(
-        node,
-        lambda tx, since_ms: tx.buyer_users.count_link_requests(since_ms),
-        Message("Too many requests in the last hour. Try again later."),
-        disabled=_NO_LINKS,
-    )
+    quota = GuestQuota(node, Message("Too many requests in the last hour. Try again later."), disabled=_NO_LINKS)
 
     async def show_form(request: web.Request) -> web.Response:
         """Ask for an email address or a passkey."""
@@ -50,8 +45,9 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     async def request_link(request: web.Request, form: Form) -> web.Response:
         if not auth.can_send_links:
             raise NodeError(_NO_LINKS, status=503, code="no_email")
-        await quota.acquire(request)
-        await node.write(sign_in.request_link, node.context, form.get("email", ""), get_locale(), form.get("next", ""))
+        email, next_path = form.get("email", ""), form.get("next", "")
+        async with quota.acquire(request):
+            await node.write(sign_in.request_link, node.context, email, get_locale(), next_path)
         values = {"minutes": sign_in.LINK_TTL_MINUTES}
         return await auth.render(request, None, "link_sent", lambda *_unused: values, form=form)
 

@@ -12,7 +12,6 @@ from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms import guests, seats
 from coopnode.modules.goal_rooms.rpc_schemas import EraseRoomGuest
-from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.sales.guests.rpc_schemas import EraseGuestData
@@ -117,11 +116,3 @@ def test_guest_rooms_expire_and_members_rooms_do_not(rooms: RoomEnvironment) -> 
     for days, expected in ((29, [3, 3, 3]), (2, [0, 3, 3]), (148, [0, 3, 3]), (2, [0, 0, 3])):
         pass_days(rooms, days)
         assert [len(list_holders(rooms, room)) for room in (closed, idle, own)] == expected
-
-
-def test_erased_room_still_counts_toward_the_hourly_quota(rooms: RoomEnvironment) -> None:
-    rooms.post.execute("bakery", rpc(EraseRoomGuest), room=open_guest_room(rooms)["room"], guest=TYPED[0])
-    counts = [
-        rooms.net[name].context.database.read(lambda tx: tx.table(GoalRoomTable).count_guest_rooms(0)) for name in NAMES
-    ]
-    assert counts == [1, 0, 0]

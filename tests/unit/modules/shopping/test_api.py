@@ -104,9 +104,9 @@ async def test_full_matching_queue_returns_503(
     service = ShoppingService(shop.node)
     async with service._reader_slot:  # blocks all requests
         waiting = [asyncio.create_task(service.match_list(ShoppingList("flour"), SearchQuery())) for _ in range(3)]
-        await wait_until(lambda: service._queued == 3)
+        await wait_until(lambda: service._queued.total == 3)
         last = asyncio.create_task(service.match_list(ShoppingList("flour"), SearchQuery()))
-        await wait_until(lambda: last.done() or service._queued == 4)
+        await wait_until(lambda: last.done() or service._queued.total == 4)
     done = await asyncio.gather(*waiting, last, return_exceptions=True)
     assert [getattr(result, "status", 200) for result in done] == [200, 200, 200, status]
     await service.stop()

@@ -263,7 +263,7 @@ def test_restore_from_backup_does_not_order_twice(site: Site, is_recovered: bool
     post.run_maintenance("bert", "anna")
     assert site.list_sales() == [FIRST, SECOND]
     assert (site.view().history, site.count_checkouts()) == ([("2027-03-29", "ordered")], 2)
-    assert site.company.call(lambda tx, _: tx.orders.count_guest_checkouts(0)) == 2
+    assert site.company.call(lambda tx, _: len(tx.orders.list_guest_checkout_ids())) == 2
 
 
 def test_after_a_restore_an_order_from_the_operator_waits_for_the_buyer(site: Site) -> None:

@@ -186,9 +186,11 @@ async def test_codes_work_only_once(owner: AdminSession, coop: LocalCoop) -> Non
 
 
 async def test_codes_cannot_be_guessed_from_many_addresses(owner: AdminSession) -> None:
-    await enable_totp(owner)
+    known_browser = {"Cookie": (await log_in(owner.node)).headers.getall("Set-Cookie")[1].partition(";")[0]}
+    *_, recovery_codes = await enable_totp(owner)
     responses = [await log_in(owner.node, {"X-Forwarded-For": f"192.0.2.{host}"}, code="x") for host in range(6)]
     assert [response.status for response in responses] == [403] * 5 + [429]
+    assert (await log_in(owner.node, known_browser, code=recovery_codes[0])).status == 303
 
 
 async def test_login_link_resets_lost_credentials(owner: AdminSession) -> None:

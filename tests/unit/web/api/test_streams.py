@@ -7,20 +7,15 @@ import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any, cast
+from typing import Any
 
 import aiohttp
 import msgspec
 import pytest
-from aiohttp import web
-from multidict import CIMultiDict
 
 from coopnode.catalog.schemas import ChangeEventSchema, ListingSchema
-from coopnode.common.errors import NodeError
 from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.inventory.rpc_schemas import RemoveListing, SetStock
-from coopnode.web.api import streams
 from tests.support.rpc import rpc
 from tests.unit.web.harness import (
     LocalCoop,
@@ -152,19 +147,3 @@ async def test_new_block_announces_the_polls_it_opens(tmp_path: Path) -> None:
     assert vote == ChangeEventSchema(kind="poll", proposal=poll["id"], title="Van")
     assert (block.kind, block.block) == ("block", 1)
     coop.close()
-
-
-def test_stream_slots_are_limited_per_client_and_in_total() -> None:
-    slots = streams.StreamLimiter(3, 2)
-
-    def request_from(address: str) -> web.Request:
-        return cast(web.Request, SimpleNamespace(remote=address, headers=CIMultiDict(), app={}))
-
-    first, other = request_from("192.0.2.1"), request_from("192.0.2.2")
-    with slots.acquire(first), slots.acquire(first):
-        with pytest.raises(NodeError), slots.acquire(first):
-            pass
-        with slots.acquire(other), pytest.raises(NodeError), slots.acquire(request_from("192.0.2.3")):
-            pass
-    with slots.acquire(first), slots.acquire(first), slots.acquire(other):
-        pass

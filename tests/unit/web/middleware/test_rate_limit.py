@@ -33,6 +33,13 @@ def test_burst_is_allowed_then_refills_over_time() -> None:
     assert limiter.acquire("a", 1_000).wait_ms > 0
 
 
+def test_household_counts_as_four_clients_and_its_rejections_cost_the_neighbors_nothing() -> None:
+    limiter = ClientRateLimiter(per_minute=10)
+    results = [limiter.acquire(f"2001:0db8:0001:01{subnet:02x}", 0) for subnet in range(256)]
+    assert sum(not result.wait_ms for result in results) == 40
+    assert not limiter.acquire("2001:0db8:0001:0200", 0).wait_ms
+
+
 def test_clients_are_independent_and_evicted_lru() -> None:
     limiter = ClientRateLimiter(per_minute=2, max_clients=2)
     for client in ("a", "a", "a", "b"):

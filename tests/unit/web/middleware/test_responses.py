@@ -140,7 +140,7 @@ async def test_unacceptable_media_type_returns_406(node: RunningNode, accept: st
 async def test_client_over_rate_limit_gets_429(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(rate_limit, "TokenBucket", lambda _, __, now_ms: TokenBucket(1, 2, now_ms))
     for path in ("/api/v1/status", "/"):
-        headers = {"X-Forwarded-For": f"192.0.2.{len(path)}"}
+        headers = {"X-Forwarded-For": f"192.{len(path)}.2.1"}
         responses = [await node.get(path, headers=headers) for _ in range(3)]
         assert [response.status for response in responses] == [200, 200, 429]
         assert int(responses[-1].headers["Retry-After"]) > 0

@@ -161,7 +161,8 @@ async def test_cross_origin_cart_and_checkout_posts_are_rejected(
 async def test_orders_are_rate_limited_per_client(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(guest_quota, "get_client_key", lambda _: "192.0.2.1")
     guest, members = GuestBrowser(shop), await member_ids(shop)
-    for _ in range(guest_quota.MAX_PER_CLIENT):
+    shop.node.context.config = replace(shop.node.context.config, guest_checkouts_per_hour=60)
+    for _ in range(guest_quota.MIN_PER_CLIENT):
         await guest.buy((members[HARDWARE], "soap", 1))
     await guest.add_to_cart((members[HARDWARE], "soap", 1))
     assert "Try again later" in parse_page(await guest.check_out(), 429).text
@@ -180,8 +181,8 @@ async def test_abuse_of_goal_rooms_closes_neither_checkout_nor_rooms(
         monkeypatch.setattr(guest_quota, "get_client_key", lambda _: client)
         return (await guest.post("/goal", {"goal": "Spam", "name": "M", "invite": members[HARDWARE]})).status
 
-    assert [await open_room("192.0.2.1") for _ in range(5)] == [303] * 4 + [429], "one client gets half of the quota"
-    assert [await open_room(f"192.0.2.{number}") for number in range(2, 7)] == [303] * 4 + [429]
+    assert [await open_room("192.0.2.1") for _ in range(5)] == [303] * 2 + [429] * 3, "one client gets a quarter"
+    assert [await open_room(f"{number}.0.2.1") for number in range(11, 18)] == [303] * 6 + [429]
     await guest.add_to_cart((members[HARDWARE], "soap", 1))
     assert (await guest.check_out()).status == 303
 
