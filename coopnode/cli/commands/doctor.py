@@ -53,6 +53,7 @@ def _run_checks(
     """
     from coopnode.common import config as config_module
     from coopnode.common.environment import Environment
+    from coopnode.core.refusals import RefusalKind
     from coopnode.node.connectivity.findings import describe_stopped_cut_off
     from coopnode.node.doctor.data_directory_checks import run_checks
     from coopnode.node.doctor.models import connectivity_result, error_result, liveness_result, note_result, ok_result
@@ -77,7 +78,9 @@ def _run_checks(
             is_disconnected = status.connectivity.members.state == "connecting"
             peer_access = status.connectivity.peer_access
             findings.append(ok_result("node", f"The node is running at {status.runtime.url}."))
-            findings += [error_result("node", alert.text, "") for alert in status.alerts]
+            for alert in status.alerts:
+                is_refusal = alert.code in tuple(RefusalKind)  # a stranger can cause these, so they must not fail
+                findings.append(note_result("node", alert.text) if is_refusal else error_result("node", alert.text, ""))
             findings += [error_result("tasks", text, "") for text in status.runtime.stalled_tasks]
             findings += [note_result("node", text) for text in status.runtime.warnings]
             findings += map(connectivity_result, status.connectivity.findings)
