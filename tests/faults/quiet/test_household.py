@@ -19,6 +19,7 @@ import aiohttp
 import pytest
 
 from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.node.notifications.scheduler import get_due_reminders
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.protocol.crypto.discount_codes import derive_code_key
 from coopnode.sales.discounts.rpc_schemas import ListDiscountCodes, SetDiscountCode
@@ -131,6 +132,8 @@ async def test_owner_is_told_until_they_raise_the_limit(shop: RunningNode) -> No
     assert (await count_statuses(lambda address: check_out(shop, address), 15 * [BUYER]))[429] == 5
     assert (await admin.get("/admin")).text.count(ALERT) == 1
     assert ALERT not in (await shop.get("/")).text
+    notifications = await shop.node.read(get_due_reminders, shop.node.context, shop.url)
+    assert sum(ALERT in notification.subject for notification in notifications) == 1
     shop.node.context.config = replace(shop.node.context.config, guest_checkouts_per_hour=2_000)
     assert (await check_out(shop, BUYER)).status == 200
     assert await list_alerts(shop) == []
