@@ -15,11 +15,13 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Any
 
+import aiohttp
+
 from benchmarks.coop_builder import create_coop
 from benchmarks.propagation import NodeProcess, quantile
 from benchmarks.results import BenchmarkResult
 from coopnode.common.config import update_setting
-from coopnode.common.data_dir import DataDirectory
+from coopnode.common.data_dir import DataDirectory, read_runtime_info
 from coopnode.node.backups.service import INTERVAL_S
 
 ORDERS, SEQUENTIAL_ORDERS, MESSAGES = 2_000, 200, 10_000
@@ -64,7 +66,7 @@ def benchmark_orders(count: int = ORDERS, message_count: int = MESSAGES) -> Iter
 
 
 def benchmark_backup(count: int = 300) -> Iterator[BenchmarkResult]:
-    """Compare two co-ops of four, with and without continuous backup, that take turns to place an order."""
+    """Compare two co-ops of four, with and without continuous backup, that take turns to check out a guest."""
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as base, ExitStack() as stack:
         coops = []
         for holders in (3, 0):
@@ -74,7 +76,9 @@ def benchmark_backup(count: int = 300) -> Iterator[BenchmarkResult]:
             coops.append(_start_nodes(stack, paths))
         memory_mb, cpu_ms = asyncio.run(_compare_coops(coops, count))
     params = {"orders": count}
-    yield BenchmarkResult("CPU time of an order, all four nodes", cpu_ms[0], "ms", cpu_ms[1], "without backup", params)
+    yield BenchmarkResult(
+        "CPU time of a checkout, all four nodes", cpu_ms[0], "ms", cpu_ms[1], "without backup", params
+    )
     yield BenchmarkResult("memory of an idle node", memory_mb[0], "MB", memory_mb[1], "without backup", params)
 
 
@@ -93,18 +97,33 @@ async def _compare_coops(coops: list[list[NodeProcess]], count: int) -> tuple[li
         await seller.call("stock.add", sku="flour", listing=FLOUR_LISTING, quantity_milli=10**12)
         await _wait_for_listing(buyer, seller)
     before = [sum_statistics(members, 14, 15) for members in coops]
-    for _order in range(count):
-        for buyer, seller, *_ in coops:
-            await buyer.call("order.buy", member=seller.member_id, items=[["flour", 2]], price_limit=PRICE_LIMIT)
-            await asyncio.sleep(0.1)
+    async with aiohttp.ClientSession(raise_for_status=True) as client:
+        for _order in range(count):
+            for _, seller, *_ in coops:
+                await _check_out(client, seller)
+                await asyncio.sleep(0.1)
     await asyncio.sleep(INTERVAL_S + 1)
     ticks = [sum_statistics(members, 14, 15) - start for members, start in zip(coops, before, strict=True)]
     for members in coops:
-        assert _query_count(members[0], "SELECT count(*) FROM orders WHERE status = 'accepted'") == count
+        assert _query_count(members[1], "SELECT count(*) FROM orders WHERE status = 'accepted'") == 2 * count
         assert bool((await members[1].call("status"))["backup"]["newest_copy_ms"]) == (members is coops[0])
         for member in members:
             await member.close()
     return memory_mb, [1_000 * total / os.sysconf("SC_CLK_TCK") / count for total in ticks]
+
+
+async def _check_out(client: aiohttp.ClientSession, seller: NodeProcess) -> None:
+    """Order as a guest on the seller's own site, where the answer waits for a holder."""
+    runtime = read_runtime_info(DataDirectory(seller.path))
+    assert runtime is not None
+    order = {
+        "member": seller.member_id,
+        "items": [{"sku": "flour", "quantity": 2}],
+        "max_total": {"minor": 10_000, "currency": "EUR"},
+    }
+    body = {"orders": [order], "customer": {"name": "Guest"}}
+    async with client.post(f"{runtime.url}/api/v1/checkout", json=body) as response:
+        await response.read()
 
 
 def _start_nodes(stack: ExitStack, paths: list[Path]) -> list[NodeProcess]:

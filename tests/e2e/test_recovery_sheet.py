@@ -28,6 +28,7 @@ def test_recovery_key_from_sheet_restores_member(start_shop: Callable[[str], Sho
         anna.rpc("stock.add", sku="1", listing={"title": "Bread"})
         wait_for_sync([anna, *others])
         member = anna.rpc("status")["member"]
+        wait_until(lambda: anna.rpc("status")["backup"]["newest_copy_ms"], "a backup")
         anna.kill()
         shutil.rmtree(anna.home)
 
@@ -37,9 +38,10 @@ def test_recovery_key_from_sheet_restores_member(start_shop: Callable[[str], Sho
         operator.invoke(*INIT, "--name", "Placeholder")
         anna.write_settings(discovery="false")
         invitation = others[0].rpc("coop.invite")["invitation"]
-        result = operator.invoke(
-            "recover", "--from", invitation, "--member", member, "--sheet", str(next_sheet), stdin=f"{key}\n"
-        )
+        recover = "recover", "--from", invitation, "--member", member, "--sheet", str(next_sheet)
+        assert "keep a backup of your whole shop" in operator.run_failing(*recover, stdin=f"{key}\n")
+        result = operator.invoke(*recover, "--without-backup", stdin=f"{key}\n")
+        assert "own site's orders and their invoices" in result.stdout
         assert "Next: `coopnode run`" in result.stdout, result.output
         anna.start()
         wait_until(lambda: anna.rpc("status")["publication"]["state"] == "ready", "the new node to be ready to publish")

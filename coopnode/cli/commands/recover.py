@@ -34,6 +34,10 @@ from coopnode.node.rpc_schemas import CopyShop, DismissOtherCopy, GetStatus, Mer
 CONTINUOUS_BACKUP = "backup"
 _WORKING_SHOP_CODES = ("outdated_copy", "conflicting_orders", "cut_off", "wrong_clock")
 _WAS_IT_YOU = "Was it you who had replaced the key? Then your later orders are added from your backup"
+_NOT_RECOVERED = (
+    "Only your products and your orders with other members come back. Your own site's orders and their invoices, "
+    "images, payment details, settings and users do not."
+)
 _OFFERED_COPY = NodeAccident(
     "outdated_copy",
     Message("That copy may have orders that this shop lacks."),
@@ -48,6 +52,7 @@ class RecoveryOptions(Struct, frozen=True):
     member: str | None
     has_lost_sheet: bool
     sheet: Path | None
+    without_backup: bool
 
 
 class Remedy(Struct, frozen=True):
@@ -74,6 +79,7 @@ class Remedy(Struct, frozen=True):
 )
 @click.option("--member", metavar="NAME", help="Without a backup: recover only this membership and its products.")
 @click.option("--lost-sheet", "has_lost_sheet", is_flag=True, help="Ask the members for a new recovery sheet.")
+@click.option("--without-backup", is_flag=True, help="With --member: go on although the members keep a backup.")
 @sheet_option
 @click.option("--dismiss", is_flag=True, help="Stop reporting another copy's orders and the conflicts with them.")
 @click.option("--yes", is_flag=True, help="Apply the first remedy without asking for confirmation.")
@@ -83,6 +89,7 @@ def recover(
     source: str | None,
     member: str | None,
     has_lost_sheet: bool,
+    without_backup: bool,
     sheet: Path | None,
     dismiss: bool,
     yes: bool,
@@ -94,7 +101,7 @@ def recover(
     deleted. Exits with code 1 if an accident is left unrepaired. On a working shop, --from adds the orders that only
     another copy of it has.
     """
-    options = RecoveryOptions(source, member, has_lost_sheet, sheet)
+    options = RecoveryOptions(source, member, has_lost_sheet, sheet, without_backup)
     if has_lost_sheet and member is None and source is None and state.data_dir.exists():
         if not yes and is_interactive():
             click.confirm("Replace this shop's recovery sheet?", abort=True, err=True)
@@ -196,7 +203,7 @@ def _restore_shop(state: CliContext, options: RecoveryOptions) -> None:
             raise
         output.print_note(str(error))
         click.confirm("Recover only your membership and products, without your site's orders?", abort=True, err=True)
-        _recover_membership(state, options)
+        _recover_membership(state, replace(options, without_backup=True))
 
 
 def _recover_membership(state: CliContext, options: RecoveryOptions) -> None:
@@ -212,7 +219,10 @@ def _recover_membership(state: CliContext, options: RecoveryOptions) -> None:
     check_sheet_path(options.sheet)
     invitation = options.source or _ask("An invitation from another member", "--from")
     member = options.member or _ask("The name of your shop", "--member")
-    recovery_key = None if options.has_lost_sheet else str(click.prompt("Recovery key", hide_input=True, err=True))
+    recovery_key = None if options.has_lost_sheet else backup_commands.prompt_recovery_key()
+    if recovery_key is not None and not options.without_backup and _prefers_backup(invitation, recovery_key):
+        click.get_current_context().invoke(backup_commands.restore, source=invitation)
+        return
     if not state.data_dir.exists():
         create_node(state.data_dir, os.environ.get(PASSPHRASE_ENV_VAR))
     key_passphrase = get_key_passphrase(state.data_dir)
@@ -223,12 +233,30 @@ def _recover_membership(state: CliContext, options: RecoveryOptions) -> None:
     output.exit_if_json(result)
     output.print_line(f"Created new keys for '{result.name}' ({result.member}) of '{result.coop}'.")
     print_recovery_key(result.recovery_key, options.sheet)
+    output.print_line(_NOT_RECOVERED)
     if result.claim is None:
-        output.print_line("The recovery keys on older sheets are no longer valid.")
+        output.print_line("Older sheets no longer recover the membership. Keep the last one: it opens earlier backups.")
         output.print_line("Next: `coopnode run`. The node recovers your catalog from its peers.")
         return
     key_commands.print_rekey_instructions(result.claim)
     output.print_line("Next: `coopnode run`. Once the vote passes, the node recovers your catalog from its peers.")
+
+
+def _prefers_backup(invitation: str, recovery_key: str) -> bool:
+    """Return whether the members keep a backup, and the operator wants it. Without a terminal, raise NodeError."""
+    from coopnode.node.backups.restore import has_backup
+
+    try:
+        if not has_backup(invitation, recovery_key, Environment()):
+            return False
+    except NodeError:  # The recovery says better what is wrong with the key or the invitation.
+        return False
+    if not is_interactive():
+        raise NodeError(
+            "The members keep a backup of your whole shop, and nothing was changed. Restore it with `coopnode restore "
+            "--from INVITATION`, or add --without-backup."
+        )
+    return click.confirm("The members keep a backup of your whole shop. Restore that instead?", True, err=True)
 
 
 def _is_working_member(state: CliContext) -> bool:

@@ -77,7 +77,10 @@ def rehearse_restore(context: NodeContext, request: VerifyRecoverySheet) -> Shee
         snapshot.verify_snapshot(branches[0].data_dir.database)
         return SheetTestResult(branches[0].time_ms, branches[0].order_count, places, reader.downloader.problems)
 
-    if not keystore.is_current_recovery_key(context.keys, keystore.parse_recovery_key(request.recovery_key)):
+    seed = keystore.parse_recovery_key(request.recovery_key)
+    if not keystore.is_current_recovery_key(context.keys, seed) and not keystore.is_pending_recovery_key(
+        context.keys, seed
+    ):
         raise InvalidInputError(
             "This is not your current recovery key. If you cannot find the latest sheet, run `coopnode recover "
             "--lost-sheet`."

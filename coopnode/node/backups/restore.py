@@ -310,6 +310,11 @@ class _SheetRestore:
             last_era = min(max(eras), last_era + MAX_SKIPPED_ERAS)
         seed = self._seeds[0]
         identity = self._identity or branch.keys.identity
+        if identity.current.next_hash != keystore.hash_recovery_key(seed):
+            raise NodeError(
+                "This key opens the backup, but no member's node has confirmed it as your current one. Try again when "
+                "one is running or, if the sheet replaces a lost one, when their vote has ended. Nothing was changed."
+            )
         no_keys = MemberKeys(b"", b"", ())
         keys = keystore.recover_keys(no_keys, identity, self._env.random_bytes, seed, None, last_era=last_era)
         backup_key = derive_encryption_public_key(derive_backup_secret(seed))

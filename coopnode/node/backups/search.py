@@ -320,8 +320,8 @@ def _find_identities(context: NodeContext, recovery_seed: bytes) -> list[MemberI
         return matches
     raise InvalidInputError(
         Message(
-            "This recovery key belongs to no member of '{coop}'. Use your most recent recovery sheet. Nothing was "
-            "changed.",
+            "This recovery key belongs to no member of '{coop}'. Use your most recent recovery sheet. One that "
+            "replaces a lost sheet works once the members' vote has ended. Nothing was changed.",
             coop=membership.roster.name,
         )
     ).for_field("recovery_key")
