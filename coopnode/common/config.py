@@ -23,7 +23,13 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import LANGUAGES, Message, find_zone
 from coopnode.common.logging import LOG_FORMATS, LOG_LEVELS
 from coopnode.common.replica_config import parse_region
-from coopnode.common.setting_definitions import SettingEditor, SettingSection, SettingValue, get_definitions
+from coopnode.common.setting_definitions import (
+    AfterRecovery,
+    SettingEditor,
+    SettingSection,
+    SettingValue,
+    get_definitions,
+)
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
@@ -116,6 +122,7 @@ class NodeConfig:
         Message("Receives your notifications and is the sender of emails to buyers."),
         editor=SettingEditor.TENANT,
         is_live=True,
+        after_recovery=AfterRecovery.CONFIRM,
     )
     smtp_server: str = SettingSection.EMAIL.define(
         "",
@@ -123,9 +130,14 @@ class NodeConfig:
         Message("As host or host:port. The default port is 587."),
         editor=SettingEditor.TENANT,
         is_live=True,
+        after_recovery=AfterRecovery.CONFIRM,
     )
     smtp_user: str = SettingSection.EMAIL.define(
-        "", Message("SMTP user name"), editor=SettingEditor.TENANT, is_live=True
+        "",
+        Message("SMTP user name"),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+        after_recovery=AfterRecovery.CONFIRM,
     )
     smtp_password: str = SettingSection.EMAIL.define(
         "", Message("SMTP password"), editor=SettingEditor.TENANT, is_live=True, is_secret=True
@@ -136,6 +148,7 @@ class NodeConfig:
         Message("Public address"),
         Message("The URL at which buyers and members reach this node, such as https://shop.example."),
         can_lock_out=True,
+        after_recovery=AfterRecovery.CONFIRM,
     )
     host: str = SettingSection.ADDRESS.define(
         "127.0.0.1",
@@ -183,6 +196,7 @@ class NodeConfig:
         Message("Also back up continuously to a bucket: https://KEY:SECRET@host/bucket."),
         is_live=True,
         is_secret=True,
+        after_recovery=AfterRecovery.PAUSE,
     )
     backup_files: bool = SettingSection.BACKUPS.define(
         False,
@@ -198,6 +212,7 @@ class NodeConfig:
         editor=SettingEditor.TERMINAL,
         is_live=True,
         is_secret=True,
+        after_recovery=AfterRecovery.PAUSE,
     )
     backup_interval_hours: int = SettingSection.BACKUPS.define(
         24,
@@ -216,6 +231,7 @@ class NodeConfig:
         Message("An absolute path on another disk, for continuous and scheduled backups."),
         editor=SettingEditor.TERMINAL,
         is_live=True,
+        after_recovery=AfterRecovery.PAUSE,
     )
 
     discovery: bool = SettingSection.NETWORK.define(True, Message("Discover members on the local network"))
@@ -259,6 +275,7 @@ class NodeConfig:
         Message("Trusted proxies"),
         Message("Addresses or networks of remote proxies whose forwarding headers are trusted."),
         can_lock_out=True,
+        after_recovery=AfterRecovery.CONFIRM,
     )
     https_host: str = SettingSection.NETWORK.define(
         "",
@@ -278,6 +295,7 @@ class NodeConfig:
         "https://acme-v02.api.letsencrypt.org/directory",
         Message("ACME directory of the certificate authority"),
         editor=SettingEditor.TERMINAL,
+        after_recovery=AfterRecovery.CONFIRM,
     )
     acme_accepted_terms: str = SettingSection.NETWORK.define(
         "", Message("Accepted terms of the certificate authority"), editor=SettingEditor.TERMINAL
@@ -287,12 +305,14 @@ class NodeConfig:
         Message("Address of hosted sellers"),
         Message("Such as https://*.shops.example. If empty, they are served under /at/."),
         can_lock_out=True,
+        after_recovery=AfterRecovery.CONFIRM,
     )
     hosted_by: str = SettingSection.NETWORK.define(
         "",
         Message("Hosting node"),
         Message("URL of the node that hosts this one, if it cannot be derived from the public address."),
         editor=SettingEditor.TERMINAL,
+        after_recovery=AfterRecovery.CONFIRM,
     )
 
     replica: str = SettingSection.STORAGE.define(
@@ -331,6 +351,7 @@ class NodeConfig:
         Message("If empty, SQLite in the data directory is used."),
         editor=SettingEditor.TERMINAL,
         is_secret=True,
+        after_recovery=AfterRecovery.CONFIRM,
     )
 
     geocoder_url: str = SettingSection.MAPS.define(
@@ -340,11 +361,13 @@ class NodeConfig:
             "Search URL of a Nominatim or Photon server, such as https://nominatim.openstreetmap.org/search. It "
             "receives the place names that buyers enter, but not their IP addresses."
         ),
+        after_recovery=AfterRecovery.PAUSE,
     )
     map_tile_url: str = SettingSection.MAPS.define(
         "",
         Message("Map tile server"),
         Message("URL template of the tiles for street maps. If empty, maps show only markers and distances."),
+        after_recovery=AfterRecovery.PAUSE,
     )
     map_attribution: str = SettingSection.MAPS.define(
         "© OpenStreetMap contributors",
@@ -352,7 +375,10 @@ class NodeConfig:
         Message("Shown below each map, as the license of the tiles requires."),
     )
     routing_server_url: str = SettingSection.MAPS.define(
-        "", Message("Routing server"), Message("URL of an OSRM-compatible server for trip planning.")
+        "",
+        Message("Routing server"),
+        Message("URL of an OSRM-compatible server for trip planning."),
+        after_recovery=AfterRecovery.PAUSE,
     )
 
     workers: int = SettingSection.SYSTEM.define(
@@ -363,6 +389,7 @@ class NodeConfig:
         Message("Networks that may read the metrics"),
         Message("Addresses or networks besides localhost."),
         is_live=True,
+        after_recovery=AfterRecovery.PAUSE,
     )
     log_format: str = SettingSection.SYSTEM.define("text", Message("Log format"), choices=LOG_FORMATS)
     log_level: str = SettingSection.SYSTEM.define("info", Message("Log level"), choices=LOG_LEVELS)

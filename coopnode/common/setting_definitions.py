@@ -44,6 +44,17 @@ class SettingEditor(Enum):
     """Never in the browser, because the setting names a path or decides where the node's data or trust goes."""
 
 
+class AfterRecovery(Enum):
+    """What a recovery does to a setting whose value may be a thief's; see `core.destinations`."""
+
+    TRUST = "trust"
+    """Nothing, because it neither sends anything anywhere nor lets anyone in."""
+    PAUSE = "pause"
+    """The node uses the default until the owner confirms the value."""
+    CONFIRM = "confirm"
+    """The owner must confirm it, but it keeps its value, because the shop needs it to sell or to queue its email."""
+
+
 class SettingDefinition(Struct, frozen=True):
     """Everything about a setting except its current value. Its type is that of `default`."""
 
@@ -58,6 +69,7 @@ class SettingDefinition(Struct, frozen=True):
     """Whether the value must never be displayed or logged."""
     can_lock_out: bool = False
     """Whether a wrong value can make the admin pages unreachable."""
+    after_recovery: AfterRecovery = AfterRecovery.TRUST
     choices: tuple[str, ...] = ()
     bounds: tuple[int, int] | None = None
     """The minimum and maximum of an integer."""

@@ -23,6 +23,8 @@ from coopnode.common.replica_config import ReplicaScope
 from coopnode.core import (
     catalog_history,
     charter_presets,
+    destination_settings,
+    destinations,
     grace_period,
     keystore,
     local_coop_state,
@@ -91,6 +93,8 @@ class NodeContext:
         self.import_draft = ImportDraft(data_dir.path / "import.draft")
         self.keys = keys
         self.config = config
+        self.paused_settings: frozenset[str] = frozenset()
+        """The settings for which `config` has the default until the owner confirms them after a recovery."""
         self.env = env
         self.database = database
         self.member_id = keys.identity.member_id
@@ -125,6 +129,7 @@ class NodeContext:
         self.ingest.membership = local_coop_state.load_membership(tx)
         self._apply_reports(tx)
         self.resolve_scope(tx)
+        destination_settings.apply_config(tx, self, self.config)
 
     def _apply_reports(self, tx: Transaction) -> bool:
         """On a node left behind, stop trusting the members whom the tellers report. Return whether they changed."""
@@ -142,6 +147,7 @@ class NodeContext:
     def _start(self, tx: Transaction) -> None:
         self.ingest.membership = local_coop_state.load_membership(tx)
         self._apply_reports(tx)
+        destination_settings.apply_config(tx, self, self.config)
         self.publisher.start(tx)
         restore_detection.add_sequence_gap(tx, self.publisher.instance)
         self._ingest_own_identity_log(tx)
@@ -686,6 +692,8 @@ class NodeContext:
         self.keys = self.publisher.keys = new_keys
         if is_recovery:
             suspect_threads.start_watch(tx, self.env.now_ms())
+            destinations.start_review(tx, self, self.env)
+            destination_settings.apply_config(tx, self, self.config)
         if self.membership is None:
             return
         result = self.ingest.ingest(tx, ItemKind.IDENTITY, new_keys.identity_log[-1])

@@ -63,6 +63,8 @@ class JobKind(Struct, frozen=True):
     """Whether to keep jobs that are done, without which their keys can be used again."""
     discard: Callable[[Transaction, NodeContext, JobRow], None] | None = None
     """Called before the operator discards a job. Raises NodeError to refuse."""
+    is_paused: Callable[[Transaction, NodeContext, str], bool] | None = None
+    """Whether the jobs for a destination must wait for the owner's confirmation; see `core.destinations`."""
 
 
 def in_transaction(action: Callable[[Transaction, NodeContext, JobRow], None]) -> JobHandler:

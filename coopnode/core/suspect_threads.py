@@ -22,7 +22,12 @@ def start_watch(tx: Transaction, now_ms: int) -> None:
 def record_recovered_message(tx: Transaction, thread_id: bytes, now_ms: int) -> None:
     """Mark a thread in which a message of this member has come back from a peer, if that follows a theft."""
     if now_ms < tx.meta.get_int(_WATCH_UNTIL_KEY):
-        tx.meta.set(_THREAD_PREFIX + thread_id.hex(), b"1")
+        mark(tx, thread_id)
+
+
+def mark(tx: Transaction, thread_id: bytes) -> None:
+    """Mark a thread for review."""
+    tx.meta.set(_THREAD_PREFIX + thread_id.hex(), b"1")
 
 
 def is_suspect(tx: Transaction, thread_id: bytes) -> bool:

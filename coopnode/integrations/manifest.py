@@ -1,5 +1,9 @@
-"""The operations of this package."""
+"""The operations and destinations of this package."""
 
 from coopnode.common.features import Manifest
 
-MANIFEST = Manifest("coopnode.integrations", operations={"webhooks": ["webhook"]})
+MANIFEST = Manifest(
+    "coopnode.integrations",
+    operations={"webhooks": ["webhook"]},
+    providers={"destinations": {"webhooks": "webhooks:list_destinations"}},
+)

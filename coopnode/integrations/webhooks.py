@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import base64
 import fnmatch
+from collections.abc import Iterator
+from functools import partial
 from urllib.parse import urlsplit
 
 from msgspec.structs import replace
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
-from coopnode.core import keystore
+from coopnode.common.i18n import Message
+from coopnode.core import destinations, keystore
 from coopnode.core.context import NodeContext
+from coopnode.core.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.core.rpc import mutation, query
 from coopnode.integrations import rpc_schemas as schemas
 from coopnode.integrations.names import parse_name
@@ -125,6 +129,27 @@ def list_deliveries(
     filters = {"destination": request.name, "status": JobStatus.FAILED if request.only_failed else ""}
     rows = tx.jobs.list_latest(limit, kind=WEBHOOK_JOB, **{name: value for name, value in filters.items() if value})
     return schemas.WebhookDeliveryList([_build_delivery_view(row) for row in rows])
+
+
+def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
+    """Yield the endpoints, which a recovery pauses; see `core.destinations`."""
+    for row in tx.webhooks.list_endpoints():
+        label = Message("Webhook '{name}'", name=row.name)
+        yield Destination(_get_key(row), label, row.url, partial(_delete_endpoint, row.name))
+
+
+def is_unconfirmed(tx: Transaction, name: str) -> bool:
+    """Return whether the endpoint of this name awaits confirmation."""
+    row = tx.webhooks.get_endpoint(name)
+    return row is not None and destinations.is_paused(tx, _get_key(row))
+
+
+def _get_key(row: WebhookEndpointRow) -> DestinationKey:
+    return DestinationKey(f"webhook {row.name}", row.url)
+
+
+def _delete_endpoint(name: str, tx: Transaction, _context: NodeContext) -> None:
+    tx.webhooks.delete_endpoint(name)
 
 
 def _build_delivery_view(job: JobRow) -> schemas.WebhookDeliveryView:

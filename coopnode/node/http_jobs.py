@@ -8,6 +8,7 @@ import aiohttp
 from msgspec.structs import replace
 
 from coopnode.common.i18n import Message
+from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, JobResult
 from coopnode.core.keystore import SecretDecryptionError
@@ -35,6 +36,12 @@ async def _send_webhook(host: NodeHost, job: JobRow) -> JobResult:
     if result.response_status == HTTPStatus.GONE:
         await host.write(_pause_endpoint, endpoint.name)
     return result
+
+
+def _is_unconfirmed(tx: Transaction, _context: NodeContext, name: str) -> bool:
+    from coopnode.integrations import webhooks
+
+    return webhooks.is_unconfirmed(tx, name)
 
 
 def _pause_endpoint(tx: Transaction, name: str) -> None:
@@ -72,4 +79,6 @@ async def post_request(
     return JobResult(cause, next_ms=next_ms, response_status=status), b""
 
 
-JOB_KINDS = (JobKind(WEBHOOK_JOB, Message("Webhook"), _send_webhook, RETRY_DELAYS_S, keeps_log=True),)
+JOB_KINDS = (
+    JobKind(WEBHOOK_JOB, Message("Webhook"), _send_webhook, RETRY_DELAYS_S, keeps_log=True, is_paused=_is_unconfirmed),
+)

@@ -7,12 +7,13 @@ workers, and a job that failed waits for its retry in the database, so neither d
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.isolation import describe_cause, log_failure
 from coopnode.core.jobs import JobKind, JobResult
@@ -90,20 +91,17 @@ class JobRunner:
     async def _work(self, worker: _Worker) -> None:
         kind = await asyncio.to_thread(self._get_kind, worker.kind)
         worker.max_workers, has_worked = kind.max_workers, False
-        while (job := await self._claim_next(worker)) is not None:
+        while (job := await self._claim_next(worker, kind)) is not None:
             await self._record(kind, job, await self._run(kind, job))
             has_worked = True
         if has_worked:  # for a job that was queued after the last read
             self.wake()
 
-    async def _claim_next(self, worker: _Worker) -> JobRow | None:
+    async def _claim_next(self, worker: _Worker, kind: JobKind) -> JobRow | None:
         worker.job_id, worker.slow_at_s = 0, float("inf")
         async with self._claiming:
             running = {other.job_id for other in self._workers.values() if other.job_id}
-            now_ms = self._host.context.env.now_ms()
-            job = await self._host.read(
-                lambda tx: tx.jobs.get_next_due(worker.kind, worker.destination, now_ms, running)
-            )
+            job = await self._host.read(_find_next_job, self._host.context, kind, worker.destination, running)
         if job is not None:
             worker.job_id, worker.slow_at_s = job.job_id, asyncio.get_running_loop().time() + SLOW_JOB_S
         return job
@@ -135,6 +133,14 @@ class JobRunner:
         if (now_ms := self._host.context.env.now_ms()) >= self._next_purge_ms:
             self._next_purge_ms = now_ms + PURGE_INTERVAL_MS
             await self._host.write(_purge_expired, self._host.context.get_confirmed_time_ms())
+
+
+def _find_next_job(
+    tx: Transaction, context: NodeContext, kind: JobKind, destination: str, running: Collection[int]
+) -> JobRow | None:
+    if kind.is_paused is not None and kind.is_paused(tx, context, destination):
+        return None  # The jobs stay due, and lose none of their attempts.
+    return tx.jobs.get_next_due(kind.name, destination, context.env.now_ms(), running)
 
 
 def record_result(tx: Transaction, kind: JobKind, job: JobRow, result: JobResult, now_ms: int) -> None:

@@ -12,6 +12,7 @@ MANIFEST = Manifest(
         "backups.own_backup": ["sheet"],
         "job_operations": ["job"],
         "recovery.diagnosis": ["recover"],
+        "recovery.destination_operations": ["destination"],
     },
     providers={
         "offline_operations": {

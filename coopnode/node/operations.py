@@ -27,6 +27,7 @@ from coopnode.node.backups.status import build_shop_report
 from coopnode.node.connectivity.report import get_stored_report
 from coopnode.node.liveness import report as liveness
 from coopnode.node.liveness.findings import MAX_NAMES
+from coopnode.node.recovery.destinations import REVIEW_ADVICE, diagnose_destinations
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, decode_record
 from coopnode.protocol.governance.state import DORMANT
 from coopnode.storage import Transaction
@@ -68,12 +69,18 @@ def get_status(tx: Transaction, context: NodeContext, request: rpc_schemas.GetSt
             *(f"'{ballot.title}': {ballot.text}" for ballot in list_unconfirmed_ballots(tx, context)),
             *chain(*list_warnings.run(tx)),
             *_list_membership_warnings(tx, context),
+            *_list_recovery_warnings(tx, context),
         ],
         faults=publication_status.list_author_faults(tx, catalog),
         connectivity=get_stored_report(tx, context),
         liveness=liveness.build_report(tx, context, connected=None),
         backup=build_shop_report(tx, context),
     )
+
+
+def _list_recovery_warnings(tx: Transaction, context: NodeContext) -> list[str]:
+    paused = diagnose_destinations(tx, context)
+    return [] if paused is None else [f"{paused.text.translate()} {REVIEW_ADVICE.translate()}"]
 
 
 def _list_membership_warnings(tx: Transaction, context: NodeContext) -> list[str]:

@@ -23,6 +23,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.setting_changes import validate_changes
 from coopnode.common.setting_definitions import SettingEditor, SettingValue
 from coopnode.core.context import NodeContext
+from coopnode.core.destination_settings import apply_config
 from coopnode.node.notifications.channels import parse_smtp_server
 
 log = logging.getLogger(__name__)
@@ -56,7 +57,8 @@ class SettingsService:
     def list_pending(self) -> list[str]:
         """Return the names of the settings that wait for a restart. Raises NodeError if the file is invalid."""
         saved = self.load_saved()
-        return [name for name in SETTINGS if getattr(saved, name) != getattr(self._context.config, name)]
+        changed = (name for name in SETTINGS if getattr(saved, name) != getattr(self._context.config, name))
+        return [name for name in changed if name not in self._context.paused_settings]
 
     def get_lock_reason(self, name: str) -> Message | None:
         """Return why a setting cannot be changed in the browser, or None if it can."""
@@ -97,11 +99,15 @@ class SettingsService:
         """Apply the live settings from the file. Raises NodeError if it is invalid."""
         saved = self.load_saved()
         live = {name: getattr(saved, name) for name, setting in SETTINGS.items() if setting.is_live}
-        config = replace(self._context.config, **live)
-        if config != self._context.config:
-            self._context.config = config
-            for listener in self._listeners:
-                listener.set()
+        previous = self._context.config
+        self._context.database.read(apply_config, self._context, replace(previous, **live))
+        if self._context.config != previous:
+            self.notify_listeners()
+
+    def notify_listeners(self) -> None:
+        """Restart the work that `rerun_on_change` runs."""
+        for listener in self._listeners:
+            listener.set()
 
     async def rerun_on_change(self, work: Callable[[], Awaitable[None]]) -> None:
         """Run `work`, and cancel it and start it again whenever a live setting changes. Never returns."""

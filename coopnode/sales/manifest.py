@@ -19,6 +19,7 @@ MANIFEST = Manifest(
         "taxes.operations": ["tax"],
     },
     admin_api=["discounts.rpc_schemas", "orders.rpc_schemas"],
+    providers={"destinations": {"payments": "payments.destinations:list_destinations"}},
     messages={"orders.handlers": ["order"]},
     maintained_tables=[
         "messages",

@@ -85,6 +85,14 @@ def restore_with_sheet(coop: Coop, member: Machine, group: Iterable[Machine]) ->
         member.cli("restore", "--from", addresses[0])
     else:
         member.cli("restore", "--from", member.uplink.url, "--listen", member.listen_address)
+    confirm_destinations(coop, member)
+
+
+def confirm_destinations(coop: Coop, member: Machine) -> None:
+    """Keep the accounts and addresses that a recovery has paused. No thief in these scenarios plants any."""
+    coop.log(f"{member} confirms what is paused")
+    result = member.try_cli("recover", "--keep", "all", "--json")  # the exit status is 1 if another accident is left
+    assert "unconfirmed_destinations" not in [accident["code"] for accident in json.loads(result.stdout)["accidents"]]
 
 
 def recover(coop: Coop, member: Machine, *options: str) -> None:
@@ -92,7 +100,10 @@ def recover(coop: Coop, member: Machine, *options: str) -> None:
     coop.log(f"{member} runs `recover`")
     result = member.try_cli("recover", "--yes", "--json", *options)
     assert result.stdout, f"{member} cannot recover: {result.stderr}"  # the exit status is 1 if conflicts are left
-    member.recovery_key = json.loads(result.stdout).get("recovery_key") or member.recovery_key
+    outcome = json.loads(result.stdout)
+    member.recovery_key = outcome.get("recovery_key") or member.recovery_key
+    if outcome.get("destinations"):
+        confirm_destinations(coop, member)
 
 
 def dismiss_thief(coop: Coop, member: Machine) -> None:

@@ -29,6 +29,7 @@ MESSAGE_SOURCES = tuple(
     for package in (
         "accounts/rpc_schemas.py",
         "accounts/buyers",
+        "accounts/destinations.py",
         "catalog",
         "common",
         "core",

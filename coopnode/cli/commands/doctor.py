@@ -108,6 +108,8 @@ def _print_findings(findings: list[CheckResult], *, is_healthy: bool, is_disconn
         output.print_line(f"{STATUS_LABELS[finding.status.value]:5}  {finding.message} {finding.advice}".rstrip())
     if not is_healthy:
         output.print_line("Problems found. See the suggested fixes above.")
+    elif any(finding.component == "destinations" for finding in findings):
+        output.print_line("The node works, but its recovery is not finished. Run `coopnode recover`.")
     elif is_disconnected:
         output.print_line("This node is not connected to any other member. Check again once it has run for a minute.")
     elif any(finding.component == "reachability" for finding in findings):

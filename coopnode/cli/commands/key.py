@@ -9,6 +9,7 @@ import click
 import msgspec
 
 from coopnode.cli import output
+from coopnode.cli.commands import recover_destinations
 from coopnode.cli.commands.init import (
     check_sheet_path,
     get_new_passphrase,
@@ -24,11 +25,12 @@ from coopnode.cli.rpc_client import RpcClient
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance.members import rpc_schemas
 from coopnode.node.control_client import SocketRpcClient
+from coopnode.node.recovery.rpc_schemas import ListDestinations
 
 ACCEPTANCE_TIMEOUT_S = 30.0
 _AFTER_RECOVERY = (
     "Keep the previous sheet for 30 days: it opens your earlier backups. If the keys were stolen, check your products, "
-    "stock, payment details and ballots, and change the passwords that this node stores."
+    "stock and ballots, and change the passwords that this node stores."
 )
 
 
@@ -78,12 +80,17 @@ def replace_key(state: CliContext, *, recovery: bool, sheet: Path | None) -> Key
         if result.recovery_key is not None and not output.wants_json():
             print_recovery_key(result.recovery_key, sheet)  # before waiting, which may be interrupted
         key_state = _wait_for_acceptance(client, ACCEPTANCE_TIMEOUT_S if recovery and client.is_running else 0)
+        paused = client.execute(ListDestinations()).destinations
     has_failed = recovery and key_state != "valid"
-    output.exit_if_json({**msgspec.to_builtins(result), "state": key_state}, has_failed=has_failed)
+    output.exit_if_json(
+        {**msgspec.to_builtins(result), "state": key_state, "destinations": paused}, has_failed=has_failed
+    )
     output.print_line(f"New key: {result.key}")
     output.print_line(KEY_STATE_MESSAGES[key_state])
     if recovery:
         output.print_line(_AFTER_RECOVERY)
+    if paused:
+        recover_destinations.review(state.data_dir)
     return KeyReplacement(recovery_key, has_failed)
 
 

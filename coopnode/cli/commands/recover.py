@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from coopnode.cli import output
 from coopnode.cli.commands import backup as backup_commands
 from coopnode.cli.commands import key as key_commands
+from coopnode.cli.commands import recover_destinations
 from coopnode.cli.commands.doctor import CHECK_TIMEOUT_S
 from coopnode.cli.commands.init import check_sheet_path, print_recovery_key, sheet_option, write_recovery_sheet
 from coopnode.cli.context import (
@@ -32,7 +33,7 @@ from coopnode.node.recovery.rpc_schemas import AccidentCode, DiagnoseNode, NodeA
 from coopnode.node.rpc_schemas import CopyShop, DismissOtherCopy, GetStatus, MergeOtherCopy, TakeOverPublishing
 
 CONTINUOUS_BACKUP = "backup"
-_WORKING_SHOP_CODES = ("outdated_copy", "conflicting_orders", "cut_off", "wrong_clock")
+_WORKING_SHOP_CODES = ("outdated_copy", "conflicting_orders", "cut_off", "wrong_clock", "unconfirmed_destinations")
 _WAS_IT_YOU = "Was it you who had replaced the key? Then your later orders are added from your backup"
 _NOT_RECOVERED = (
     "Only your products and your orders with other members come back. Your own site's orders and their invoices, "
@@ -82,6 +83,10 @@ class Remedy(Struct, frozen=True):
 @click.option("--without-backup", is_flag=True, help="With --member: go on although the members keep a backup.")
 @sheet_option
 @click.option("--dismiss", is_flag=True, help="Stop reporting another copy's orders and the conflicts with them.")
+@click.option(
+    "--keep", metavar="ID", multiple=True, help="Confirm a paused address, account or login, or 'all' others."
+)
+@click.option("--remove", metavar="ID", multiple=True, help="Remove a paused address, account or login.")
 @click.option("--yes", is_flag=True, help="Apply the first remedy without asking for confirmation.")
 def recover(
     state: CliContext,
@@ -92,6 +97,8 @@ def recover(
     without_backup: bool,
     sheet: Path | None,
     dismiss: bool,
+    keep: tuple[str, ...],
+    remove: tuple[str, ...],
     yes: bool,
 ) -> None:
     """Find out what has happened to this node, and repair it.
@@ -112,7 +119,9 @@ def recover(
         return
     if dismiss:
         state.execute(DismissOtherCopy())
-    accidents = _diagnose(state)
+    if keep or remove:
+        recover_destinations.apply_options(state, keep, remove)
+    accidents = recover_destinations.review_accidents(state, _diagnose(state), can_ask=not yes)
     if _is_other_copy(source) and all(accident.code in _WORKING_SHOP_CODES for accident in accidents):
         accidents = [_OFFERED_COPY, *(accident for accident in accidents if accident.code != "outdated_copy")]
     if not output.wants_json():

@@ -6,11 +6,15 @@ A token has 256 random bits, so an unsalted SHA-256 hash is enough to make the s
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from functools import partial
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
+from coopnode.common.i18n import Message
 from coopnode.common.permissions import ROLE_PERMISSIONS, Permission, Role
+from coopnode.core import destinations
 from coopnode.core.context import NodeContext
+from coopnode.core.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.core.rpc import mutation, query
 from coopnode.integrations.names import parse_name
 from coopnode.integrations.rpc_schemas import IssuedSecret
@@ -25,7 +29,7 @@ MAX_EXPIRY_DAYS = 3_650
 
 
 def authorize(tx: Transaction, secret: str, scopes: Iterable[Permission], now_ms: int) -> ApiTokenRow:
-    """Return the token with this secret. Raises NodeError: 401 unless it is valid, 403 if it lacks a scope."""
+    """Return the token with this secret. Raises NodeError: 401 if invalid, 403 if paused or lacking a scope."""
     token = tx.api_tokens.get(_hash_secret(secret))
     if token is None:
         raise NodeError(
@@ -35,6 +39,7 @@ def authorize(tx: Transaction, secret: str, scopes: Iterable[Permission], now_ms
         )
     if _is_expired(token, now_ms):
         raise NodeError("The API token has expired. Create a new one.", status=401, code="invalid_token")
+    destinations.require_confirmed(tx, _get_key(token))
     if missing := [scope for scope in scopes if scope not in token.scopes.split()]:
         raise missing_scopes_error(missing)
     return token
@@ -77,6 +82,21 @@ def revoke_token(tx: Transaction, context: NodeContext, request: schemas.RevokeA
     if not tx.api_tokens.delete(request.name):
         raise NotFoundError("There is no API token named '{name}'.", name=truncate_input(request.name))
     return list_tokens(tx, context, schemas.ListApiTokens())
+
+
+def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
+    """Yield the tokens, which a recovery pauses; see `core.destinations`."""
+    for token in tx.api_tokens.list_all():
+        label = Message("API token '{name}'", name=token.name)
+        yield Destination(_get_key(token), label, token.scopes, partial(_delete_token, token.name))
+
+
+def _get_key(token: ApiTokenRow) -> DestinationKey:
+    return DestinationKey("token", token.token_hash.hex())
+
+
+def _delete_token(name: str, tx: Transaction, _context: NodeContext) -> None:
+    tx.api_tokens.delete(name)
 
 
 def _resolve_scopes(request: schemas.AddApiToken) -> list[Permission]:

@@ -26,6 +26,9 @@ MODULE = Module(
     admin_routes={"admin": ["/admin/bank"], "direct_debits.admin": ["/admin/treasury/direct-debit"]},
     menu=[MenuEntry("finance", Message("Bank"), "/admin/bank", "payments:read")],
     hooks={"hooks": ["list_obligations", "list_tasks"]},
-    providers={"restore_checks": {"bank": "recovery:iter_double_counts"}},
+    providers={
+        "destinations": {"direct_debits": "direct_debits.operations:list_destinations"},
+        "restore_checks": {"bank": "recovery:iter_double_counts"},
+    },
     entry_panels=["statement_links"],
 )

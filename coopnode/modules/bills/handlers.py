@@ -12,7 +12,7 @@ from coopnode.protocol.messaging.messages import DirectMessage, get_party_member
 from coopnode.protocol.treasury.bills import BILL, DOCUMENT, FEE, check_message
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.sales.guests.emails import QueuedEmail, queue_email
-from coopnode.sales.invoices.settings import load_invoice_settings
+from coopnode.sales.invoices.settings import load_confirmed_settings
 from coopnode.treasury import reports
 
 MAX_DOCUMENTS_PER_CHARGE = 50
@@ -54,7 +54,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         name, month = CatalogReader(tx, context).get_member_name(record.author), format_month(record.key.month)
         with use_locale(language := context.config.language):
             text = _("{name} sent you a billing document for {month}.", name=name, month=month)
-        address, path = load_invoice_settings(tx).email or None, f"/admin/bills?period={month}"
+        address, path = load_confirmed_settings(tx).email or None, f"/admin/bills?period={month}"
         email = QueuedEmail(address, language, text, text, path, EmailPurpose.BILLING, record.author.hex(), BILL)
         queue_email(tx, context, email, key=f"billing {thread_id.hex()}", thread_id=thread_id)
 

@@ -103,7 +103,7 @@ def _load_issuer(mailbox: MessageBox, key: BillKey) -> tuple[DocumentParty, Bank
         seller = parties.parse_party(journal.issuer, member=context.require_membership().coop_id.hex()[:40])
         holder, iban, bic = ((journal.bank_account or {}).get(name, "") for name in ("name", "iban", "bic"))
     else:
-        own = settings.load_invoice_settings(tx)
+        own = settings.load_confirmed_settings(tx)
         seller = parties.parse_party(asdict(settings.get_issuer(tx, context, own)), member=context.member_id.hex())
         holder, iban, bic = own.account_holder or seller.name, own.iban, own.bic
     return seller, BankAccount(holder, iban, bic, key.reference) if iban else None

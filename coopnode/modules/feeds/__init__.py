@@ -22,5 +22,8 @@ MODULE = Module(
     hooks={
         "hooks": ["deduct_unreported_sales", "find_stock_source", "list_obligations", "list_tasks", "list_warnings"]
     },
-    providers={"service": {"feeds": "service:FeedService"}},
+    providers={
+        "destinations": {"feeds": "destinations:list_destinations"},
+        "service": {"feeds": "service:FeedService"},
+    },
 )

@@ -7,6 +7,7 @@ from dataclasses import replace
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.jobs import JobKind
+from coopnode.modules.feeds.destinations import is_feed_paused
 from coopnode.modules.feeds.service import get_scheduler
 from coopnode.modules.feeds.writeback.service import RETRY_DELAYS_S
 from coopnode.modules.feeds.writeback.tables import WRITEBACK_JOB, FeedSaleStatus, FeedSaleTable
@@ -28,5 +29,6 @@ JOB_KINDS = (
         RETRY_DELAYS_S,
         never_gives_up=True,
         discard=_abandon_sale,
+        is_paused=is_feed_paused,
     ),
 )

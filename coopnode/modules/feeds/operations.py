@@ -16,6 +16,7 @@ from coopnode.core.rpc import mutation, node_operation, query
 from coopnode.inventory.exporters.operations import get_seller_info
 from coopnode.modules.feeds import credentials, models, rpc_schemas, webhooks
 from coopnode.modules.feeds.credentials import FeedSecrets
+from coopnode.modules.feeds.destinations import delete_feed
 from coopnode.modules.feeds.models import FeedConfig, FeedKind, MissingProductPolicy
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger, parse_log_entry
 from coopnode.modules.feeds.tables import FeedRow, FeedTable
@@ -92,8 +93,7 @@ def pause_feed(tx: Transaction, context: NodeContext, request: rpc_schemas.Pause
 def remove_feed(tx: Transaction, context: NodeContext, request: rpc_schemas.RemoveFeed) -> rpc_schemas.FeedView:
     """Remove a feed. Its listings remain as if they had been added manually."""
     feed = _build_feed_view(tx, require_feed(tx, request.name))
-    tx.table(FeedTable).delete(request.name)
-    tx.meta.set(models.CONFIRMED_DOUBTS_PREFIX + request.name, None)
+    delete_feed(request.name, tx, context)
     return feed
 
 

@@ -20,6 +20,7 @@ from msgspec import structs
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
+from coopnode.core import destinations
 from coopnode.core.host import NodeHost
 from coopnode.core.supervision import contain_errors, idle
 from coopnode.inventory.importers import operations as import_operations
@@ -29,6 +30,7 @@ from coopnode.inventory.importers.tables import UnreadableFileError
 from coopnode.inventory.rpc_schemas import AddImportRows, BeginImport
 from coopnode.modules.feeds import credentials, file_source, models
 from coopnode.modules.feeds.apply_changes import FeedPlan, apply_feed_plan, ask_about_layout, plan_feed_run
+from coopnode.modules.feeds.destinations import get_feed_key
 from coopnode.modules.feeds.download import (
     FetchResult,
     FileStillChangingError,
@@ -113,7 +115,7 @@ class FeedScheduler:
     async def poll(self) -> float:
         """Start the feeds that are due. Return the seconds until the next poll."""
         wait_s = MAX_POLL_INTERVAL_S
-        for row in await self._host.read(lambda tx: tx.table(FeedTable).list_all()):
+        for row in await self._host.read(_list_confirmed_feeds):
             if row.name not in self._runs:  # otherwise its completion wakes the scheduler
                 with contain_errors():
                     wait_s = min(wait_s, await self._poll_feed(row))
@@ -201,6 +203,7 @@ class FeedScheduler:
         """
         async with self._feed_locks[name]:
             row = await self._host.read(require_feed, name)
+            await self._host.read(destinations.require_confirmed, get_feed_key(row))
             pending = row.pending_confirmation
             accepted = FeedImpact(**json.loads(pending)) if accept and pending else None
             started_ms = self._host.context.env.now_ms()
@@ -323,6 +326,10 @@ def _describe_failure(name: str, error: Exception) -> Message:
     return Message(
         "Unexpected {error}. If this goes on, report the error in the node's log.", error=type(error).__name__
     )
+
+
+def _list_confirmed_feeds(tx: Transaction) -> list[FeedRow]:
+    return [row for row in tx.table(FeedTable).list_all() if not destinations.is_paused(tx, get_feed_key(row))]
 
 
 def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:

@@ -33,6 +33,7 @@ MODULE = Module(
     admin_routes={"admin": ["/admin/calendar", "/admin/rooms", "/admin/testimonials"]},
     menu=[MenuEntry("purchasing", Message("Goals"), "/admin/rooms", "purchasing:read")],
     providers={
+        "destinations": {"calendar": "calendar:list_destinations"},
         "privacy_fact": {"goal_rooms": "privacy:build_fact"},
         "signed_table": {"room_entries": "integrity:ENTRIES"},
         "room_listener": {"goal_rooms": "handlers:handle_new_entries"},

@@ -12,9 +12,11 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from coopnode.common.errors import NotFoundError
-from coopnode.common.i18n import to_datetime
+from coopnode.common.i18n import Message, to_datetime
 from coopnode.common.ical import build_event, render_calendar
+from coopnode.core import destinations
 from coopnode.core.context import NodeContext
+from coopnode.core.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.core.rpc import mutation
 from coopnode.governance import calendar
 from coopnode.governance.views import GovernanceView
@@ -58,11 +60,22 @@ def get_calendar_path(tx: Transaction, context: NodeContext) -> str:
     return f"/calendar/{token}.ics" if token else ""
 
 
+def list_destinations(tx: Transaction, _shop: ShopFiles) -> list[Destination]:
+    """Return the calendar's secret URL, which a recovery pauses; see `core.destinations`."""
+    label = Message("Calendar subscription link")
+    return [Destination(_get_key(tx), label, "", lambda tx, _context: tx.meta.set(CALENDAR_TOKEN_KEY, None))]
+
+
+def _get_key(tx: Transaction) -> DestinationKey:
+    return DestinationKey("calendar", (tx.meta.get(CALENDAR_TOKEN_KEY) or b"").hex())
+
+
 def render_member_calendar(tx: Transaction, context: NodeContext, token: str) -> str:
     """Return the calendar of polls and room due dates for a token. Raises NotFoundError."""
     expected = seats.decrypt_token(context, tx.meta.get(CALENDAR_TOKEN_KEY), _ENCRYPTION_CONTEXT)
     if not expected or not hmac.compare_digest(expected.encode(), token.encode(errors="replace")):
         raise NotFoundError("Calendar not found. Run `coopnode room calendar` to get your calendar URL.")
+    destinations.require_confirmed(tx, _get_key(tx))
     governance, now_ms = GovernanceView(tx, context), context.env.now_ms()
     unvoted = {poll.id for poll in governance.list_awaiting_ballot()}
     events = list(calendar.iter_events(governance.list_polls(), now_ms, unvoted))

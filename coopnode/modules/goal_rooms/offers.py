@@ -109,7 +109,7 @@ def _parse_payment(actor: RoomActor, form: ActionInput, currency: str) -> Quoted
     account = None if buyer[-1] else get_accounts(tx).find_terms(context.member_id, get_party_member_id(buyer))
     own = methods.filter_methods(own, currency, is_guest=bool(buyer[-1]), can_collect=True)
     own = sorted(methods.apply_trade_terms(own, account, currency), key=lambda method: method.kind == "pickup")
-    quoted = [methods.build_offer(tx, context, method) for method in own]
+    quoted = [methods.build_confirmed_offer(tx, context, method) for method in own]
     delivery: QuotedShipping = {"name": "", "kind": "ship" if get_text(form, "shipping") else "pickup", "fee_minor": 0}
     quote: QuoteBody = {"payment_methods": quoted, "shipping_methods": [delivery]}
     choice = methods.choose_payment_method(quote, {"shipping_method": 0}, name or ("invoice" if days else ""))

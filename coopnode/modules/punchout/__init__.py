@@ -12,6 +12,9 @@ MODULE = Module(
     hooks={"hooks": ["find_business", "erase_personal_data", "run_maintenance", "list_obligations", "order_changed"]},
     routes={"shop": ["/cart/punchout", "/punchout/"], "account_pages": ["/account/company/punchout"]},
     jobs={"jobs": ["punchout"]},
-    providers={"company_secret_revoker": {"punchout": "service:revoke_secret"}},
+    providers={
+        "destinations": {"punchout": "destinations:list_destinations"},
+        "company_secret_revoker": {"punchout": "service:revoke_secret"},
+    },
     panels=["company_admin_tabs", "site_notices"],
 )

@@ -9,6 +9,7 @@ from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, JobResult
 from coopnode.integrations.deliveries import RETRY_DELAYS_S
 from coopnode.modules.punchout import notices, service
+from coopnode.modules.punchout.destinations import is_connection_paused
 from coopnode.modules.punchout.tables import PUNCHOUT_JOB, PunchOutTable
 from coopnode.node.http_jobs import post_request
 from coopnode.storage.tables.jobs import JobRow
@@ -29,5 +30,6 @@ JOB_KINDS = (
         _send_document,
         RETRY_DELAYS_S,
         discard=lambda tx, _context, job: tx.table(PunchOutTable).delete_document(job.subject_id, job.key),
+        is_paused=is_connection_paused,
     ),
 )

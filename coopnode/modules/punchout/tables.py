@@ -81,6 +81,10 @@ class PunchOutTable(ModuleTable):
         sql = "SELECT * FROM punchout_connections WHERE identity = ? ORDER BY account_id"
         return self._list(PunchOutConnectionRow, sql, (identity,))
 
+    def list_all_connections(self) -> list[PunchOutConnectionRow]:
+        """Return every company's connection."""
+        return self._list(PunchOutConnectionRow, "SELECT * FROM punchout_connections ORDER BY account_id")
+
     def delete_connection(self, account_id: int) -> None:
         """Delete a company's connection, sessions and documents. Its orders stay, so that none is accepted twice."""
         for table in ("punchout_connections", "punchout_sessions", "punchout_documents"):

@@ -23,6 +23,7 @@ from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.common.setting_changes import parse_setting
+from coopnode.core import destinations
 from coopnode.core.context import NodeContext
 from coopnode.core.trading_names import NAME_TAKEN
 from coopnode.governance.members.recovery_sheet import render_recovery_sheet
@@ -294,12 +295,16 @@ class SetupWizard:
         """Put the node in place and log this browser in as its owner. A restored node keeps its users."""
         user_agent = request.headers.get(hdrs.USER_AGENT, "")
 
-        def start_session(tx: Transaction, context: NodeContext) -> tuple[bytes, str]:
+        def start_session(tx: Transaction, context: NodeContext) -> tuple[bytes, str, bool]:
             if owner is not None and not tx.users.list_all():  # an interrupted attempt may have created the owner
                 users.create_first_owner(tx, owner.username, owner.password_hash)
-            return context.member_id, admin_sessions.create_session(tx, context.env, user_agent, is_fresh=True)
+            token = admin_sessions.create_session(tx, context.env, user_agent, is_fresh=True)
+            return context.member_id, token, bool(destinations.list_unconfirmed(tx, context))
 
-        member_id, token = await asyncio.to_thread(self._builder.install, start_session, self._get_public_url(request))
+        public_url = self._get_public_url(request)
+        member_id, token, needs_review = await asyncio.to_thread(self._builder.install, start_session, public_url)
+        if needs_review:
+            admin_url += "/recover"
 
         def render_finished(request: web.Request) -> web.Response:
             response = templates.render_standalone_page(request, "setup/starting.html", {"admin_url": admin_url})

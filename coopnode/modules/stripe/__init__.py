@@ -14,6 +14,7 @@ MODULE = Module(
     routes={"api": ["/webhooks/stripe"]},
     hooks={"hooks": ["list_obligations"]},
     providers={
+        "destinations": {"stripe": "destinations:list_destinations"},
         "payment_provider": {"stripe": "service:PROVIDER"},
         "payment_command": {"refund": "cli:refund_card_payment"},
     },

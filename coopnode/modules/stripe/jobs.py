@@ -24,6 +24,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, JobResult
 from coopnode.modules.stripe import service
+from coopnode.modules.stripe.destinations import is_account_paused
 from coopnode.modules.stripe.models import CheckoutSession, SessionState, StripeCallError, StripeDispute, StripeRefund
 from coopnode.modules.stripe.service import STRIPE_JOB, PaymentTask, StripeFailure, update_task
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -259,5 +260,6 @@ JOB_KINDS = (
         max_workers=3,
         never_gives_up=True,
         discard=_discard,
+        is_paused=is_account_paused,
     ),
 )

@@ -32,7 +32,7 @@ from coopnode.storage.tables.jobs import JobRow
 STRIPE_JOB = "stripe"
 """Checks the order whose ID is its key. It repeats while the order awaits anything or was paid recently."""
 WEBHOOK_PATH = "/webhooks/stripe"
-_CREDENTIALS_KEY = "stripe_credentials"
+CREDENTIALS_KEY = "stripe_credentials"
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,13 +66,16 @@ class StripeFailure(StrEnum):
 
 def load_credentials(tx: Transaction, context: NodeContext) -> StripeCredentials | None:
     """Return the credentials, or None if there are none or they were encrypted with keys that the node has lost."""
-    ciphertext = tx.meta.get(_CREDENTIALS_KEY)
+    return decrypt_credentials(tx, context.keys)
+
+
+def decrypt_credentials(tx: Transaction, keys: keystore.MemberKeys) -> StripeCredentials | None:
+    """Like `load_credentials`, with only the keys."""
+    ciphertext = tx.meta.get(CREDENTIALS_KEY)
     if ciphertext is None:
         return None
     try:
-        return StripeCredentials(
-            *keystore.decrypt_secret(context.keys, ciphertext, _CREDENTIALS_KEY).decode().split("\n")
-        )
+        return StripeCredentials(*keystore.decrypt_secret(keys, ciphertext, CREDENTIALS_KEY).decode().split("\n"))
     except keystore.SecretDecryptionError:
         return None
 
@@ -94,7 +97,7 @@ def save_credentials(mailbox: MessageBox, api_key: str, webhook_secret: str) -> 
         )
     secret = f"{api_key}\n{webhook_secret}".encode()
     tx.meta.set(
-        _CREDENTIALS_KEY, keystore.encrypt_secret(context.keys, secret, _CREDENTIALS_KEY, context.env.random_bytes)
+        CREDENTIALS_KEY, keystore.encrypt_secret(context.keys, secret, CREDENTIALS_KEY, context.env.random_bytes)
     )
     tx.modules.enable(MODULE)
     for thread_id, _problem in list_problems(tx):
@@ -105,12 +108,12 @@ def delete_unused_credentials(tx: Transaction) -> None:
     """Delete the credentials once Stripe is no longer offered and no order needs them."""
     is_offered = any(method.kind == PaymentKind.STRIPE for method in methods.load_payment_methods(tx))
     if not is_offered and not tx.jobs.count(kind=STRIPE_JOB):
-        tx.meta.set(_CREDENTIALS_KEY, None)
+        tx.meta.set(CREDENTIALS_KEY, None)
 
 
 def has_credentials(tx: Transaction) -> bool:
     """Return whether credentials are stored."""
-    return tx.meta.get(_CREDENTIALS_KEY) is not None
+    return tx.meta.get(CREDENTIALS_KEY) is not None
 
 
 def watch_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:

@@ -19,6 +19,7 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.core import fork_report, high_water_mark, keystore
 from coopnode.core.consensus import block_dates
+from coopnode.core.destinations import StoppedShop
 from coopnode.core.keystore import MemberKeys, WrongPassphraseError
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import HaltReason
@@ -27,6 +28,7 @@ from coopnode.node.backups.status import build_backup_report
 from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.doctor import integrity_checks
 from coopnode.node.doctor.models import CheckResult, CheckStatus, error_result, finding_result, note_result, ok_result
+from coopnode.node.recovery.destinations import REVIEW_ADVICE, diagnose_destinations
 from coopnode.p2p.cut_off import get_cut_off_since_ms
 from coopnode.protocol.catalog import head
 from coopnode.protocol.governance import statements
@@ -120,6 +122,7 @@ def run_checks(
                     results += _check_jobs(tx, membership)
                     backup = build_backup_report(tx, data_dir, env.now_ms())
                     results += (finding_result("backup", finding) for finding in backup.findings)
+                    results += _check_destinations(tx, data_dir)
                     alerts += _list_stored_alerts(tx, membership, env)
         except StorageError as error:
             is_repairable = not (isinstance(error, IncompatibleSchemaError) or database_url)
@@ -134,6 +137,14 @@ def run_checks(
         results.append(note_result("database", "There is no database yet.", "It is created when the node first runs."))
     results += _check_search_index(data_dir)
     return DoctorReport(tuple(results), keys, tuple(urls), cut_off_since_ms, has_other_members, tuple(alerts))
+
+
+def _check_destinations(tx: Transaction, data_dir: DataDirectory) -> list[CheckResult]:
+    try:
+        paused = diagnose_destinations(tx, StoppedShop(data_dir, config.load_config(data_dir.config)))
+    except NodeError:  # reported by the check of the settings
+        return []
+    return [] if paused is None else [note_result("destinations", str(paused.text), str(REVIEW_ADVICE))]
 
 
 def _check_jobs(tx: Transaction, membership: CoopMembership | None) -> Iterator[CheckResult]:

@@ -24,7 +24,9 @@ from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message, _
 from coopnode.common.schemas import Json, to_json
+from coopnode.core import destinations
 from coopnode.core.context import NodeContext
+from coopnode.core.destination_settings import list_unconfirmed_settings
 from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind
 from coopnode.node.rpc_schemas import ChannelTestResult
@@ -39,6 +41,8 @@ SMTP_TIMEOUT_S = 30.0
 SMTP_PORT, SMTPS_PORT = 587, 465
 PERMANENT_SMTP_CODES = range(500, 600)
 """SMTP reply codes for permanent failures (RFC 5321, 4.2.1)."""
+_EMAIL_SETTINGS = frozenset({"email", "smtp_server", "smtp_user", "public_url"})
+"""Who gets to read an email or, through its links, the buyer's access token."""
 
 
 class GuestRecipient(Struct, frozen=True):
@@ -101,6 +105,11 @@ def publish_webhook(tx: Transaction, context: NodeContext, notification: Outgoin
 def _hash_notification_id(context: NodeContext, notification: OutgoingNotification) -> str:
     """Return an ID that is stable across retries, so that recipients can deduplicate."""
     return hashlib.sha256(context.member_id + notification.notification_id.encode()).hexdigest()[:32]
+
+
+def is_email_paused(tx: Transaction, context: NodeContext, _destination: str = "") -> bool:
+    """Return whether email waits for the owner to confirm its settings after a recovery."""
+    return not _EMAIL_SETTINGS.isdisjoint(list_unconfirmed_settings(tx, context.data_dir, context.config))
 
 
 class EmailChannel:
@@ -249,6 +258,8 @@ async def send_test_notification(node: NodeHost) -> list[ChannelTestResult]:
     context = node.context
     if not context.config.smtp_server:
         return []
+    if await node.read(is_email_paused, context):
+        return [ChannelTestResult("email", destinations.PAUSED.translate())]
     settings_hash = _hash_email_settings(context)
     with i18n.use_locale(context.config.language):
         text = _("{name}: this is a test. You will be notified of votes and orders this way.", name=context.config.name)

@@ -13,6 +13,7 @@ from coopnode.node.notifications.channels import (
     EmailChannel,
     NotificationDeliveryError,
     OutgoingNotification,
+    is_email_paused,
     publish_webhook,
 )
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -94,10 +95,14 @@ def _get_site_url(host: NodeHost) -> str:
     return host.context.config.public_url.rstrip("/") or host.url
 
 
+def _define_email_job(name: str, title: Message) -> JobKind:
+    return JobKind(name, title, _send_email, RETRY_DELAYS_S, MAX_SMTP_CONNECTIONS, is_paused=is_email_paused)
+
+
 JOB_KINDS = (
     ALERT_JOB,
     JobKind(DeliveryChannel.WEBHOOK, Message("Notification by webhook"), _send_webhook, RETRY_DELAYS_S),
-    JobKind(EMAIL_JOB, Message("Email"), _send_email, RETRY_DELAYS_S, MAX_SMTP_CONNECTIONS),
-    JobKind(SIGN_IN_EMAIL_JOB, Message("Sign-in email"), _send_email, RETRY_DELAYS_S, MAX_SMTP_CONNECTIONS),
-    JobKind(DeliveryChannel.EMAIL, Message("Notification by email"), _send_email, RETRY_DELAYS_S, MAX_SMTP_CONNECTIONS),
+    _define_email_job(EMAIL_JOB, Message("Email")),
+    _define_email_job(SIGN_IN_EMAIL_JOB, Message("Sign-in email")),
+    _define_email_job(DeliveryChannel.EMAIL, Message("Notification by email")),
 )

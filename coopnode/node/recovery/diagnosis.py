@@ -16,6 +16,7 @@ from coopnode.governance.members import keys
 from coopnode.governance.members.rpc_schemas import GetKey
 from coopnode.governance.operator_alerts import get_chain_time_ms
 from coopnode.node.backups.status import describe_conflicts
+from coopnode.node.recovery.destinations import diagnose_destinations
 from coopnode.node.recovery.rpc_schemas import DiagnoseNode, NodeAccident, NodeDiagnosis
 from coopnode.p2p import peer_clocks
 from coopnode.p2p.cut_off import get_cut_off_since_ms
@@ -58,7 +59,8 @@ def diagnose_node(tx: Transaction, context: NodeContext, request: DiagnoseNode) 
     if key_accident := _diagnose_keys(tx, context):
         return NodeDiagnosis([key_accident])
     machine = [*_diagnose_copies(context), *_diagnose_connections(tx), *_diagnose_clock(tx, context)]
-    return NodeDiagnosis([*machine, *_diagnose_minutes(tx, context), *_diagnose_orders(tx, context)])
+    accidents = [*machine, *_diagnose_minutes(tx, context), *_diagnose_orders(tx, context)]
+    return NodeDiagnosis([*accidents, *filter(None, [diagnose_destinations(tx, context)])])
 
 
 def _diagnose_keys(tx: Transaction, context: NodeContext) -> NodeAccident | None:

@@ -1,4 +1,4 @@
-"""The request and result of a node's diagnosis."""
+"""The requests and results of a node's diagnosis, and of the review of its destinations."""
 
 from __future__ import annotations
 
@@ -24,6 +24,7 @@ AccidentCode = Literal[
     "future_minutes",
     "other_minutes",
     "cut_off",
+    "unconfirmed_destinations",
 ]
 
 
@@ -49,3 +50,35 @@ class DiagnoseNode(RpcRequest[NodeDiagnosis], tag="recover"):
     """Find out what has happened to this node."""
 
     permission = Permission.SETTINGS_READ
+
+
+class DestinationView(Struct, frozen=True):
+    """An address, account or credential that is paused since a recovery."""
+
+    id: str
+    """Changes with the address and with each recovery."""
+    label: Message
+    detail: str
+
+
+class DestinationList(Struct, frozen=True):
+    """What awaits the owner's confirmation."""
+
+    destinations: list[DestinationView]
+
+
+class ListDestinations(RpcRequest[DestinationList], tag="destination.list"):
+    """List the addresses, accounts and logins that are paused since a recovery."""
+
+    permission = Permission.SECURITY_WRITE
+
+
+class ConfirmDestinations(RpcRequest[DestinationList], tag="destination.confirm"):
+    """Keep or remove paused addresses, accounts and logins, by their IDs.
+
+    It needs no fresh authentication: the user's password is paused too, and every session is newer than the recovery.
+    """
+
+    permission = Permission.SECURITY_WRITE
+    keep: list[str]
+    remove: list[str]

@@ -32,10 +32,15 @@ from coopnode.sales.invoices import archive, builder, parties, requirements, tax
 from coopnode.sales.invoices import rpc_schemas as schemas
 from coopnode.sales.invoices.builder import DocumentParties
 from coopnode.sales.invoices.models import DocumentParty, Invoice
-from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings
+from coopnode.sales.invoices.settings import (
+    get_issuer,
+    is_detail_paused,
+    load_confirmed_settings,
+    load_invoice_settings,
+)
 from coopnode.sales.orders import loading, sending
 from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number, get_next_number
-from coopnode.sales.payments.methods import build_account, is_suspect_account
+from coopnode.sales.payments.methods import build_account, find_withheld_offer, is_suspect_account
 from coopnode.sales.payments.recording import load_sale
 from coopnode.sales.payments.status import is_invoiced_monthly
 from coopnode.storage import Transaction
@@ -68,7 +73,7 @@ def draft_invoice(
     *fields* override the event's defaults, and *billing* the buyer's details. Raises InvalidInputError, or
     ProtocolError if the order would reject the event.
     """
-    settings, now_ms = load_invoice_settings(mailbox.tx), mailbox.context.env.now_ms()
+    settings, now_ms = load_confirmed_settings(mailbox.tx), mailbox.context.env.now_ms()
     issuer = get_issuer(mailbox.tx, mailbox.context, settings)
     body = {**_get_default_fields(mailbox, order, kind, settings, issuer, now_ms), **fields, "event": kind.value}
     try:
@@ -298,8 +303,10 @@ def _get_payment_fields(
     is_on_terms = method["kind"] in (PaymentKind.INVOICE, PaymentKind.PICKUP)
     days = method.get("due_days", settings.payment_days or None) if is_on_terms else None
     fields: Json = {} if days is None else {"due_ms": now_ms + days * DAY_MS}
-    account = method.get("account")
+    account = (find_withheld_offer(mailbox.tx, mailbox.context, order) or method).get("account")
     if account is not None and is_suspect_account(mailbox, order, account["iban"]):
+        account = None
+    if account is not None and is_detail_paused(mailbox.tx, "iban", account["iban"]):
         account = None
     if account is None and settings.iban and (is_on_terms or method["kind"] == PaymentKind.TRANSFER):
         account = build_account(settings.account_holder or issuer.name or "-", settings.iban, settings.bic)

@@ -11,7 +11,7 @@ from coopnode.common import regions
 from coopnode.common.email_addresses import normalize_email, parse_email
 from coopnode.common.errors import InvalidInputError, parsing_input
 from coopnode.common.money import format_tax_rate, parse_tax_rate
-from coopnode.core import own_records
+from coopnode.core import destinations, own_records
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.decimals import encode_decimal
@@ -43,6 +43,23 @@ _PREFIX_PATTERN = re.compile(r"([A-Za-z][A-Za-z0-9-]{0,11})?")
 def load_invoice_settings(tx: Transaction) -> InvoiceSettings:
     """Return the stored settings, or the defaults."""
     return msgspec.json.decode(tx.meta.get(SETTINGS_KEY) or b"{}", type=InvoiceSettings)
+
+
+def load_confirmed_settings(tx: Transaction) -> InvoiceSettings:
+    """Return the settings for what leaves this node: without those that are paused since a recovery."""
+    settings = load_invoice_settings(tx)
+    paused = [field for field in ("iban", "note", "email") if is_detail_paused(tx, field, getattr(settings, field))]
+    return replace(settings, **dict.fromkeys(paused, ""))
+
+
+def get_detail_key(field: str, value: str) -> destinations.DestinationKey:
+    """Return the key of a field's value in the invoice settings or a payment method, such as an "iban"."""
+    return destinations.DestinationKey(f"payment {field}", value)
+
+
+def is_detail_paused(tx: Transaction, field: str, value: str) -> bool:
+    """Return whether such a value awaits the owner's confirmation; see `sales.payments.destinations`."""
+    return destinations.is_paused(tx, get_detail_key(field, value))
 
 
 def save_invoice_settings(tx: Transaction, request: SetInvoiceSettings) -> None:

@@ -15,7 +15,7 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.guests import email_consent, expiry
 from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.invoices import emails as invoice_emails
-from coopnode.sales.invoices.settings import load_invoice_settings
+from coopnode.sales.invoices.settings import load_confirmed_settings
 from coopnode.sales.orders import loading
 from coopnode.sales.orders.descriptions import EXPIRY_EVENT, NOTIFIABLE_EVENTS, PROPOSAL_EVENT
 from coopnode.sales.payments.status import is_entered_by_seller, iter_events
@@ -78,7 +78,7 @@ def queue_order_notifications(
             if event.kind in invoice_emails.BILLING_EVENTS and recipient == GUEST_SIDE:
                 kind += f" {event.message.message_id.hex()}"  # says which documents to attach
             elif event.kind in invoice_emails.BILLING_EVENTS and DeliveryChannel.EMAIL in channels:
-                address, channels = load_invoice_settings(mailbox.tx).email or None, channels - _EMAIL_ONLY
+                address, channels = load_confirmed_settings(mailbox.tx).email or None, channels - _EMAIL_ONLY
                 invoice_emails.queue_billing_email(
                     mailbox, order, event, address, f"/admin/orders/{thread_id.hex()}?side=buyer"
                 )

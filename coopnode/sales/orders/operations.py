@@ -16,6 +16,7 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import _
+from coopnode.core import destinations
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
@@ -32,6 +33,7 @@ from coopnode.sales import hooks
 from coopnode.sales.cart.pricing_inputs import require_orderable
 from coopnode.sales.invoices import archive, issuing
 from coopnode.sales.invoices.rpc_schemas import BillingDetails
+from coopnode.sales.invoices.settings import get_detail_key
 from coopnode.sales.orders import buyer_automation, handlers, seller_automation, sending, views
 from coopnode.sales.orders import rpc_schemas as schemas
 from coopnode.sales.orders.buyer_automation import PriceLimit
@@ -363,6 +365,8 @@ def _check_reminder(mailbox: MessageBox, order: OrderState) -> None:
             "IBAN in your invoice settings first.",
             iban=account["iban"],
         )
+    if account:
+        destinations.require_confirmed(mailbox.tx, get_detail_key("iban", account["iban"]))
 
 
 def _check_payment_date(context: NodeContext, fields: Mapping[str, Any]) -> None:

@@ -41,7 +41,7 @@ from coopnode.sales.orders import (
 )
 from coopnode.sales.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
 from coopnode.sales.orders.quotes import SOLD_OUT, QuoteDraft
-from coopnode.sales.payments import details_email, providers, revocation
+from coopnode.sales.payments import details_email, providers, revocation, withheld_details
 from coopnode.sales.payments import methods as payment_methods
 from coopnode.sales.payments.status import is_entered_by_seller, is_on_account
 from coopnode.sales.shipping import delivery_days
@@ -60,7 +60,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         provider.watch_order(mailbox, thread_id, order)
     if _end_order(mailbox, thread_id, order) or hooks.take_over_sale.run_until_result(mailbox.tx, sale):
         return
-    if revocation.revoke_foreign_details(mailbox, thread_id, order):
+    if revocation.revoke_foreign_details(mailbox, thread_id, order) or withheld_details.send_details(mailbox, order):
         return
     terms = SellerTerms(mailbox.tx, context, context.member_id)
     if not codes.update_use(mailbox, thread_id, order, lambda: reservations.can_hold(mailbox, terms, thread_id, order)):

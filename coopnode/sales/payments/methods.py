@@ -7,7 +7,7 @@ links stay on the seller's node and reach a buyer in the signed quote.
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import cast
 
 import msgspec
@@ -28,7 +28,8 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.customer_accounts import CustomerTerms, find_order_terms
 from coopnode.sales.invoices import bank_details
-from coopnode.sales.invoices.settings import load_invoice_settings
+from coopnode.sales.invoices.settings import is_detail_paused, load_invoice_settings
+from coopnode.sales.orders.automatic_texts import PAYMENT_DETAILS_WITHHELD
 from coopnode.sales.orders.sending import checking_input
 from coopnode.sales.payments import references
 from coopnode.sales.payments.providers import list_payment_kinds
@@ -70,6 +71,17 @@ def save_payment_methods(tx: Transaction, context: NodeContext, methods: Sequenc
             {"kind": POLICY_KIND, "method": method.kind, **terms}
         )
     own_records.publish_records(tx, context, [(POLICY, key, policy) for key, policy in policies.items()])
+
+
+def remove_payment_methods(
+    tx: Transaction, context: NodeContext, is_removed: Callable[[PaymentMethodSettings], bool]
+) -> bool:
+    """Stop offering some methods, and return whether there were any."""
+    existing = load_payment_methods(tx)
+    remaining = [method for method in existing if not is_removed(method)]
+    if remaining != existing:
+        save_payment_methods(tx, context, remaining)
+    return remaining != existing
 
 
 def lacks_announced_methods(tx: Transaction, context: NodeContext) -> bool:
@@ -159,6 +171,39 @@ def build_offer(tx: Transaction, context: NodeContext, method: PaymentMethodSett
     return offer
 
 
+def build_confirmed_offer(tx: Transaction, context: NodeContext, method: PaymentMethodSettings) -> QuotedPayment:
+    """Like `build_offer`, for a buyer. If a detail is paused since a recovery, it only promises them all for later."""
+    offer = build_offer(tx, context, method)
+    if not _has_paused_details(tx, offer):
+        return offer
+    terms = {name: value for name, value in offer.items() if name not in ("account", "url")}
+    return cast("QuotedPayment", terms | {"text": PAYMENT_DETAILS_WITHHELD})
+
+
+def _has_paused_details(tx: Transaction, offer: QuotedPayment) -> bool:
+    iban = offer["account"]["iban"] if "account" in offer else ""
+    details = {"iban": iban, "url": offer.get("url", ""), "text": offer.get("text", "")}
+    return any(is_detail_paused(tx, field, value) for field, value in details.items())
+
+
+def is_withheld(order: OrderState) -> bool:
+    """Return whether an order was placed while the details of its payment method were paused."""
+    return (order.payment_method or {}).get("text") == PAYMENT_DETAILS_WITHHELD
+
+
+def find_withheld_offer(tx: Transaction, context: NodeContext, order: OrderState) -> QuotedPayment | None:
+    """Return the method of such an order with its details, or None unless the shop now has confirmed ones."""
+    chosen = order.payment_method
+    if chosen is None or not is_withheld(order):
+        return None
+    same_kind = [method for method in list_offer_methods(tx) if method.kind == chosen["kind"]]
+    # The owner may have replaced a thief's method with one of another name.
+    for method in [method for method in same_kind if method.name == chosen["name"]] or same_kind[:1]:
+        if not _has_paused_details(tx, offer := build_offer(tx, context, method)):
+            return offer
+    return None
+
+
 def is_suspect_account(mailbox: MessageBox, order: OrderState, iban: str) -> bool:
     """Return whether an order's bank account may be a thief's, because it is not one of this member's."""
     tx = mailbox.tx
@@ -202,7 +247,9 @@ def build_quote_fields(
         is_guest=bool(order.buyer[-1]),
         can_collect=any(method["kind"] == ShippingKind.PICKUP for method in quote["shipping_methods"]),
     )
-    offers = [build_offer(tx, context, method) for method in apply_trade_terms(methods, account, quote["currency"])]
+    offers = [
+        build_confirmed_offer(tx, context, method) for method in apply_trade_terms(methods, account, quote["currency"])
+    ]
     if account is not None and offers and offers[0]["name"] == ON_ACCOUNT:
         offers[0] |= {"on_account": True, "due_days": account.payment_days}
         offers[0] |= {"monthly_invoice": True} if account.is_invoiced_monthly else {}
@@ -219,7 +266,7 @@ def is_still_offered(tx: Transaction, context: NodeContext, order: OrderState) -
     chosen = order.payment_method
     if chosen is None or chosen["kind"] not in PREPAID_KINDS or order.payments or order.reported_paid_minor:
         return True
-    return any(build_offer(tx, context, method) == chosen for method in load_payment_methods(tx))
+    return any(build_confirmed_offer(tx, context, method) == chosen for method in load_payment_methods(tx))
 
 
 def filter_methods(

@@ -14,6 +14,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders.operations import check_version, find_order
 from coopnode.sales.payments import methods, recording
 from coopnode.sales.payments import rpc_schemas as schemas
+from coopnode.sales.payments.destinations import send_withheld_details
 from coopnode.sales.payments.providers import PROVIDERS, find_order_provider
 from coopnode.storage import Transaction
 
@@ -27,6 +28,7 @@ def add_payment_method(tx: Transaction, context: NodeContext, request: schemas.A
         provider.save_credentials(mailbox, request.api_key, request.webhook_secret)
     by_name = {existing.name.casefold(): existing for existing in (*methods.load_payment_methods(tx), method)}
     methods.save_payment_methods(tx, context, list(by_name.values()))
+    send_withheld_details(tx, context)
     for provider in PROVIDERS.load_all():
         provider.delete_unused_credentials(tx)
     return PublishResult(get_publication_status(tx, context))
@@ -34,11 +36,10 @@ def add_payment_method(tx: Transaction, context: NodeContext, request: schemas.A
 
 def remove_payment_method(tx: Transaction, context: NodeContext, request: schemas.RemovePaymentMethod) -> PublishResult:
     """Stop offering a payment method."""
-    existing = methods.load_payment_methods(tx)
-    remaining = [method for method in existing if method.name.casefold() != request.name.casefold()]
-    if remaining == existing:
+    if not methods.remove_payment_methods(
+        tx, context, lambda method: method.name.casefold() == request.name.casefold()
+    ):
         raise NotFoundError("You have not set up a payment method named '{name}'.", name=truncate_input(request.name))
-    methods.save_payment_methods(tx, context, remaining)
     for provider in PROVIDERS.load_all():
         provider.delete_unused_credentials(tx)
     return PublishResult(get_publication_status(tx, context))

@@ -20,7 +20,7 @@ from coopnode.sales.payments.views import build_payment_view
 def revoke_foreign_details(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
     """Tell the buyer not to pay if a thief may have signed what they are shown, and return whether it did."""
     payment = build_payment_view(order, mailbox.context.env.now_ms())
-    text = payment.method.text if payment.method and payment.amount_due else ""
+    text = payment.method.text if payment.method and payment.amount_due and not methods.is_withheld(order) else ""
     if not (payment.account or payment.url or text) or not suspect_threads.is_suspect(mailbox.tx, thread_id):
         return False
     is_foreign = (

@@ -12,7 +12,7 @@ from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.invoices import bank_details
-from coopnode.sales.orders.automatic_texts import PAYMENT_DETAILS_REVOKED
+from coopnode.sales.orders.automatic_texts import PAYMENT_DETAILS_REVOKED, translate_text
 from coopnode.sales.payments import schemas, status
 from coopnode.sales.payments.methods import is_secure_url
 
@@ -65,7 +65,7 @@ def build_payment_option(method: QuotedPayment) -> schemas.PaymentOptionSchema:
         name=method["name"],
         kind=PaymentKind(method["kind"]).value,
         due_days=method.get("due_days"),
-        text=method.get("text", ""),
+        text=translate_text(method.get("text", "")),
     )
 
 

@@ -25,7 +25,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
-from coopnode.core import keystore
+from coopnode.core import destinations, keystore
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.storage.tables.users import UserRow
@@ -148,6 +148,8 @@ class AdminAuth:
             if fresh:
                 self.require_fresh(request)
             response = await call()
+            if is_post:
+                await self.require_no_recovery_since(state.current.recovery_id)
             if response.status < 400:
                 outcome = AuditOutcome.OK
             is_audited |= state.is_sensitive or response.headers.get(hdrs.CONTENT_DISPOSITION, "").startswith("attach")
@@ -269,6 +271,21 @@ class AdminAuth:
             return admin_sessions.create_session(tx, self.node.context.env, user_agent, user, is_fresh=is_fresh)
 
         self.set_session_cookie(request, response, await self.node.write(start))
+
+    async def require_no_recovery_since(self, recovery_id: bytes | None) -> None:
+        """Raise NodeError (401) if a recovery has overtaken a request, whose response could hold a new login."""
+        if await self.node.read(destinations.get_recovery_id) != recovery_id:
+            raise admin_sessions.session_expired_error()
+
+    async def resume_session(self, request: web.Request) -> str:
+        """Keep the user who has just recovered the keys logged in, and return the token for their new cookie."""
+        state, env = request[_STATE_KEY], self.node.context.env
+        token = await self.node.write(
+            admin_sessions.reissue_session, env, self.get_session_token(request), state.current.session
+        )
+        state.current = await self.node.read(admin_sessions.require_session, token, env.now_ms())
+        request[templates.SESSION_TOKEN_KEY] = token
+        return token
 
     def set_session_cookie(self, request: web.Request, response: web.Response, token: str) -> web.Response:
         """Set the session cookie on *response* and return it."""

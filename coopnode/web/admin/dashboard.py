@@ -27,6 +27,7 @@ from coopnode.node import operations as node_operations
 from coopnode.node.backups.status import build_shop_report
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.liveness import report as liveness
+from coopnode.node.recovery.destinations import diagnose_destinations
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.effect_types import list_candidates
@@ -81,6 +82,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "connectivity": report,
                 "liveness": liveness_report,
                 "backup": build_shop_report(tx, node.context),
+                "paused_destinations": diagnose_destinations(tx, node.context),
                 "tasks": list_tasks(tx, node.context),
                 "failed_job_count": sum(tx.jobs.count_failing().values()),
                 "notices": onboarding.get_node_notices(node),

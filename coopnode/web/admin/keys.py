@@ -48,7 +48,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         recovery_key = form.get("recovery_key", "").strip() or None
         rotated = await admin.execute(request, RotateKey(recovery_key, form.get("passphrase") or None))
         if rotated.recovery_key:
-            return await page.render(request, new_recovery_key=rotated.recovery_key)
+            token = await admin.resume_session(request)
+            response = await page.render(request, new_recovery_key=rotated.recovery_key)
+            return admin.set_session_cookie(request, response, token)
         return see_other(PATH, done=_KEY_ROTATED)
 
     async def replace_sheet(request: web.Request, form: Form) -> web.StreamResponse:

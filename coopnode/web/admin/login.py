@@ -14,6 +14,7 @@ from msgspec import Struct
 
 from coopnode.accounts import passkeys, passwords, totp, users
 from coopnode.accounts.audit import AuditEvent
+from coopnode.accounts.destinations import get_passkey_key, get_password_key
 from coopnode.accounts.rpc_schemas import AuditChannel, AuditOutcome
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.clients import is_address
@@ -21,7 +22,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.core import keystore
+from coopnode.core import destinations, keystore
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.storage.tables.users import UserRow
@@ -40,6 +41,9 @@ MAX_CONCURRENT_HASHES = 2
 _DEVICE_ID_BYTES = 16
 _EXPIRED_LINK = Message(
     "This link has expired or was already used. Ask the shop's owner for a new one, or run `coopnode login`."
+)
+_PAUSED_LOGIN = Message(
+    "This login is paused since the shop's recovery. The owner can confirm it with a link from `coopnode login`."
 )
 
 
@@ -78,6 +82,7 @@ def create_routes(admin: auth.AdminAuth) -> Iterator[web.RouteDef]:
         csrf.check_host(request, node.context.config.public_url)
         csrf.check_origin(request, node.context.config.public_url)
         form = await auth.read_form(request)
+        recovery_id = await node.read(destinations.get_recovery_id)
         try:
             login = await authenticator.authenticate(request, form)
         except NodeError as error:
@@ -89,6 +94,7 @@ def create_routes(admin: auth.AdminAuth) -> Iterator[web.RouteDef]:
         # Only a link counts as fresh, since it is how credentials are reset. After any other login, a stolen cookie
         # is of no use for sensitive changes even in its first minutes.
         await admin.start_session(request, response, user, is_fresh=login.method == "link")
+        await admin.require_no_recovery_since(recovery_id)
         response.set_cookie(
             admin_sessions.get_device_cookie_name(node.context.member_id),
             authenticator.create_device_token(user),
@@ -221,6 +227,7 @@ class Authenticator:
 
         def accept(tx: Transaction) -> UserRow | None:
             assert passkey is not None
+            _require_confirmed(tx, get_passkey_key(passkey))
             return tx.users.get(passkey.user_id) if passkeys.record_use(tx.users, passkey) else None
 
         user = None if passkey is None else await node.write(accept)
@@ -242,6 +249,7 @@ class Authenticator:
                 await self._record(request, user, "password", AuditOutcome.FAILED)
             raise _login_error(Message("The username, password or code is incorrect. Each code works only once."))
         self._password_throttle.record_success(client, now_ms)
+        await self._node.read(_require_confirmed, get_password_key(user))
         if await self._node.read(users.must_use_passkey, user):
             await self._record(request, user, method, AuditOutcome.DENIED)
             raise _login_error(Message("This shop requires a second factor. Use your passkey."))
@@ -276,6 +284,11 @@ class Authenticator:
         await self._node.record_audit_event(
             AuditEvent(AuditChannel.WEB, user.username, f"login.{method}", request.path, outcome, is_sensitive, address)
         )
+
+
+def _require_confirmed(tx: Transaction, key: destinations.DestinationKey) -> None:
+    if destinations.is_paused(tx, key):
+        raise _login_error(_PAUSED_LOGIN)
 
 
 def _login_error(message: Message) -> NodeError:

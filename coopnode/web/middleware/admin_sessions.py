@@ -17,6 +17,8 @@ from coopnode.accounts import users
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.common.permissions import Permission, Role, get_permissions
+from coopnode.core import destinations
+from coopnode.core.destination_settings import list_unconfirmed_settings
 from coopnode.core.rpc import node_operation
 from coopnode.node.rpc_schemas import CreateLoginLink, LoginLink
 from coopnode.node.runtime import NodeRuntime
@@ -47,6 +49,8 @@ class UserSession(Struct, frozen=True):
     user: UserRow
     needs_second_factor: bool
     """Whether the user is limited to their own account until they add one."""
+    recovery_id: bytes | None = None
+    """The latest recovery when the session was read; see `AdminAuth.require_no_recovery_since`."""
 
     @property
     def permissions(self) -> frozenset[Permission]:
@@ -84,7 +88,10 @@ async def create_login_link(node: NodeRuntime, request: CreateLoginLink) -> Logi
         return user.username, create_login_token(tx, node.context.env, user, ttl_ms)
 
     username, token = await node.write(create)
-    base_urls = dict.fromkeys((node.local_url, node.context.config.public_url.rstrip("/")))
+    config = node.context.config
+    unconfirmed = await node.read(list_unconfirmed_settings, node.context.data_dir, config)
+    public_url = "" if "public_url" in unconfirmed else config.public_url  # A thief's site would get the token.
+    base_urls = dict.fromkeys((node.local_url, public_url.rstrip("/")))
     return LoginLink([f"{base_url}/login/{token}" for base_url in base_urls if base_url], ttl_ms // MINUTE_MS, username)
 
 
@@ -132,7 +139,9 @@ def find_session(tx: Transaction, token: str, now_ms: int) -> UserSession | None
     if session is None or is_expired(session, now_ms):
         return None
     user = _get_enabled_user(tx, session.user_id)
-    return None if user is None else UserSession(session, user, users.needs_second_factor(tx, user))
+    if user is None:
+        return None
+    return UserSession(session, user, users.needs_second_factor(tx, user), destinations.get_recovery_id(tx))
 
 
 def require_session(tx: Transaction, token: str, now_ms: int) -> UserSession:
@@ -159,14 +168,14 @@ def refresh_session(tx: Transaction, env: Environment, token: str) -> str:
     """Mark a session as freshly authenticated and return the token that replaces *token*."""
     session = require_session(tx, token, env.now_ms()).session
     tx.sessions.delete(session.token_hash)
-    return _reissue(tx, env, token, replace(session, fresh_until_ms=env.now_ms() + FRESH_MS))
+    return reissue_session(tx, env, token, replace(session, fresh_until_ms=env.now_ms() + FRESH_MS))
 
 
 def end_other_sessions(tx: Transaction, env: Environment, token: str) -> str:
     """End the user's other sessions and login links, and return the token that replaces *token*."""
     session = require_session(tx, token, env.now_ms()).session
     tx.sessions.delete_for_user(session.user_id)
-    return _reissue(tx, env, token, session)
+    return reissue_session(tx, env, token, session)
 
 
 def end_session(tx: Transaction, token: str) -> None:
@@ -189,7 +198,8 @@ def is_valid_csrf_token(session_token: str, candidate: str) -> bool:
     return hmac.compare_digest(get_csrf_token(session_token).encode(), candidate.encode())
 
 
-def _reissue(tx: Transaction, env: Environment, token: str, session: SessionRow) -> str:
+def reissue_session(tx: Transaction, env: Environment, token: str, session: SessionRow) -> str:
+    """Store a session that has been deleted, and return the token that replaces *token*."""
     new_token = get_session_id(token) + env.random_bytes(TOKEN_BYTES).hex()
     tx.sessions.add(replace(session, token_hash=_hash_token(new_token)))
     return new_token

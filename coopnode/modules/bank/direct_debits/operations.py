@@ -7,6 +7,7 @@ requires and the record from which the file is built, so no file contains a debi
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Iterator
 from contextlib import suppress
 
 import msgspec
@@ -17,7 +18,9 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import parse_date_ms
+from coopnode.core import destinations
 from coopnode.core.context import NodeContext
+from coopnode.core.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.core.rpc import mutation, parse_member_id, query
 from coopnode.modules.bank.direct_debits import debit_file
 from coopnode.modules.bank.direct_debits.rpc_schemas import (
@@ -158,6 +161,8 @@ def get_debit_file(tx: Transaction, context: NodeContext, request: GetDirectDebi
     """
     _require_treasurer(tx, context)
     creditor, now_ms = _load_creditor(tx), context.env.now_ms()
+    if creditor is not None:
+        destinations.require_confirmed(tx, _get_key(creditor))
     announced = _load_files(MessageBox(tx, context)).get(request.file_id, [])
     debits, messages = [], []
     for thread, debit in announced:
@@ -186,6 +191,18 @@ def get_debit_file(tx: Transaction, context: NodeContext, request: GetDirectDebi
     return DirectDebitFile(
         request.file_id, due_ms, len(debits), _sum_debits(messages), xml, len(announced) - len(debits)
     )
+
+
+def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
+    """Yield the account that direct debits are paid into, which a recovery pauses; see `core.destinations`."""
+    if creditor := _load_creditor(tx):
+        label = Message("Bank account for direct debits")
+        detail = f"{creditor.iban}, {creditor.name}"
+        yield Destination(_get_key(creditor), label, detail, lambda tx, _context: tx.meta.set(_SETTINGS_KEY, None))
+
+
+def _get_key(creditor: CreditorSettings) -> DestinationKey:
+    return DestinationKey("direct debit", creditor.iban)
 
 
 def _require_treasurer(tx: Transaction, context: NodeContext) -> None:

@@ -132,6 +132,7 @@ ACCESS = {
     "/admin/peers": ("OM", ""),
     "/admin/recover": ("OM", "O"),
     "/admin/recover/add-orders": ("", "O"),
+    "/admin/recover/confirm": ("", "O"),
     "/admin/recover/dismiss": ("", "O"),
     "/admin/recover/rewind": ("", "O!"),
     "/admin/recover/follow": ("", "O!"),
