@@ -9,7 +9,8 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from coopnode.storage.change_log import ChangeLog
-from coopnode.storage.database import StorageError, Transaction, translate_errors
+from coopnode.storage.database import IncompatibleSchemaError, StorageError, Transaction, translate_errors
+from coopnode.storage.engines import open_database
 
 
 def create_snapshot(tx: Transaction, path: Path) -> None:
@@ -40,6 +41,29 @@ def verify_snapshot(path: Path) -> None:
             results = [str(error)]
     if results != ["ok"]:
         raise StorageError(f"The database in this backup is corrupt ({results[0]}). Use another backup.")
+
+
+def check_schema(path: Path, reference: Path) -> None:
+    """Raise IncompatibleSchemaError unless this release's tables have the constraints that it has given them.
+
+    A backup brings its own schema, in which a thief could make one row replace another. *reference* is a scratch path.
+    """
+    open_database(reference).close()
+    expected = _read_definitions(reference)
+    tables = {table for table, _ in expected}
+    actual = {(table, sql) for table, sql in _read_definitions(path) if table in tables}
+    if actual != expected:
+        raise IncompatibleSchemaError("A part of the backup was left out, because its tables have been altered.")
+
+
+def _read_definitions(path: Path) -> set[tuple[str, str]]:
+    """Return the tables and unique indexes, each as its table's name and its SQL without white space."""
+    query = (
+        "SELECT lower(tbl_name), sql FROM sqlite_master WHERE sql NOT GLOB 'CREATE INDEX *'"
+        " AND tbl_name NOT GLOB '_sqlite_*' AND tbl_name NOT GLOB 'sqlite_*'"
+    )
+    with closing(sqlite3.connect(path)) as connection, translate_errors(path):
+        return {(table, "".join(sql.split())) for table, sql in connection.execute(query)}
 
 
 @contextmanager

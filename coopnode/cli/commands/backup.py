@@ -12,6 +12,7 @@ import click
 from msgspec.structs import replace
 
 from coopnode.cli import output
+from coopnode.cli.commands import recover_destinations
 from coopnode.cli.context import (
     PASSPHRASE_ENV_VAR,
     CliContext,
@@ -264,6 +265,7 @@ def _print_result(result: RestoreResult, target: DataDirectory, notes: Sequence[
             "missing_period_ms": result.missing_period_ms,
             "problems": problems,
             "notes": list(map(str, result.notes)),
+            "destinations": recover_destinations.list_unconfirmed(target),
         }
     )
     output.print_line(
@@ -278,5 +280,6 @@ def _print_result(result: RestoreResult, target: DataDirectory, notes: Sequence[
             f"The previous data was moved to {result.previous_path}. Delete it when you no longer need it."
         )
     output.print_lines(notes)
+    recover_destinations.review(target)
     output.print_line()
     output.print_line("Next: `coopnode run`. If this node still runs on another machine, stop it there first.")

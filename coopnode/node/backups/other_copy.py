@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
-from coopnode.core import catalog_history, fork_report
+from coopnode.core import catalog_history, destinations, fork_report
 from coopnode.core.catalog_merge import BranchDownload
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import OWN_STREAMS
@@ -145,9 +145,10 @@ def merge_unpacked(tx: Transaction, context: NodeContext, request: MergeOtherCop
             except ProtocolError as error:
                 raise NodeError("That copy is damaged: {detail}. Nothing was changed.", detail=error.detail) from error
             guest_retention.repeat_erasures(tx, source)
-            payment_methods.adopt_announced_methods(tx, context, source)
-            if request.path:  # A branch of the continuous backup may be a thief's.
-                _adopt_missing_settings(tx, source)
+            with destinations.review_additions(tx, context, context.env):
+                payment_methods.adopt_announced_methods(tx, context, source)
+                if request.path:  # A branch of the continuous backup may be a thief's.
+                    _adopt_missing_settings(tx, source)
             _update_report(tx, context, source)
     context.process_pending(tx)
     return MergeResult(sorted(order_id.hex() for order_id in orders), list(status.describe_conflicts(tx)))

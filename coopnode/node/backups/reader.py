@@ -24,7 +24,7 @@ from coopnode.storage import RejectedValueError, StorageError, StorageUnavailabl
 from coopnode.storage.change_log import ChangeLog, RowChange
 from coopnode.storage.database import IncompatibleSchemaError
 from coopnode.storage.image_store import OWN_DIRECTORY, get_image_path
-from coopnode.storage.snapshot import open_for_replay
+from coopnode.storage.snapshot import check_schema, open_for_replay
 from coopnode.storage.tables.orders import OrderFilter
 
 _UNREADABLE_ERRORS = (ValueError, KeyError, zlib.error, StorageError, RejectedValueError)
@@ -124,7 +124,7 @@ class BackupReader:
             raise
         except _UNREADABLE_ERRORS:
             self.note(Message("The end of the backup is unreadable and was left out."))
-        if name in branch.sizes and branch.keys.identity_log and self._count_orders(branch):
+        if name in branch.sizes and branch.keys.identity_log and self._inspect(branch):
             return branch
         shutil.rmtree(branch.data_dir.path)
         return None
@@ -160,11 +160,12 @@ class BackupReader:
             sizes = merge_sizes(sizes, {other: stored.size for other, stored in source.logs.items() if other < name})
         return sizes
 
-    def _count_orders(self, branch: BackupBranch) -> bool:
-        """Set the branch's `order_count`, and return whether this release can open its database."""
+    def _inspect(self, branch: BackupBranch) -> bool:
+        """Set the branch's `order_count`, and return whether this release can use its database."""
         try:
             with closing(open_database(branch.data_dir.database)) as database:
                 branch.order_count = database.read(lambda tx: tx.orders.count(OrderFilter(OrderSide.SELLER)))
+            check_schema(branch.data_dir.database, self.downloader.directory.path / "empty.db")
         except IncompatibleSchemaError as error:
             self.note(Message("{reason}", reason=error))
             return False

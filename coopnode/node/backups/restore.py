@@ -34,6 +34,7 @@ from coopnode.node.backups.reader import BackupBranch, BackupReader
 from coopnode.node.backups.rendezvous import HolderRendezvous
 from coopnode.node.backups.search import SheetSearch
 from coopnode.node.backups.stores import CHAIN_MS, MAX_SEARCHED_MEMBERS, StoreError, rank_holders
+from coopnode.node.recovery.destinations import pause_restored_destinations
 from coopnode.protocol import backups
 from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
 from coopnode.protocol.crypto.identity import MemberIdentity
@@ -132,6 +133,9 @@ def restore_old_file(
         info = old_files.extract(file, passphrase, staging)
         if before_ms is not None and before_ms < info.created_at_ms:
             raise NodeError(TOO_EARLY_MESSAGE)
+        if b"postgres" in staging.config.read_bytes():
+            # The restored database is SQLite; leave the PostgreSQL one untouched.
+            config.update_setting(staging.config, "database_url", "")
         notes = []
         if keystore.is_newer_key_file(data_dir.keys, staging.keys):
             shutil.copy2(data_dir.keys, staging.keys)
@@ -230,6 +234,7 @@ class _SheetRestore:
             database.write(_prepare_new_keys, keys, self._reader.empty_sizes | branch.sizes, search.addresses)
             database.write(status.record_sheet_test, now_ms)
             period_ms = database.write(_record_restore, branch.time_ms, self._options.before_ms, now_ms)
+        pause_restored_destinations(staging, self._env)
         info = BackupInfo(config.load_config(staging.config).name, keys.identity.member_id.hex(), "", branch.time_ms)
         notes = [
             Message("Not restored, but kept until you run `coopnode recover`: {branch}", branch=describe_branch(other))
@@ -333,9 +338,6 @@ def _replace_node(data_dir: DataDirectory, env: Environment) -> Iterator[tuple[D
             staging = DataDirectory(data_dir.incoming)
             staging.create()
             yield staging, data_dir.path / previous_name if data_dir.exists() or data_dir.database.exists() else None
-            if staging.config.exists() and b"postgres" in staging.config.read_bytes():
-                # The restored database is SQLite; leave the PostgreSQL one untouched.
-                config.update_setting(staging.config, "database_url", "")
             archive.end_sessions(staging)  # Do not revive sessions that ended after the backup.
             staging.high_water.unlink(missing_ok=True)
             # Listings published after the backup refer to these images.

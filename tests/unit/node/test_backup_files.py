@@ -347,3 +347,12 @@ def test_check_refuses_an_old_file_with_an_unknown_schema(pair: InMemoryCoop) ->
     pair["anna"].context.database.write(lambda tx: tx.connection.execute(sql))
     with pytest.raises(IncompatibleSchemaError):
         files.verify_file(create_old_backup(pair), None)
+
+
+def test_backup_with_a_planted_constraint_is_refused(pair: InMemoryCoop) -> None:
+    sql = "CREATE UNIQUE INDEX planted ON meta (name, value)"
+    pair["anna"].context.database.write(lambda tx: tx.connection.execute(sql))
+    file = create_backup(pair)
+    pair.stop("anna")
+    with pytest.raises(NodeError, match="tables have been altered"):
+        restore_backup(pair, file)
