@@ -10,6 +10,7 @@ from urllib.parse import parse_qsl
 import pytest
 from playwright.async_api import Page, expect
 
+from coopnode.core import destinations
 from tests.browser.conftest import INSECURE_HOST
 from tests.browser.page_checks import check_page
 from tests.unit.web.admin.test_admin_pages import new_login_token
@@ -68,6 +69,20 @@ async def test_passkey_logs_in_and_confirms(page: Page, shop: RunningNode) -> No
     captured = dict(parse_qsl((await login.value).post_data or ""))
     replay = await shop.request("POST", "/login", data=captured, headers={"Origin": url, "Host": url[len("http://") :]})
     assert (replay.status, "This passkey was not accepted" in replay.text) == (403, True)
+
+    # After a recovery, the passkey may be a thief's.
+    context = shop.node.context
+    await shop.node.write(destinations.start_review, context, context.env)
+    await page.goto(f"{url}/admin/recover")
+    await page.get_by_role("button", name="Log in with a passkey").click()
+    await expect(page.get_by_text("This login is paused since the shop's recovery.")).to_be_visible()
+    await page.goto(f"{url}/login/{await new_login_token(shop)}?next=/admin/recover")
+    await page.get_by_role("button", name="Log in on this browser").click()
+    await check_page(page, "paused-destinations")
+    await page.get_by_label("Passkey of owner").check()
+    await page.get_by_role("button", name="Remove the selected and keep the rest").click()
+    await expect(page.get_by_text("This node shows no sign of an accident.")).to_be_visible()
+    assert not await shop.node.read(lambda tx: tx.users.list_passkeys(1))
 
 
 async def test_page_says_why_passkeys_are_unavailable(page: Page, shop: RunningNode) -> None:
