@@ -101,7 +101,9 @@ class JobRunner:
         worker.job_id, worker.slow_at_s = 0, float("inf")
         async with self._claiming:
             running = {other.job_id for other in self._workers.values() if other.job_id}
-            job = await self._host.read(_find_next_job, self._host.context, kind, worker.destination, running)
+            job = await self._host.read(
+                lambda tx: _find_next_job(tx, self._host.context, kind, worker.destination, running)
+            )
         if job is not None:
             worker.job_id, worker.slow_at_s = job.job_id, asyncio.get_running_loop().time() + SLOW_JOB_S
         return job

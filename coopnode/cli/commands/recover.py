@@ -243,6 +243,7 @@ def _recover_membership(state: CliContext, options: RecoveryOptions) -> None:
     output.print_line(f"Created new keys for '{result.name}' ({result.member}) of '{result.coop}'.")
     print_recovery_key(result.recovery_key, options.sheet)
     output.print_line(_NOT_RECOVERED)
+    recover_destinations.review(state.data_dir)
     if result.claim is None:
         output.print_line("Older sheets no longer recover the membership. Keep the last one: it opens earlier backups.")
         output.print_line("Next: `coopnode run`. The node recovers your catalog from its peers.")

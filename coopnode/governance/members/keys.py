@@ -7,7 +7,7 @@ from msgspec.structs import asdict, replace
 from coopnode.catalog import member_names as catalog_member_names
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import _
-from coopnode.core import fork_report, key_acceptance, keystore, sheet_replacement
+from coopnode.core import destinations, fork_report, key_acceptance, keystore, sheet_replacement
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import labels as governance_labels
@@ -239,6 +239,7 @@ def recover_keys(
         lost_keys, seed = keystore.MemberKeys(b"", b"", ()), keystore.parse_recovery_key(request.recovery_key)
         keys = keystore.recover_keys(lost_keys, identity, context.env.random_bytes, seed, recovery_seed)
     context.consensus.suspend_voting(tx)  # the lost node may have signed blocks that are unknown here
+    destinations.start_review(tx, context, context.env)  # The directory may be the one that a thief has used.
     keystore.save_keys(context.data_dir.keys, keys, passphrase, context.env.random_bytes)
     return rpc_schemas.RecoveredIdentity(
         name=name,

@@ -55,12 +55,13 @@ def diagnose_node(tx: Transaction, context: NodeContext, request: DiagnoseNode) 
     """Return the accidents of a node whose files can be read."""
     if context.membership is None:
         return NodeDiagnosis([NO_SHOP])
+    paused = [*filter(None, [diagnose_destinations(tx, context)])]
     # Other members refuse a node with the wrong key, so it would also seem to be cut off or alone.
     if key_accident := _diagnose_keys(tx, context):
-        return NodeDiagnosis([key_accident])
+        is_final = key_accident.code == "key_awaits_vote"  # Any other calls for a recovery, which pauses all again.
+        return NodeDiagnosis([key_accident, *paused] if is_final else [key_accident])
     machine = [*_diagnose_copies(context), *_diagnose_connections(tx), *_diagnose_clock(tx, context)]
-    accidents = [*machine, *_diagnose_minutes(tx, context), *_diagnose_orders(tx, context)]
-    return NodeDiagnosis([*accidents, *filter(None, [diagnose_destinations(tx, context)])])
+    return NodeDiagnosis([*machine, *_diagnose_minutes(tx, context), *_diagnose_orders(tx, context), *paused])
 
 
 def _diagnose_keys(tx: Transaction, context: NodeContext) -> NodeAccident | None:
