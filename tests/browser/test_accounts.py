@@ -11,6 +11,7 @@ import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.core import destinations
+from coopnode.integrations.rpc_schemas import AddWebhook
 from tests.browser.conftest import INSECURE_HOST
 from tests.browser.page_checks import check_page
 from tests.unit.web.admin.test_admin_pages import new_login_token
@@ -72,6 +73,7 @@ async def test_passkey_logs_in_and_confirms(page: Page, shop: RunningNode) -> No
 
     # After a recovery, the passkey may be a thief's.
     context = shop.node.context
+    await shop.node.execute(AddWebhook("erp", f"https://erp.example/{120 * 'a'}", ["order.*"]))
     await shop.node.write(destinations.start_review, context, context.env)
     await page.goto(f"{url}/admin/recover")
     await page.get_by_role("button", name="Log in with a passkey").click()

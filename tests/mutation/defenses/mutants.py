@@ -40,6 +40,29 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/core/destinations.py",
+        (
+            "    review = _load_review(tx) if key.value else None\n",
+            "    review = None\n",
+            "faults/quiet/test_former_employee.py::test_buyer_reaches_only_what_the_owner_confirms",
+        ),
+        (
+            "_Review(env.random_bytes(_SALT_BYTES)) if is_needed",
+            "_load_review(tx) or _Review(env.random_bytes(_SALT_BYTES)) if is_needed",
+            "faults/quiet/test_former_employee.py::test_thief_can_neither_confirm_in_advance_nor_redirect_the_database",
+        ),
+        (
+            "    tx.sessions.delete_all()\n",
+            "",
+            "faults/quiet/test_former_employee.py::test_hosted_owner_recovers_in_the_browser_and_the_thief_stays_out",
+        ),
+        (
+            "    return tx.meta.get(_RECOVERY_KEY)\n",
+            "    return None\n",
+            "faults/quiet/test_former_employee.py::test_request_that_a_recovery_overtakes_returns_no_secret",
+        ),
+    ),
+    *_in_file(
         "coopnode/node/liveness/report.py",
         (
             "None if calls is None or calls.start_ms is None else max(",

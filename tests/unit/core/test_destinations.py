@@ -20,6 +20,8 @@ from coopnode.common.features import get_index
 from coopnode.common.setting_definitions import AfterRecovery
 from coopnode.core import destinations
 from coopnode.core.context import NodeContext
+from coopnode.governance.members.keys import recover_keys
+from coopnode.governance.members.rpc_schemas import RecoverKeys
 from coopnode.modules.goal_rooms import calendar
 from coopnode.modules.goal_rooms.rpc_schemas import GetCalendarUrl
 from coopnode.modules.punchout import service as punchout
@@ -177,3 +179,9 @@ def test_account_from_another_copy_is_paused_alone(context: NodeContext) -> None
     context.write(merge)
     settings = context.database.read(load_confirmed_settings)
     assert (settings.note, settings.iban) == ("Thank you", "")
+
+
+def test_recovery_by_vote_in_the_same_directory_starts_a_review(context: NodeContext) -> None:
+    context.write(save_invoice_settings, SetInvoiceSettings(iban="DE02120300000000202051"))
+    context.write(recover_keys, context, RecoverKeys("", "Mill", None, None), {context.member_id: "Mill"})
+    assert context.database.read(load_confirmed_settings).iban == ""
