@@ -15,6 +15,7 @@ from benchmarks.results import BenchmarkResult
 from coopnode.core import local_coop_state as core_membership
 from coopnode.protocol.governance import blocks, statements
 from coopnode.protocol.governance.actions import Action
+from coopnode.protocol.governance.invitation import compute_nonce, sign_proof
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.limits import MAX_FOUNDERS
 from coopnode.protocol.p2p.items import ItemKind
@@ -58,12 +59,17 @@ class ChainGenerator:
             return
         builder = self.builder
         inviter = builder.identities[0].member_id
-        until_ms, nonce = builder.now_ms + DAY_MS, builder.now_ms.to_bytes(16, "big")
+        secret = builder.now_ms.to_bytes(16, "big")
         invitation = builder.sign_statement(
-            inviter, statements.INVITATION, nonce=nonce, until_ms=until_ms, uses=len(batch)
+            inviter,
+            statements.INVITATION,
+            nonce=compute_nonce(secret),
+            until_ms=builder.now_ms + DAY_MS,
+            uses=len(batch),
         )
         for keys in batch:
-            fields = {"invitation": invitation.slot, "name": "A member", "log": list(keys.identity_log)}
+            proof = sign_proof(secret, builder.state.coop_id, keys.identity.member_id)
+            fields = {"invitation": invitation.slot, "name": "A member", "log": [*keys.identity_log, proof]}
             application = builder.sign_statement(keys.identity.member_id, statements.APPLICATION, **fields)
             signed = [statement.signed.to_bytes() for statement in (invitation, application)]
             yield {"kind": "admit", "invitation": signed[0], "application": signed[1]}

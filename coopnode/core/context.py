@@ -26,6 +26,7 @@ from coopnode.core import (
     destination_settings,
     destinations,
     grace_period,
+    invitation_secrets,
     keystore,
     local_coop_state,
     restore_detection,
@@ -611,23 +612,28 @@ class NodeContext:
     def create_invitation(self, tx: Transaction, uses: int, days: int, endpoints: Sequence[str]) -> str:
         """Sign an invitation and return its text form."""
         current_membership = self.require_membership()
+        secret = self.env.random_bytes(invitation.SECRET_BYTES)
+        invitation_secrets.save_secret(tx, self.keys, secret, self.env.random_bytes)
         item = self.sign_statement(
             tx,
             statements.INVITATION,
             {
-                "nonce": self.env.random_bytes(16),
+                "nonce": invitation.compute_nonce(secret),
                 "until_ms": self.env.now_ms() + days * DAY_MS,
                 "uses": uses,
             },
         )
-        return invitation.format_invitation(
-            InvitationCode(current_membership.coop_id, statements.decode_statement(item.data), tuple(endpoints))
-        )
+        statement = statements.decode_statement(item.data)
+        code = InvitationCode(current_membership.coop_id, statement, tuple(endpoints), secret)
+        return invitation.format_invitation(code)
 
     def create_application(
         self, tx: Transaction, parsed_invitation: InvitationCode, *, associate: bool = False
     ) -> bytes:
-        """Sign a membership application."""
+        """Sign a membership application, with the proof that this member was given the invitation's secret."""
+        identity_log = list(self.keys.identity_log)
+        if secret := parsed_invitation.secret:
+            identity_log.append(invitation.sign_proof(secret, parsed_invitation.coop_id, self.member_id))
         statement = statements.sign_statement(
             statements.APPLICATION,
             member_id=self.member_id,
@@ -638,7 +644,7 @@ class NodeContext:
             fields={
                 "invitation": parsed_invitation.statement.slot,
                 "name": self.config.name,
-                "log": list(self.keys.identity_log),
+                "log": identity_log,
                 **({"associate": True} if associate else {}),
             },
         )

@@ -15,6 +15,7 @@ from typing import TypeVar
 from urllib.parse import unquote, urlsplit
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
@@ -174,7 +175,9 @@ def find_invitation_problem(context: NodeContext, code: InvitationCode, roster: 
     """Return why an invitation can no longer admit anyone, as far as the roster shows."""
     if roster.invitation_uses.get(code.statement.slot, 0) >= code.statement.fields["uses"]:
         return Message("This invitation has already been used. Ask the member for a new one.")
-    if max(roster.time_ms, context.env.now_ms()) > code.statement.fields["until_ms"]:
+    inviter = roster.members.get(code.statement.member_id)
+    has_new_key = inviter is not None and code.statement.epoch < inviter.epoch
+    if has_new_key or max(roster.time_ms, context.env.now_ms()) > code.statement.fields["until_ms"]:
         return Message("This invitation has expired. Ask the member for a new one.")
     return None
 
@@ -366,8 +369,11 @@ def parse_member_names(body: bytes) -> dict[bytes, str]:
 
 
 def save_invitation(tx: Transaction, code: InvitationCode) -> None:
-    """Save the invitation and its node URLs, and clear any pending membership application."""
-    tx.meta.set("invitation", invitation.format_invitation(code).encode())
+    """Save the invitation and its node URLs, and clear any pending membership application.
+
+    The secret is left out, because it may admit others and only the signing of the application needs it.
+    """
+    tx.meta.set("invitation", invitation.format_invitation(replace(code, secret=b"")).encode())
     tx.meta.set("application", None)
     for address in list_invitation_addresses(code):
         tx.peers.add_address(get_direct_url(address.url), None, address.source)

@@ -48,7 +48,15 @@ from coopnode.core.ingest.statement_rules import CONSENSUS_KINDS, ValidationCont
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
-from coopnode.protocol.governance import block_validation, blocks, reconvene, scheduled_effects, statements, versions
+from coopnode.protocol.governance import (
+    admission,
+    block_validation,
+    blocks,
+    reconvene,
+    scheduled_effects,
+    statements,
+    versions,
+)
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import FinalityCertificate
@@ -595,6 +603,8 @@ class ConsensusEngine:
         except ProtocolError:
             return False
         for action in block.actions:
+            if action["kind"] == "admit" and not self._has_invitation_proof(ctx, action):
+                return False
             if action["kind"] == "silent" and not self.heartbeats.can_accept(parent, action, ctx.now_ms):
                 return False
             if action["kind"] == "key" and self._is_key_change_contested(ctx, action):
@@ -604,6 +614,16 @@ class ConsensusEngine:
             if action["kind"] == "trustees" and not self.trustee_service.can_accept(ctx, action):
                 return False
         return not block.actions or len(rounds.get_unfinalized_blocks(block.parent)) < MAX_UNFINALIZED_BLOCKS
+
+    def _has_invitation_proof(self, ctx: ValidationContext, action: Action) -> bool:
+        """Return whether an applicant was given the invitation. Under rules version 1, a valid block may lack this."""
+        invitation = statements.decode_statement(action["invitation"])
+        application = statements.decode_statement(action["application"])
+        try:
+            admission.check_proof(invitation, application, ctx.roster)
+        except ProtocolError:
+            return False
+        return True
 
     def _has_unrecorded_keys(self, ctx: ValidationContext) -> bool:
         members = ctx.roster.members

@@ -14,11 +14,12 @@ from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.actions import procedure
-from coopnode.protocol.governance.statements import ATTESTATION, BALLOT, INVITATION, PROPOSAL, SECOND, SignedStatement
+from coopnode.protocol.governance.statements import ATTESTATION, BALLOT, PROPOSAL, SECOND, SignedStatement
 from coopnode.protocol.p2p.items import GossipItem
 from coopnode.storage import Transaction
 
-RESUBMITTED_KINDS = (PROPOSAL, INVITATION, SECOND, ATTESTATION, BALLOT, *procedure.STATEMENT_HANDLERS)
+RESUBMITTED_KINDS = (PROPOSAL, SECOND, ATTESTATION, BALLOT, *procedure.STATEMENT_HANDLERS)
+"""Not invitations: whoever has copied the old key has their secrets too."""
 OWN_PENDING_KEY = "own_pending_statements"
 """Key in `meta`: concatenated IDs of this node's pending statements."""
 RESUBMIT_QUEUE_KEY = "resubmit_queue"
@@ -57,7 +58,8 @@ def resubmit_statements(tx: Transaction, publish: PublishStatement) -> Iterator[
     if queued is None:
         return
     tx.meta.set(RESUBMIT_QUEUE_KEY, None)
-    voided = map(statements.decode_statement, unpack(queued))
+    # Release 0.3 also tracked invitations.
+    voided = (entry for entry in map(statements.decode_statement, unpack(queued)) if entry.kind in RESUBMITTED_KINDS)
     yield from _sign_again(tx, sorted(voided, key=lambda entry: RESUBMITTED_KINDS.index(entry.kind)), publish)
 
 

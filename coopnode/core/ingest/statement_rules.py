@@ -137,7 +137,9 @@ def _validate_application(application: SignedStatement, validation: ValidationCo
     invitation_data = validation.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, application.fields["invitation"])
     if invitation_data is None:  # not received yet, or used up and dropped; `_validate_invitation` tells which
         raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the invitation for this application is not known yet")
-    admission.check_invitation(invitation_data, application, validation.roster, validation.membership.get_identity)
+    roster = validation.roster
+    invitation = admission.check_invitation(invitation_data, application, roster, validation.membership.get_identity)
+    admission.check_proof(invitation, application, roster)
     return application.kind.encode()
 
 

@@ -10,6 +10,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import MemberSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.i18n import Message
+from coopnode.core import invitation_secrets
 from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
@@ -64,10 +65,16 @@ def list_invitations(
     """Return this member's invitations that are neither expired nor used up."""
     membership = context.require_membership()
     urls = () if request.endpoints == [] else tuple(_list_endpoints(tx, context, request.endpoints))
+    secrets = invitation_secrets.load_secrets(tx, context.keys)
+
+    def format_code(statement: statements.SignedStatement) -> str:
+        secret = secrets.get(statement.fields["nonce"])
+        return format_invitation(InvitationCode(membership.coop_id, statement, urls, secret)) if secret else ""
+
     invitations = [
         rpc_schemas.OpenInvitation(
             id=_get_invitation_id(statement),
-            invitation=format_invitation(InvitationCode(membership.coop_id, statement, urls)),
+            invitation=format_code(statement),
             created_at_ms=statement.revision // 1_000,
             expires_at_ms=statement.fields["until_ms"],
             uses=statement.fields["uses"],

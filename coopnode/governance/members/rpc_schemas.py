@@ -59,7 +59,7 @@ class OpenInvitation(Struct):
 
     id: str
     invitation: str
-    """The code to send."""
+    """The code to send; empty if this node lacks its secret, as for an invitation made by release 0.3."""
     created_at_ms: int
     expires_at_ms: int
     uses: int

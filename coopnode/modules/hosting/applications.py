@@ -1,7 +1,7 @@
 """Applications to be hosted, from visitors who hold one of this member's invitations.
 
-Other members can read invitations, so holding one only allows asking. The host's approval reserves a directory, whose
-setup draft names the application. How far the setup has come is read from there, so a restore cannot repeat it.
+An invitation only allows asking. The host's approval reserves a directory, whose setup draft names the application.
+How far the setup has come is read from there, so a restore cannot repeat it.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ import msgspec
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import _, use_locale
 from coopnode.core.context import NodeContext
+from coopnode.core.invitation_secrets import load_secrets
 from coopnode.governance.members.founding import list_invitations
 from coopnode.governance.members.rpc_schemas import ListInvitations
 from coopnode.modules.hosting import MODULE
@@ -39,6 +40,7 @@ class HostingApplication(msgspec.Struct):
     name: str
     email: str
     invitation: str
+    """The code. It is stored without its addresses and its secret."""
     created_at_ms: int
     status: str = "pending"
     """Or "approved", "declined" or "done"."""
@@ -85,11 +87,12 @@ def add(tx: Transaction, context: NodeContext, application_id: str, application:
         return
     if context.config.hosting_url:
         raise InvalidInputError("A hosted shop cannot host other shops.")
+    invitation = None
     with suppress(NodeError):  # the addresses in a code are not signed, so they are the visitor's choice
-        code = decode_invitation(application.invitation)
-        application.invitation = format_invitation(msgspec.structs.replace(code, endpoints=()))
-    invitations = list_invitations(tx, context, ListInvitations([])).invitations
-    invitation = next((entry for entry in invitations if entry.invitation == application.invitation), None)
+        code = msgspec.structs.replace(decode_invitation(application.invitation), endpoints=())
+        invitations = list_invitations(tx, context, ListInvitations([])).invitations
+        invitation = next((entry for entry in invitations if entry.invitation == format_invitation(code)), None)
+        application.invitation = format_invitation(msgspec.structs.replace(code, secret=b""))
     if invitation is None or invitation.is_revoked or invitation.used >= invitation.uses:
         error = InvalidInputError("This invitation is not valid here. Copy the whole link again, or ask for a new one.")
         raise error.for_field("invitation")
@@ -99,6 +102,13 @@ def add(tx: Transaction, context: NodeContext, application_id: str, application:
     context.get_trading_names(tx).check_name(application.name, b"")
     save(tx, application_id, application)
     _notify_host(tx, context, f"{application_id}.hosting", context.config.public_url.rstrip("/") or url)
+
+
+def build_invitation(tx: Transaction, context: NodeContext, text: str, urls: tuple[str, ...]) -> str:
+    """Return the complete code for an application's invitation, leading to *urls*."""
+    code = parse_invitation(text)
+    secret = load_secrets(tx, context.keys).get(code.statement.fields["nonce"], b"")
+    return format_invitation(msgspec.structs.replace(code, endpoints=urls, secret=secret))
 
 
 def _notify_host(tx: Transaction, context: NodeContext, key: str, url: str) -> None:

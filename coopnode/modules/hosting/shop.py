@@ -7,7 +7,7 @@ import hashlib
 from collections.abc import Iterator
 
 from aiohttp import web
-from msgspec.structs import asdict, replace
+from msgspec.structs import asdict
 
 from coopnode.accounts import passwords, users
 from coopnode.common.email_addresses import normalize_email
@@ -23,7 +23,6 @@ from coopnode.modules.hosting.tenants import HostedTenant, TenantRegistry
 from coopnode.modules.setup_wizard import wizard
 from coopnode.modules.setup_wizard.builder import NodeBuilder
 from coopnode.node.setup.draft import SetupDraft
-from coopnode.protocol.governance.invitation import format_invitation, parse_invitation
 from coopnode.storage import Transaction
 from coopnode.web.admin import joining
 from coopnode.web.admin.auth import Form, read_form
@@ -100,7 +99,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             await setup.save_details(request, form, errors)
         elif form.get("is_saved"):
             urls = tuple(dict.fromkeys([*node.reachability.advertised_urls, node.local_url]))
-            join = JoinCoop(format_invitation(replace(parse_invitation(code), endpoints=urls)))
+            join = JoinCoop(await node.read(applications.build_invitation, context, code, urls))
             await asyncio.to_thread(setup.finish, join)
 
     async def advance(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:

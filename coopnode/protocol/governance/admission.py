@@ -12,8 +12,12 @@ from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters, statements
 from coopnode.protocol.governance.blocks import resolve_identities
+from coopnode.protocol.governance.invitation import has_proof
 from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, NEWCOMER, AttestationEntry, CoopState, MemberEntry
 from coopnode.protocol.limits import MAX_ATTESTED_NON_MEMBERS
+
+PROOF_SINCE_VERSION = 2
+"""The rules version from which an admission needs the proof of its invitation's secret."""
 
 
 def verify_application(data: bytes, state: CoopState) -> tuple[MemberIdentity, statements.SignedStatement]:
@@ -40,9 +44,8 @@ def check_invitation(
 ) -> statements.SignedStatement:
     """Verify that the signed invitation in `data` is valid for a membership application, and return it decoded.
 
-    The inviter may be a new member who cannot vote yet. An application stays valid if the inviter re-signs the
-    invitation with a new key. Raises ProtocolError if the invitation is unusable (invitation_void) or its signature is
-    invalid.
+    The inviter may be a new member who cannot vote yet. Raises ProtocolError if the invitation is unusable
+    (invitation_void) or its signature is invalid.
     """
     invitation = statements.decode_statement_as(data, statements.INVITATION)
     inviter = state.members.get(invitation.member_id)
@@ -57,7 +60,25 @@ def check_invitation(
         raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation has expired")
     if state.invitation_uses.get(invitation.slot, 0) >= invitation.fields["uses"]:
         raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation has no uses left")
+    if state.rules_version >= PROOF_SINCE_VERSION:
+        check_proof(invitation, application, state)
     return invitation
+
+
+def check_proof(
+    invitation: statements.SignedStatement, application: statements.SignedStatement, state: CoopState
+) -> None:
+    """Raise ProtocolError (invitation_void) unless the applicant proves to have the invitation's secret.
+
+    Under rules version 1 a block is valid without the proof, so nodes call this before they relay an application or
+    vote for its block. They then exempt inviters who have yet to upgrade, whose invitations have no secret.
+    """
+    version = max(state.rules_version, state.get_supported_version(invitation.member_id))
+    if version >= PROOF_SINCE_VERSION and not has_proof(application, invitation, state.coop_id):
+        raise ProtocolError(
+            RejectionReason.INVITATION_VOID,
+            "the invitation lacks its secret; ask a member with coopnode 0.4 or later for a new one",
+        )
 
 
 def apply_attestations(state: CoopState, data: Iterable[bytes], get_identity: statements.IdentityLookup) -> CoopState:

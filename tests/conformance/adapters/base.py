@@ -353,6 +353,7 @@ def op_invitation(inputs: VectorInput) -> VectorOutput:
         "coop": parsed.coop_id.hex(),
         "statement": parsed.statement.statement_id.hex(),
         "endpoints": list(parsed.endpoints),
+        **({"secret": parsed.secret.hex()} if parsed.secret else {}),
     }
 
 

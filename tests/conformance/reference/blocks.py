@@ -19,6 +19,7 @@ from tests.conformance.reference.encoding import (
     one_of,
     require,
     sha256,
+    signing_input,
     tuple_of,
     unhex,
 )
@@ -93,6 +94,10 @@ def apply_admit(state: ReferenceState, invitation_data: bytes, application_data:
     require(application["invitation"] == invitation["slot_id"], "invitation_void")
     require(state.time_ms <= invitation["until_ms"] and used < invitation["uses"], "invitation_void")
     require(not invitation.get("revoked"), "invitation_void")
+    if state.get_number("rules_version") >= 2:
+        applicant = sha256(signing_input("invitation-proof", state.coop, application["member"]))
+        signed = [(sha256(item["by"])[:16], item["next"]) for item in map(parse_identity_statement, application["log"])]
+        require((invitation["nonce"], applicant) in signed, "invitation_void")
     state.admit(application, invitation["member"])
     state.uses[invitation["slot_id"]] = used + 1
 

@@ -214,11 +214,17 @@ def op_invitation(inputs: VectorInput) -> VectorOutput:
     data = base64.b64decode(plain + "=" * (-len(plain) % 4))
     require(base64.urlsafe_b64encode(data).decode().rstrip("=") == encoded, "not_canonical")
     value = decode_canonical(data, 49152)
-    tuple_of(integer(1, 1), KEY, binary(65, 16448), array_of(0, 8, text_field(1, 256)))(value)
+    secret = [binary(16)] if isinstance(value, list) and len(value) > 4 else []
+    tuple_of(integer(1, 1), KEY, binary(65, 16448), array_of(0, 8, text_field(1, 256)), *secret)(value)
+    statement = parse_statement(value[2], "invitation")
+    if secret:
+        key = Ed25519PrivateKey.from_private_bytes(sha256(b"coopnode/invitation-key/v1\0" + value[4]))
+        require(sha256(key.public_key().public_bytes_raw())[:16] == statement["nonce"], "malformed")
     return {
         "coop": value[1].hex(),
-        "statement": parse_statement(value[2], "invitation")["id"].hex(),
+        "statement": statement["id"].hex(),
         "endpoints": value[3],
+        **({"secret": value[4].hex()} if secret else {}),
     }
 
 

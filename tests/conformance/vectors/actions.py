@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from coopnode.protocol.encoding import encode
+from coopnode.protocol.governance.invitation import compute_nonce, sign_proof
 from coopnode.protocol.governance.state import ASSOCIATE, DORMANT, EXPELLED, LEFT, NEWCOMER, AttestationEntry, NameEntry
 from tests.conformance.vectors.builders import (
     NOW_MS,
@@ -208,7 +209,33 @@ def build_admission_vectors() -> list[Vector]:
         make_admit_action(good, make_application(good, "ivan")),
     )
     version_2 = BASE_STATE.with_policy(rules_version=2)
-    add_case("under version 2", "the new member supports it", "ok", make_admit_action(good), fixture=version_2)
+    secret, coop_id, jane_id = make_bytes("invitation secret", 16), BASE_STATE.state.coop_id, make_member_id("jane")
+    keyed = make_invitation(nonce=compute_nonce(secret))
+    proof = sign_proof(secret, coop_id, jane_id)
+
+    def admit_with(*proofs: bytes, name: str = "jane") -> ActionFields:
+        return make_admit_action(keyed, make_application(keyed, name, [make_identity(name), *proofs]))
+
+    add_case("proof under version 1", "it has no effect", "ok", admit_with(proof))
+    add_case("under version 2", "the new member supports it", "ok", admit_with(proof), fixture=version_2)
+    for name, description, expect, action in (
+        ("no proof", "version 2 needs the secret", "invitation_void", admit_with()),
+        ("copied proof", "it names another applicant", "invitation_void", admit_with(proof, name="kurt")),
+        (
+            "proof by another key",
+            "not the nonce's",
+            "invitation_void",
+            admit_with(sign_proof(bytes(16), coop_id, jane_id)),
+        ),
+        (
+            "proof for another co-op",
+            "it names the co-op",
+            "invitation_void",
+            admit_with(sign_proof(secret, bytes(32), jane_id)),
+        ),
+        ("forged proof", "one bit is flipped", "bad_signature", admit_with(flip_bit(proof, 0))),
+    ):
+        add_case(name, description, expect, action, fixture=version_2)
     swapped = {"kind": "admit", "invitation": make_application(good), "application": good}
     add_case("kinds swapped", "invitation and application", "unknown_kind", swapped)
     add_case(

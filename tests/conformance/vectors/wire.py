@@ -10,6 +10,7 @@ from typing import Any
 
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.encoding import encode
+from coopnode.protocol.governance.invitation import compute_nonce
 from coopnode.protocol.p2p import messages, reconciliation
 from tests.conformance.adapters.base import ids_from_input
 from tests.conformance.vectors.builders import (
@@ -30,7 +31,7 @@ from tests.conformance.vectors.builders import (
     sort_by_key_hash,
     to_hex_list,
 )
-from tests.conformance.vectors.objects import SIGNED_INVITATION, STATEMENT_FIELDS
+from tests.conformance.vectors.objects import INVITATION, SIGNED_INVITATION, STATEMENT_FIELDS
 
 HANDSHAKE_HASH = make_bytes("handshake hash", 32)
 
@@ -530,8 +531,14 @@ def build_invitation_vectors() -> list[Vector]:
     )
     alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
     bits_set = longer[:-1] + alphabet[alphabet.index(longer[-1]) + 1]
+    secret = make_bytes("invitation secret", 16)
+    keyed = [1, COOP, make_statement("invitation", "bert", {**INVITATION, "nonce": compute_nonce(secret)}), row[3]]
     return [
         make_case("invitation", "one line", good),
+        make_case("with a secret", "the nonce is the hash of its key", encode_invitation([*keyed, secret])),
+        make_case("another secret", "the nonce differs", encode_invitation([*keyed, bytes(16)]), "malformed"),
+        make_case("short secret", "16 bytes", encode_invitation([*keyed, secret[:15]]), "wrong_shape"),
+        make_case("six elements", "four or five", encode_invitation([*keyed, secret, 0]), "wrong_shape"),
         make_case(
             "broken lines",
             "email clients insert whitespace",

@@ -29,6 +29,7 @@ from coopnode.protocol.governance import blocks as governance_blocks
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
+from coopnode.protocol.governance.invitation import compute_nonce, sign_proof
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import CoopState, create_genesis_state
 from coopnode.protocol.governance.statements import SignedStatement
@@ -51,6 +52,10 @@ def raises_rejection(reason: RejectionReason) -> Iterator[None]:
         yield
     assert exc_info.value.reason is reason, f"expected {reason}, got {exc_info.value.reason}: {exc_info.value.detail}"
     assert str(exc_info.value) == f"{exc_info.value.detail} ({reason.value})"
+
+
+INVITATION_SECRETS: dict[bytes, bytes] = {}
+"""The secrets of the invitations that `CoopHarness` has made, by nonce."""
 
 
 def derive_bytes(name: int | str) -> bytes:
@@ -320,7 +325,9 @@ class CoopHarness:
     def make_invitation(
         self, inviter: MemberSigner | None = None, *, uses: int = 1, days: float = 30, **changes: Any
     ) -> SignedStatement:
-        nonce = derive_bytes(f"invitation {next(self.revisions)}")[:16]
+        secret = derive_bytes(f"invitation {next(self.revisions)}")[:16]
+        nonce = compute_nonce(secret)
+        INVITATION_SECRETS[nonce] = secret
         fields = {"nonce": nonce, "until_ms": self.now_ms + int(days * DAY_MS), "uses": uses, **changes}
         return self.sign_statement(inviter or self.first_active_member, statements.INVITATION, **fields)
 
@@ -328,7 +335,10 @@ class CoopHarness:
         self, newcomer: MemberSigner, invitation: SignedStatement | None = None, **changes: Any
     ) -> SignedStatement:
         invitation_slot = bytes(32) if invitation is None else invitation.slot
-        fields = {"invitation": invitation_slot, "name": "Newcomer", "log": newcomer.log, **changes}
+        log = list(newcomer.log)
+        if invitation is not None and (secret := INVITATION_SECRETS.get(invitation.fields["nonce"])):
+            log.append(sign_proof(secret, self.coop_id, newcomer.member_id))
+        fields = {"invitation": invitation_slot, "name": "Newcomer", "log": log, **changes}
         return self.sign_statement(newcomer, statements.APPLICATION, **fields)
 
     def make_admit_action(

@@ -7,7 +7,7 @@ import pytest
 from coopnode.governance.members.rpc_schemas import AttestMember, RotateKey
 from coopnode.governance.rpc_schemas import CreateProposal, GetProposal, ListProposals, SecondProposal
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.statements import ATTESTATION, BALLOT, INVITATION, PROPOSAL, SECOND
+from coopnode.protocol.governance.statements import ATTESTATION, BALLOT, PROPOSAL, SECOND
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, set_initial_policy, sign_statement
@@ -47,7 +47,7 @@ def test_pending_statements_are_resubmitted_with_new_key(net: InMemoryCoop, monk
     advance_time(net, 3)
     sync_all(net)
     assert get_coop_state(net).members[net["bert"].member_id].epoch == EPOCHS_PER_KEY
-    assert get_pending_kinds(net, "emil", "bert") == sorted([INVITATION, PROPOSAL, SECOND])
+    assert get_pending_kinds(net, "emil", "bert") == sorted([PROPOSAL, SECOND])
     assert get_coop_state(net).attested, "the re-signed attestation is in a block"
     assert [proposal["title"] for proposal in net.run_operation("dora", rpc(ListProposals))["proposals"]].count(
         "Open on Mondays?"
@@ -58,7 +58,7 @@ def test_pending_statements_are_resubmitted_with_new_key(net: InMemoryCoop, monk
     net.create_member("fred")
     net.join("fred", text)
     sync_all(net)
-    assert net["fred"].context.is_member, "the earlier invitation is still valid"
+    assert not net["fred"].context.is_member, "a copy of the old disk has the earlier invitation's secret"
     advance_time(net, 9)
     assert_quiescent(net)
 
