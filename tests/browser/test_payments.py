@@ -172,7 +172,7 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     await log_in(page, corner)
     await page.goto(f"{corner.url}/admin/orders?status=paid")
     await page.get_by_role("rowheader").get_by_role("link").click()
-    await expect(page.get_by_text("cs_test_0")).to_be_visible()
+    await expect(page.get_by_text("cs_live_0")).to_be_visible()
     await check_page(page, "payment-order")
     await page.goto(f"{corner.url}/admin/payments?name=stripe")
     await check_page(page, "payment-methods")

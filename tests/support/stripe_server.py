@@ -23,13 +23,13 @@ import jsonschema_rs
 import pytest
 from aiohttp import web
 
-API_KEY, WEBHOOK_SECRET = "rk_test_example", "whsec_example"
+API_KEY, TEST_API_KEY, WEBHOOK_SECRET = "rk_live_example", "rk_test_example", "whsec_example"
 Json = dict[str, Any]
 _INTEGER_PARAMETERS = ("amount", "limit", "quantity", "unit_amount")
 
 
 class StripeServer:
-    """One Stripe account."""
+    """One Stripe account. A key sees only the objects of its own mode (https://docs.stripe.com/keys#test-live-modes)."""
 
     def __init__(self, now_ms: Callable[[], int]) -> None:
         self._now_ms = now_ms
@@ -79,18 +79,21 @@ class StripeServer:
         self.calls.append((request.method.lower(), template, parameters))
         if self.is_down:
             return _error(503, "Service unavailable")
-        if request.headers["Authorization"] != f"Bearer {API_KEY}":
+        if request.headers["Authorization"] not in (f"Bearer {API_KEY}", f"Bearer {TEST_API_KEY}"):
             return _error(401, f"Invalid API Key provided: {request.headers['Authorization']}")
-        response = self._respond(request.method, request.path.split("/")[2:], parameters)
+        mode = "live" if request.headers["Authorization"] == f"Bearer {API_KEY}" else "test"
+        if "{session}" in template and f"/cs_{mode}_" not in request.path:
+            return _error(404, "No such checkout.session; a similar object exists in the other mode.")
+        response = self._respond(request.method, request.path.split("/")[2:], parameters, mode)
         return _error(500, "Lost") if self.loses_responses and request.method == "POST" else response
 
-    def _respond(self, method: str, path: list[str], parameters: Json) -> web.Response:
+    def _respond(self, method: str, path: list[str], parameters: Json, mode: str) -> web.Response:
         for session in self.sessions.values():
             if session["status"] == "open" and session["expires_at"] * 1_000 <= self._now_ms():
                 session.update(status="expired", url=None)
         match method, path:
             case "POST", ["checkout", "sessions"]:
-                return web.json_response(self._create_session(parameters))
+                return web.json_response(self._create_session(parameters, mode))
             case "GET", ["checkout", "sessions", session_id]:
                 return web.json_response(self.sessions[session_id])
             case "POST", ["checkout", "sessions", session_id, "expire"] if (
@@ -105,14 +108,15 @@ class StripeServer:
                 return web.json_response(self.add_refund(**parameters))
         return _error(400, "This request is not allowed in the current state.")
 
-    def _create_session(self, parameters: Json) -> Json:
-        session_id, price = f"cs_test_{len(self.sessions)}", parameters["line_items"][0]["price_data"]
+    def _create_session(self, parameters: Json, mode: str) -> Json:
+        session_id, price = f"cs_{mode}_{len(self.sessions)}", parameters["line_items"][0]["price_data"]
         self.sessions[session_id] = {
             "id": session_id,
             "object": "checkout.session",
             "amount_total": price["unit_amount"],
             "currency": price["currency"],
             "expires_at": self._now_ms() // 1_000 + 86_400,
+            "livemode": mode == "live",
             "payment_intent": None,
             "payment_status": "unpaid",
             "status": "open",

@@ -544,6 +544,8 @@ def _print_payment(view: rpc_schemas.OrderView) -> None:
         due = f" in {output.pluralize(payment.method.due_days, 'day')}"
     output.print_line(f"Payment{method}: {payment.status.replace('_', ' ')}{amount}{due}")
     details = [f"{price.text} arrived in the wrong currency and is due back." for price in payment.other_currencies]
+    if payment.is_test:
+        details.append("Test mode: no real money is paid on this order's payment page.")
     if account := payment.account:
         details.append(f"Pay to {account.name}, IBAN {account.iban} {account.bic}".rstrip())
     if payment.url:

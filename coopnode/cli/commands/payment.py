@@ -60,12 +60,19 @@ def add_payment_method(state: CliContext, /, *, replace: bool, **settings: Any) 
             _read_secret(WEBHOOK_SECRET_VARIABLE, "Webhook signing secret (optional)"),
         )
     output.print_published(state.execute(request), f"Saved payment method '{name}'.")
+    _print_test_methods(state.execute(rpc_schemas.ListPaymentMethods()))
+
+
+def _print_test_methods(result: rpc_schemas.PaymentMethodList) -> None:
+    for name in result.test_methods:
+        output.print_note(f"'{name}' is in test mode: it takes no real money, so its orders stay unpaid.")
 
 
 def _print_payment_methods(result: rpc_schemas.PaymentMethodList) -> None:
     output.print_table(("method", "kind", ">days", "paid into", "only for"), map(_format_row, result.payment_methods))
     if result.is_default:
         output.print_note("These are the defaults. The first `coopnode payment add` replaces them.")
+    _print_test_methods(result)
     if result.webhook_url:
         output.print_line(f"Stripe webhook URL: {result.webhook_url}")
     for problem in result.problems:

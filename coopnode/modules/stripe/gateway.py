@@ -153,6 +153,7 @@ def _parse_session(session: stripe.checkout.Session) -> CheckoutSession:
         currency,
         session.expires_at * 1_000,
         intent.id if isinstance(intent, stripe.PaymentIntent) else intent or "",
+        is_test=session.to_dict().get("livemode") is False,
     )
 
 

@@ -7,6 +7,8 @@ or cut short by a crash is harmless:
 - A Checkout page can be paid only after its link is committed as an order event, so every payable page is known.
 - Payments, refunds and chargebacks are recorded under Stripe's IDs, which the order accepts once.
 - A refund request is stored before Stripe is called, and its key is looked for among Stripe's refunds first.
+
+A payment in test mode becomes a comment and never a payment event, so nothing that counts money can count it.
 """
 
 from __future__ import annotations
@@ -33,6 +35,7 @@ from coopnode.protocol.orders import payments
 from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderState
+from coopnode.sales.orders.automatic_texts import TEST_PAYMENT
 from coopnode.sales.payments import recording, status
 from coopnode.sales.payments.providers import RETURN_PATH
 from coopnode.sales.payments.recording import ReportedTransaction
@@ -81,12 +84,19 @@ class StripeReconciler:
         links = status.list_payment_links(order)
         if not links and status.get_link_request(order) is None:
             return [], False
-        gateway = await self._connect()
+        if _holds_test_money(order):
+            await self._write(_reverse_test_payments, task.thread_id)
+        gateway, is_test = await self._connect()
+        if not is_test:  # a live key cannot see the pages that a test key has made
+            links = [link for link in links if not link.is_test]
         sessions, refunds, disputes = [], {}, []
         for session_id in dict.fromkeys(link.payment_id for link in links):
             session = await asyncio.to_thread(gateway.get_session, session_id)
             if session.state is SessionState.OPEN and not _is_payable(order, session):
                 session = await asyncio.to_thread(gateway.expire_session, session_id)
+            if session.state is SessionState.PAID and (is_test or session.is_test):
+                await self._write(_report_test_payment, task.thread_id, session_id)
+                continue
             if session.state is SessionState.PAID:
                 payment = ReportedTransaction(
                     session_id, session.amount_minor, session.currency, PaymentKind.STRIPE.value
@@ -100,16 +110,23 @@ class StripeReconciler:
             await self._write(_record_disputes, task.thread_id, disputes)
         if task.refund_key:
             await self._refund(gateway, task, order.currency, refunds)
-        await self._send_link(gateway, task, sessions)
+        await self._send_link(gateway, task, sessions, is_test=is_test)
         is_pending = any(_is_pending(refund) for listed in refunds.values() for refund in listed)
         is_pending |= any(dispute.is_open for dispute in disputes)
         is_pending |= any(session.state in (SessionState.OPEN, SessionState.PROCESSING) for session in sessions)
         return sessions, is_pending
 
-    async def _send_link(self, gateway: StripeGateway, task: PaymentTask, sessions: Sequence[CheckoutSession]) -> None:
-        """Answer the buyer's request for a payment link. At most one page of an order is open at a time."""
+    async def _send_link(
+        self, gateway: StripeGateway, task: PaymentTask, sessions: Sequence[CheckoutSession], *, is_test: bool
+    ) -> None:
+        """Answer the buyer's request for a payment link, or replace a test page once the key is live.
+
+        At most one page of an order is open at a time.
+        """
         order = await self._load(task)
-        if status.get_link_request(order) is None or len(status.list_payment_links(order)) >= MAX_LINKS_PER_ORDER:
+        is_outdated = not is_test and status.is_in_test_mode(order) and status.is_awaiting_payment(order)
+        is_needed = is_outdated or status.get_link_request(order) is not None
+        if not is_needed or len(status.list_payment_links(order)) >= MAX_LINKS_PER_ORDER:
             return
         if any(session.state is SessionState.PROCESSING for session in sessions):
             return  # another page would invite paying twice
@@ -171,7 +188,8 @@ class StripeReconciler:
             return requested
         return (self._host.context.config.public_url.rstrip("/") or self._host.url) + RETURN_PATH
 
-    async def _connect(self) -> StripeGateway:
+    async def _connect(self) -> tuple[StripeGateway, bool]:
+        """Return the seller's account, and whether its key is a test key."""
         credentials = await self._host.read(lambda tx: service.load_credentials(tx, self._host.context))
         if credentials is None:
             raise StripeCallError(StripeFailure.UNAUTHORIZED)
@@ -180,7 +198,7 @@ class StripeReconciler:
         except ImportError as error:
             raise NodeError("Card payments need the Stripe library. Install it: pip install '.[stripe]'") from error
         gateway: StripeGateway = module.StripeGateway(credentials.api_key)
-        return gateway
+        return gateway, credentials.is_test
 
     async def _load(self, task: PaymentTask) -> OrderState:
         def load(tx: Transaction) -> OrderState:
@@ -204,6 +222,30 @@ def _is_payable(order: OrderState, session: CheckoutSession) -> bool:
 
 def _is_pending(refund: StripeRefund) -> bool:
     return not refund.has_succeeded and not refund.failure
+
+
+def _report_test_payment(mailbox: MessageBox, thread_id: bytes, session_id: str) -> None:
+    """Tell both sides once that the order's latest page was paid with test money."""
+    order = recording.load_sale(mailbox, thread_id)
+    if status.list_payment_links(order)[-1].payment_id == session_id and not status.has_test_payment(order):
+        recording.send_seller_event(mailbox, order, {"event": OrderEventKind.COMMENT.value, "text": TEST_PAYMENT})
+
+
+def _holds_test_money(order: OrderState) -> bool:
+    """Return whether release 0.3 has recorded test payments as money, and no live page has been made since."""
+    links = status.list_payment_links(order)
+    is_recorded = any(payments.has_payment(order, link.payment_id) for link in links)
+    return is_recorded and all(link.is_test for link in links) and service.get_refundable_minor(order) > 0
+
+
+def _reverse_test_payments(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Take back what is left of an order's test payments, with a correction that both sides see."""
+    order = recording.load_sale(mailbox, thread_id)
+    session_id = status.list_payment_links(order)[-1].payment_id
+    amount_minor = -service.get_refundable_minor(order)
+    reversal = ReportedTransaction(f"{session_id}/test", amount_minor, order.currency, PaymentKind.STRIPE.value)
+    recording.record_payment(mailbox, thread_id, reversal)
+    _report_test_payment(mailbox, thread_id, session_id)
 
 
 def _record_refunds(mailbox: MessageBox, thread_id: bytes, refunds: Sequence[StripeRefund]) -> None:

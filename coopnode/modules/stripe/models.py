@@ -28,6 +28,8 @@ class CheckoutSession(Struct, frozen=True):
     currency: str
     until_ms: int
     payment_intent_id: str
+    is_test: bool
+    """Whether Stripe says `livemode: false`. What is paid on such a page is not money."""
 
 
 class StripeRefund(Struct, frozen=True):

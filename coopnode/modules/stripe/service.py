@@ -42,6 +42,11 @@ class StripeCredentials:
     api_key: str = field(repr=False)
     webhook_secret: str = field(repr=False)
 
+    @property
+    def is_test(self) -> bool:
+        """Whether the key is for test mode or a sandbox. Such a key sees no live object, and a live key no other."""
+        return self.api_key.startswith(("rk_test_", "sk_test_"))
+
 
 class PaymentTask(msgspec.Struct, frozen=True):
     """The payload of an order's job."""
@@ -95,13 +100,26 @@ def save_credentials(mailbox: MessageBox, api_key: str, webhook_secret: str) -> 
         raise InvalidInputError("The signing secret of a Stripe webhook starts with whsec_.").for_field(
             "webhook_secret"
         )
+    is_test = StripeCredentials(api_key, webhook_secret).is_test
+    if is_test and stored.api_key and not stored.is_test and tx.jobs.count(kind=STRIPE_JOB):
+        raise InvalidInputError(
+            "Real payments are still checked with your live key, and a test key would miss them. Enter a live key."
+        ).for_field("api_key")
     secret = f"{api_key}\n{webhook_secret}".encode()
     tx.meta.set(
         CREDENTIALS_KEY, keystore.encrypt_secret(context.keys, secret, CREDENTIALS_KEY, context.env.random_bytes)
     )
     tx.modules.enable(MODULE)
-    for thread_id, _problem in list_problems(tx):
-        request_check(mailbox, thread_id)
+    is_going_live = stored.is_test and not is_test  # the open test pages must then be replaced
+    for job in _list_jobs(tx):
+        if is_going_live or _describe_problem(job):
+            request_check(mailbox, job.subject_id)
+
+
+def is_in_test_mode(tx: Transaction, context: NodeContext) -> bool:
+    """Return whether the stored key is a test key."""
+    credentials = load_credentials(tx, context)
+    return credentials is not None and credentials.is_test
 
 
 def delete_unused_credentials(tx: Transaction) -> None:
@@ -184,8 +202,11 @@ def build_stripe_status(tx: Transaction, thread_id: bytes, order: OrderState) ->
 
 def list_problems(tx: Transaction) -> list[tuple[bytes, Message]]:
     """Return the orders whose last check or refund failed, newest first."""
-    jobs = tx.jobs.list_latest(tx.jobs.count(kind=STRIPE_JOB), kind=STRIPE_JOB)
-    return [(job.subject_id, problem) for job in jobs if (problem := _describe_problem(job))]
+    return [(job.subject_id, problem) for job in _list_jobs(tx) if (problem := _describe_problem(job))]
+
+
+def _list_jobs(tx: Transaction) -> list[JobRow]:
+    return tx.jobs.list_latest(tx.jobs.count(kind=STRIPE_JOB), kind=STRIPE_JOB)
 
 
 def describe_failure(error: str) -> Message:
@@ -211,6 +232,7 @@ def _describe_problem(job: JobRow) -> Message | None:
 PROVIDER = PaymentProvider(
     save_credentials,
     delete_unused_credentials,
+    is_in_test_mode,
     lambda tx: WEBHOOK_PATH if has_credentials(tx) else "",
     list_problems,
     watch_order,

@@ -41,10 +41,11 @@ PAYMENT_DETAILS_REVOKED = Message(
     "Do not pay with the details given so far, which may not be the shop's. If you have paid, contact your bank."
 ).id
 PAYMENT_DETAILS_WITHHELD = Message("The shop will send you the payment details in a message about this order.").id
+TEST_PAYMENT = Message("A test payment has succeeded. No money has moved, so it does not pay for this order.").id
 EXPIRY_MESSAGES = frozenset({NOT_ACCEPTED, NOT_PAID, NOT_COLLECTED})
 AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {CREDIT_HOLD, REFUSED, NOT_RESERVED, TOO_MANY_QUOTES}
 AUTOMATIC_MESSAGES |= {UNAVAILABLE, RESERVED, UNDELIVERABLE, OFFER_UNAVAILABLE, REPRICED, NO_DELIVERY, CODE_NOT_APPLIED}
-AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA, PAYMENT_DETAILS_REVOKED, PAYMENT_DETAILS_WITHHELD}
+AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA, PAYMENT_DETAILS_REVOKED, PAYMENT_DETAILS_WITHHELD, TEST_PAYMENT}
 AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in module.order_texts}
 
 

@@ -15,7 +15,7 @@ from coopnode.sales.orders.operations import check_version, find_order
 from coopnode.sales.payments import methods, recording
 from coopnode.sales.payments import rpc_schemas as schemas
 from coopnode.sales.payments.destinations import send_withheld_details
-from coopnode.sales.payments.providers import PROVIDERS, find_order_provider
+from coopnode.sales.payments.providers import PROVIDERS, find_order_provider, is_test_method
 from coopnode.storage import Transaction
 
 MAX_LISTED_PROBLEMS = 20
@@ -64,6 +64,7 @@ def list_payment_methods(
         not configured,
         public_url + webhook_path if public_url and webhook_path else "",
         problems,
+        [method.name for method in configured if is_test_method(tx, context, method)],
     )
 
 

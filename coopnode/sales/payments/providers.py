@@ -8,11 +8,12 @@ from msgspec import Struct
 
 from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
+from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import PaymentKind
 from coopnode.protocol.orders.models import OrderState
-from coopnode.sales.payments.rpc_schemas import StripeOrderStatus
-from coopnode.sales.payments.status import get_payment_kind, list_payment_links
+from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings, StripeOrderStatus
+from coopnode.sales.payments.status import get_payment_kind, is_test_page, list_payment_links
 from coopnode.storage import Transaction
 
 RETURN_PATH = "/order/return"
@@ -25,6 +26,7 @@ class PaymentProvider(Struct, frozen=True):
     save_credentials: Callable[[MessageBox, str, str], None]
     """Takes the API key and the webhook's secret. Raises InvalidInputError."""
     delete_unused_credentials: Callable[[Transaction], None]
+    is_in_test_mode: Callable[[Transaction, NodeContext], bool]
     get_webhook_path: Callable[[Transaction], str]
     """Empty without credentials."""
     list_problems: Callable[[Transaction], list[tuple[bytes, Message]]]
@@ -43,6 +45,12 @@ PROVIDERS = Providers[PaymentProvider]("payment_provider")
 def list_payment_kinds() -> list[str]:
     """Return the kinds of payment methods that this node can offer."""
     return [kind.value for kind in PaymentKind if kind is not PaymentKind.STRIPE] + PROVIDERS.list_names()
+
+
+def is_test_method(tx: Transaction, context: NodeContext, method: PaymentMethodSettings) -> bool:
+    """Return whether a payment method is in its provider's test mode, and so takes no real money."""
+    provider = PROVIDERS.find(method.kind)
+    return is_test_page(method.url) if provider is None else provider.is_in_test_mode(tx, context)
 
 
 def find_order_provider(order: OrderState) -> PaymentProvider | None:

@@ -52,6 +52,8 @@ class PaymentMethodList(PublishResult):
     webhook_url: str
     """The URL to register with Stripe; empty without Stripe or without a public URL."""
     problems: list[StripeProblem]
+    test_methods: list[str]
+    """The names of the methods that are in their provider's test mode, and so take no real money."""
 
 
 class ListPaymentMethods(RpcRequest[PaymentMethodList], tag="payment.list"):

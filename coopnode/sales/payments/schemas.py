@@ -65,6 +65,9 @@ class OrderPaymentSchema(ApiResponse, frozen=True, kw_only=True):
             "`request_payment_link`."
         ),
     ]
+    is_test: Annotated[
+        bool, describe_field("Whether the payment page is in its provider's test mode, where no real money is paid.")
+    ]
     is_emailed_by_seller: Annotated[
         bool | None,
         describe_field(

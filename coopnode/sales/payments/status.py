@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
+from itertools import takewhile
 from typing import Literal, TypeVar
 
 from msgspec import Struct
@@ -11,6 +13,8 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.orders.automatic_texts import TEST_PAYMENT
 from coopnode.sales.payments.schemas import PaymentStatusName
 
 _StatusT = TypeVar("_StatusT", bound=str)
@@ -20,6 +24,9 @@ ON_ACCOUNT = "on_account"
 PREPAID_CREDIT = "prepaid_credit"
 """The `method` of payments from a customer's prepaid credit, and of refunds to it."""
 OPEN_STATUSES: tuple[PaymentStatusName, ...] = ("unpaid", "partly_paid")
+_TEST_PAGE = re.compile(
+    r"https://((buy|donate|book)\.stripe\.com/test_|([a-z]+\.)?sandbox\.paypal\.com/)", re.IGNORECASE
+)
 
 
 class PaymentLink(Struct, frozen=True):
@@ -29,6 +36,11 @@ class PaymentLink(Struct, frozen=True):
     url: str
     amount_minor: int
     until_ms: int
+
+    @property
+    def is_test(self) -> bool:
+        """Whether the page is in Stripe's test mode. Its ID shows that, also to a buyer on another member's site."""
+        return self.payment_id.startswith("cs_test_")
 
 
 def get_payment_kind(order: OrderState) -> PaymentKind | None:
@@ -127,6 +139,25 @@ def list_payment_links(order: OrderState) -> list[PaymentLink]:
     """Return the payment links that the seller has sent, oldest first."""
     bodies = (event.body for event in iter_events(order, OrderEventKind.PAYMENT_LINK))
     return [PaymentLink(body["payment_id"], body["url"], body["amount_minor"], body["until_ms"]) for body in bodies]
+
+
+def is_test_page(url: str) -> bool:
+    """Return whether a seller's fixed payment page is in Stripe's test mode or in PayPal's sandbox."""
+    return _TEST_PAGE.match(url) is not None
+
+
+def is_in_test_mode(order: OrderState) -> bool:
+    """Return whether the page that the buyer was last given takes only test money."""
+    if links := list_payment_links(order):
+        return links[-1].is_test
+    return is_test_page((order.payment_method or {}).get("url", ""))
+
+
+def has_test_payment(order: OrderState) -> bool:
+    """Return whether the seller has reported a test payment on the latest payment link."""
+    events = reversed(list(iter_events(order, OrderEventKind.PAYMENT_LINK, OrderEventKind.COMMENT)))
+    comments = takewhile(lambda event: event.kind is OrderEventKind.COMMENT, events)
+    return any(event.side is OrderSide.SELLER and event.body["text"] == TEST_PAYMENT for event in comments)
 
 
 def get_link_request(order: OrderState) -> OrderEvent | None:

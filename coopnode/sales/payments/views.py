@@ -38,6 +38,7 @@ def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSc
         account=_build_account(account) if account and amount_minor else None,
         url=url if amount_minor and is_secure_url(url) else "",
         link_status=link_status if amount_minor else "",
+        is_test=status.is_in_test_mode(order),
         is_emailed_by_seller=bool((order.quote or {}).get("emails_payment_details"))
         if status.is_through_other_site(order)
         else None,
@@ -124,7 +125,8 @@ def _get_link(order: OrderState, now_ms: int) -> tuple[schemas.PaymentLinkStatus
     if request is not None:
         return "delayed" if now_ms - request.message.sent_at_ms > LINK_DELAY_MS else "preparing", ""
     for link in status.list_payment_links(order)[-1:]:
-        is_current = link.amount_minor == order.balance_due_minor and not payments.has_payment(order, link.payment_id)
+        is_used = payments.has_payment(order, link.payment_id) or status.has_test_payment(order)
+        is_current = link.amount_minor == order.balance_due_minor and not is_used
         if is_current and now_ms < link.until_ms and _is_in_force(order, OrderEventKind.PAYMENT_LINK):
             return "ready", link.url
     return "expired", ""

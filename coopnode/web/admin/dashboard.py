@@ -34,6 +34,8 @@ from coopnode.protocol.governance.effect_types import list_candidates
 from coopnode.protocol.treasury.models import to_month
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.rpc_schemas import GetSalesSummary, ListOrders
+from coopnode.sales.payments.methods import load_payment_methods
+from coopnode.sales.payments.providers import is_test_method
 from coopnode.storage import Transaction
 from coopnode.storage.database import is_storage_failure
 from coopnode.storage.tables.orders import OrderFilter
@@ -146,6 +148,8 @@ def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTa
     count = tx.orders.count(OrderFilter("buyer", needs_action=True))
     path = "/admin/orders?side=buyer&status=needs_action"
     yield MemberTask(_("Purchases that need your attention"), count, path, "purchasing:read")
+    count = sum(is_test_method(tx, context, method) for method in load_payment_methods(tx))
+    yield MemberTask(_("Payment methods in test mode"), count, "/admin/payments", "payments:read")
     applicants = {entry.member_id for entry in tx.gossip_items.list_statements(statements.APPLICATION.encode())}
     yield MemberTask(
         _("Applicants"), len(applicants.difference(roster.current)), "/admin/invitations", "governance:vote"

@@ -22,6 +22,7 @@ from coopnode.sales.invoices.requirements import list_missing_settings
 from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings
 from coopnode.sales.legal.texts import load_texts
 from coopnode.sales.payments.methods import load_payment_methods
+from coopnode.sales.payments.providers import is_test_method
 from coopnode.sales.shipping.operations import list_shipping_methods
 from coopnode.sales.shipping.rpc_schemas import ListShippingMethods
 from coopnode.storage import Transaction
@@ -70,7 +71,9 @@ def get_checklist(
             not method.within_m or (has_place and has_geographic_data(tx, context.config)) for method in methods
         ),
         "payment": any(
-            not method.members_only and not (methods and method.kind == "pickup") for method in load_payment_methods(tx)
+            not method.members_only and not (methods and method.kind == "pickup")
+            for method in load_payment_methods(tx)
+            if not is_test_method(tx, context, method)
         ),
         "invoices": not list_missing_settings(get_issuer(tx, context, settings))
         and bool(settings.default_tax_rate or settings.exemption_reason),

@@ -13,7 +13,7 @@ import pytest
 
 from coopnode.common.errors import NodeError
 from coopnode.core.context import NodeContext
-from coopnode.core.ingest.pipeline import IngestStatus
+from coopnode.core.ingest.pipeline import IngestResult, IngestStatus
 from coopnode.governance.members.rpc_schemas import CreateInvitation, ListInvitations, RotateKey
 from coopnode.p2p.join import join_coop
 from coopnode.protocol.errors import RejectionReason

@@ -26,6 +26,7 @@ def test_methods_are_added_listed_and_removed(market: OrderEnvironment) -> None:
     assert "starts with rk_ or sk_" in anna.run_failing("payment", "add", "stripe")
     anna.run_json("payment", "add", "stripe", COOPNODE_STRIPE_API_KEY="sk_test_secret")
     assert IBAN in anna.invoke("payment", "list").stdout
+    assert "'stripe' is in test mode" in anna.invoke("payment", "list").output
     assert "secret" not in str(anna.run_json("payment", "list"))
     anna.run_json("payment", "remove", "transfer")
     assert [method["kind"] for method in anna.run_json("payment", "list")["payment_methods"]] == ["stripe"]

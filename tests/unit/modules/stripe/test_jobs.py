@@ -19,6 +19,8 @@ from coopnode.modules.stripe.models import StripeCallError
 from coopnode.node.job_runner import JobRunner
 from coopnode.node.registry import get_job_kind
 from coopnode.node.rpc_schemas import DiscardJobs
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.sales.orders.automatic_texts import TEST_PAYMENT
 from coopnode.sales.payments import recording
 from coopnode.sales.payments.rpc_schemas import (
     AddPaymentMethod,
@@ -30,7 +32,7 @@ from coopnode.storage import Transaction
 from tests.support.jobs import run_due_jobs
 from tests.support.module_hooks import list_obligations
 from tests.support.rpc import rpc
-from tests.support.stripe_server import API_KEY, StripeServer, running_stripe
+from tests.support.stripe_server import API_KEY, TEST_API_KEY, StripeServer, running_stripe
 from tests.unit.sales.order_environment import OrderEnvironment
 from tests.unit.sales.payments.test_recording import DAY_MINUTES, get_state, record
 
@@ -98,17 +100,85 @@ async def card(shop: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> Async
         yield card_shop
 
 
+@pytest.fixture
+async def trial(shop: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[CardShop]:
+    """The same shop with a test key."""
+    async with running_stripe(monkeypatch, shop.net["anna"].context.env.now_ms) as stripe:
+        card_shop = CardShop(shop, stripe)
+        card_shop.set_key(TEST_API_KEY)
+        card_shop.order = shop.buy(payment_method="stripe")
+        yield card_shop
+
+
+def count_test_payments(card: CardShop) -> int:
+    """Return how often the buyer's node has been told of a test payment."""
+    return sum(event["text"] == TEST_PAYMENT for event in card.shop.view_order("bert", card.order)["history"])
+
+
+async def test_test_payment_is_reported_once_and_is_no_money(trial: CardShop) -> None:
+    await trial.pay()
+    trial.shop.send_event("anna", trial.order, "comment", text="Thank you.")  # has the order checked again
+    await trial.poll()
+    assert (trial.state, trial.payment["transactions"], trial.problems) == (("unpaid", 950), [], "")
+    assert (trial.payment["is_test"], trial.payment["url"], count_test_payments(trial)) == (True, "", 1)
+    with pytest.raises(InvalidInputError, match="no card payment left"):
+        trial.refund(amount_minor=100)
+
+
+async def test_session_that_is_not_in_live_mode_is_no_money_whatever_the_key(card: CardShop) -> None:
+    await card.poll(0)
+    card.stripe.last_session["livemode"] = False
+    await card.pay()
+    assert (card.state, count_test_payments(card)) == (("unpaid", 950), 1)
+
+
+@pytest.mark.parametrize("is_paid", [False, True])
+async def test_live_key_replaces_an_open_test_page(trial: CardShop, is_paid: bool) -> None:
+    await trial.poll(0)
+    if is_paid:
+        trial.stripe.pay(trial.stripe.last_session)
+    trial.set_key(API_KEY)
+    await trial.poll(0)
+    assert (trial.state, trial.problems, trial.payment["is_test"]) == (("unpaid", 950), "", False)
+    assert trial.payment["url"].endswith("cs_live_1")
+    await trial.pay()
+    assert trial.state == ("paid", 0)
+
+
+async def test_test_key_is_refused_while_real_payments_may_arrive(card: CardShop) -> None:
+    await card.poll(0)
+    with pytest.raises(InvalidInputError, match="test key would miss them"):
+        card.set_key("sk_test_example")
+    await card.pay()
+    assert card.state == ("paid", 0)
+
+
+async def test_test_payment_recorded_by_the_last_release_is_reversed(trial: CardShop) -> None:
+    await trial.poll(0)
+    trial.stripe.pay(trial.stripe.last_session)
+    payment = recording.ReportedTransaction("cs_test_0", 950, "EUR", "stripe")
+    thread_id = bytes.fromhex(trial.order)
+    trial.context.write(lambda tx: recording.record_payment(MessageBox(tx, trial.context), thread_id, payment))
+    await trial.poll()
+    assert (trial.state, count_test_payments(trial)) == (("unpaid", 950), 1)
+    trial.set_key(API_KEY)
+    trial.shop.send_event("bert", trial.order, "request_payment_link")
+    await trial.pay()
+    await trial.poll(2 * DAY_MINUTES)
+    assert trial.state == ("paid", 0)
+
+
 async def test_payment_is_found_by_polling_and_recorded_once(card: CardShop) -> None:
     assert card.payment["link_status"] == "preparing"
     await card.poll(0)
-    assert card.payment["url"] == "https://checkout.stripe.com/c/pay/cs_test_0"
+    assert card.payment["url"] == "https://checkout.stripe.com/c/pay/cs_live_0"
     assert (card.stripe.last_session["amount_total"], card.stripe.last_session["currency"]) == (950, "eur")
     assert "Clara" not in str(card.stripe.calls)
     card.stripe.pay(card.stripe.last_session)
     await card.poll(0.1)
     assert card.state == ("paid", 0)
     await card.poll(DAY_MINUTES)
-    assert [entry["payment_id"] for entry in card.payment["transactions"]] == ["cs_test_0"]
+    assert [entry["payment_id"] for entry in card.payment["transactions"]] == ["cs_live_0"]
 
 
 @pytest.mark.parametrize(("outcome", "state"), [("won", ("paid", 0)), ("lost", ("unpaid", 950))])
@@ -180,7 +250,7 @@ async def test_page_whose_link_was_never_sent_is_not_offered(card: CardShop) -> 
     await card.poll(0)
     card.stripe.loses_responses = False
     await card.poll()
-    assert card.payment["url"].endswith("cs_test_1")
+    assert card.payment["url"].endswith("cs_live_1")
 
 
 async def test_page_is_closed_when_the_amount_changes(card: CardShop) -> None:
@@ -279,7 +349,7 @@ async def test_refund_counts_only_while_stripe_says_it_succeeded(card: CardShop)
 
 async def test_refund_made_in_the_dashboard_is_recorded(card: CardShop) -> None:
     await card.pay()
-    card.stripe.add_refund("pi_test_0", 300)
+    card.stripe.add_refund("pi_live_0", 300)
     await card.poll(DAY_MINUTES)
     assert [entry["amount"]["minor"] for entry in card.payment["transactions"]] == [950, -300]
     assert card.state == ("paid", 0), "the refund lowers the price"
@@ -288,7 +358,7 @@ async def test_refund_made_in_the_dashboard_is_recorded(card: CardShop) -> None:
 async def test_key_is_encrypted_never_shown_and_deleted_after_the_last_order(
     card: CardShop, caplog: pytest.LogCaptureFixture
 ) -> None:
-    card.set_key("sk_test_revoked")
+    card.set_key("sk_live_revoked")
     await card.poll(0)
     assert "API key is missing, invalid" in card.problems
     assert "revoked" not in card.problems + caplog.text

@@ -17,11 +17,18 @@ from coopnode.modules.bank.rpc_schemas import ListBankTransactions
 from coopnode.modules.stripe import jobs as stripe_reconciler
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders, OrderView
-from coopnode.sales.payments.rpc_schemas import AddPaymentMethod, PaymentMethodSettings
+from coopnode.sales.payments.rpc_schemas import AddPaymentMethod, ListPaymentMethods, PaymentMethodSettings
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.bank_files import camt, camt_entry, parse_valid_pain
 from tests.support.jobs import run_due_jobs
-from tests.support.stripe_server import API_KEY, WEBHOOK_SECRET, StripeServer, running_stripe, sign_webhook
+from tests.support.stripe_server import (
+    API_KEY,
+    TEST_API_KEY,
+    WEBHOOK_SECRET,
+    StripeServer,
+    running_stripe,
+    sign_webhook,
+)
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.guest_browser import GuestBrowser
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node
@@ -160,6 +167,41 @@ async def test_access_token_is_kept_from_stripe_and_the_seller(shop: RunningNode
     assert "You can close this page" in (await GuestBrowser(shop).page(return_path)).text
     text = (await guest.page((await guest.get(return_path)).headers["Location"])).text
     assert ("Do not pay again" in text, "checkout.stripe.com" in text) == (True, False)
+
+
+async def test_test_mode_is_shown_everywhere_and_pays_nothing(shop: RunningNode, stripe: StripeServer) -> None:
+    admin = await log_in_admin(shop)
+    assert "test mode" not in (await admin.get("/admin")).text.lower()
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("stripe"), TEST_API_KEY))
+    guest, path = await buy(shop)
+    await wait_for_stripe(shop)
+    assert "Test mode" in (await guest.get(path)).text
+    stripe.pay(stripe.last_session)
+    await shop.request("POST", "/webhooks/stripe", **sign_webhook(stripe.last_session))
+    await wait_for_stripe(shop)
+
+    sale = await get_sale(shop)
+    assert (sale.payment.status, sale.payment.transactions) == ("unpaid", ())
+    for page in ("/admin", "/admin/payments", f"/admin/orders/{sale.id}"):
+        assert "test mode" in (await admin.get(page)).text.lower(), page
+    returned = (await guest.get(f"{path}?paid={sale.id}")).text
+    assert ("Test mode" in returned, "Do not pay again" in returned) == (True, False)
+    assert "A test payment has succeeded" in (await guest.get(path.removesuffix("/pay"))).text
+
+
+@pytest.mark.parametrize(
+    ("url", "is_test"),
+    [
+        ("https://buy.stripe.com/test_aEU5kD", True),
+        ("https://www.sandbox.paypal.com/ncp/payment/X", True),
+        ("https://buy.stripe.com/aEU5kD", False),
+    ],
+)
+async def test_fixed_payment_page_in_a_sandbox_is_marked(shop: RunningNode, url: str, is_test: bool) -> None:
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("link", url=url)))
+    guest, path = await buy(shop)
+    assert ("Test mode" in (await guest.get(path)).text) is is_test
+    assert bool((await shop.node.execute(ListPaymentMethods())).test_methods) is is_test
 
 
 async def test_seller_refunds_a_card_payment_once(shop: RunningNode, stripe: StripeServer) -> None:
