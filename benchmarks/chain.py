@@ -68,7 +68,7 @@ class ChainGenerator:
             uses=len(batch),
         )
         for keys in batch:
-            proof = sign_proof(secret, builder.state.coop_id, keys.identity.member_id)
+            proof = sign_proof(secret, builder.coop_id, keys.identity.member_id)
             fields = {"invitation": invitation.slot, "name": "A member", "log": [*keys.identity_log, proof]}
             application = builder.sign_statement(keys.identity.member_id, statements.APPLICATION, **fields)
             signed = [statement.signed.to_bytes() for statement in (invitation, application)]

@@ -186,7 +186,7 @@ def test_application_with_foreign_identity_is_rejected(net: InMemoryCoop) -> Non
         coop=parsed.coop_id,
         invitation=parsed.statement.slot,
         name="Cora",
-        log=list(cora.context.keys.identity_log),
+        log=[*cora.context.keys.identity_log, invitation.sign_proof(parsed.secret, parsed.coop_id, cora.member_id)],
     )
     assert (
         net.submit_items("anna", None, ItemKind.STATEMENT, corrupt_signature(good))[0].reason

@@ -59,6 +59,7 @@ def test_pending_statements_are_resubmitted_with_new_key(net: InMemoryCoop, monk
     net.join("fred", text)
     sync_all(net)
     assert not net["fred"].context.is_member, "a copy of the old disk has the earlier invitation's secret"
+    net.stop("fred")
     advance_time(net, 9)
     assert_quiescent(net)
 

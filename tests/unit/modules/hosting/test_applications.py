@@ -9,6 +9,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from msgspec import structs
 
 from coopnode.common.errors import NodeError
 from coopnode.governance.members.rpc_schemas import CreateInvitation, ListInvitations, RevokeInvitation
@@ -18,6 +19,7 @@ from coopnode.modules.hosting.supervisor import TenantSupervisor
 from coopnode.modules.hosting.tenants import TenantRegistry
 from coopnode.node.setup.draft import load_draft
 from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.invitation import format_invitation, parse_invitation
 from tests.unit.cli.runner import NodeCli
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.harness import HttpResponse, LocalCoop, RunningNode, running_node
@@ -55,7 +57,8 @@ async def test_only_a_valid_invitation_of_the_host_allows_asking(host: RunningNo
     valid = await invite(host)
     async with running_node(LocalCoop(tmp_path / "other").create("stranger")[0]) as stranger:
         foreign = await invite(stranger)
-    for invitation in ("", valid[:-9], revoked, foreign):
+    seen_in_gossip = format_invitation(structs.replace(parse_invitation(valid), secret=b""))
+    for invitation in ("", valid[:-9], revoked, foreign, seen_in_gossip):
         response = await ask(host, invitation)
         assert (response.status, "not valid here" in response.text, "Blue Pottery" in response.text) == (
             400,

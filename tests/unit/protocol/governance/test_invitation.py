@@ -100,3 +100,11 @@ def test_invitation_with_wrong_statement_or_version_is_rejected() -> None:
     ):
         with raises_rejection(reason):
             invitation.parse_invitation(to_invitation_text(encode([1, SAMPLE_COOP.coop_id, bytes(size), []])))
+
+
+def test_code_carries_its_secret_but_does_not_print_it() -> None:
+    secret = b"sixteen bytes..."
+    statement = SAMPLE_COOP.make_invitation(nonce=invitation.compute_nonce(secret))
+    code = InvitationCode(SAMPLE_COOP.coop_id, statement, (), secret)
+    assert invitation.parse_invitation(invitation.format_invitation(code)).secret == secret
+    assert "sixteen" not in repr(code)
