@@ -13,10 +13,11 @@ ARG BASE=docker.io/library/python:3.13-slim
 FROM $BASE AS builder
 COPY . /source
 RUN python3 -m venv /opt/coopnode
-# Install pinned, hash-checked dependencies.
-RUN /opt/coopnode/bin/pip install --no-cache-dir --disable-pip-version-check --require-hashes \
-    --requirement /source/requirements.lock --requirement /source/requirements-https.lock
-RUN /opt/coopnode/bin/pip install --no-cache-dir --disable-pip-version-check --no-deps /source
+# Install pinned, hash-checked dependencies. Building a package in isolation would download unchecked build tools.
+RUN /opt/coopnode/bin/pip install --no-cache-dir --disable-pip-version-check --require-hashes --only-binary :all: \
+    --requirement /source/requirements.lock --requirement /source/requirements/build.lock \
+    --requirement /source/requirements/https.lock
+RUN /opt/coopnode/bin/pip install --no-cache-dir --disable-pip-version-check --no-index --no-build-isolation /source
 
 FROM $BASE
 # Unprivileged user that owns only the data. USER is numeric so that runtimes can verify it is not root.

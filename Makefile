@@ -36,7 +36,7 @@ venv: $(VENV)/installed-test ## create .venv with coopnode and the development t
 
 # The suffix is `runtime` or the name of an extra. Each stamp is a copy of the setup.cfg that was installed, so a
 # changed modification time alone does not reinstall anything. Modules are compiled when first imported, which
-# saves time and disk space because most are never used.
+# saves time and disk space because most are never used. `runtime` may run a real shop, so its hashes are checked.
 $(VENV)/installed-%: setup.cfg
 	@if cmp -s setup.cfg $@ && $(BIN)/python -c 'import coopnode' 2>/dev/null; then touch $@; exit 0; fi; \
 	fail() { echo "$$1" >&2; exit 1; }; \
@@ -49,8 +49,10 @@ $(VENV)/installed-%: setup.cfg
 		$(PYTHON) -m venv --clear $(VENV) || fail "Could not create the virtual environment $(VENV)."; \
 	fi; \
 	echo "Installing coopnode and its $* dependencies in $(VENV)."; \
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-input --no-compile \
-		--editable '.$(if $(filter-out runtime,$*),[$*])' >$(VENV)/pip.log 2>&1 \
+	install() { $(BIN)/python -m pip install --quiet --disable-pip-version-check --no-input --no-compile "$$@"; }; \
+	if [ $* = runtime ]; then \
+		install --require-hashes -r requirements.lock -r requirements/build.lock && install --no-index --no-build-isolation --editable .; \
+	else install --editable '.[$*]'; fi >$(VENV)/pip.log 2>&1 \
 		|| { cat $(VENV)/pip.log >&2; fail "Installation failed; see the output of pip above. It requires network access."; }; \
 	cp setup.cfg $@
 
@@ -209,12 +211,17 @@ translations: venv ## update and compile the message catalogs
 vectors: venv ## regenerate protocol/vectors/; a changed vector is a protocol change
 	$(BIN)/python -m tests.conformance.vectors.generate
 
+COMPILE_LOCK := $(BIN)/uv pip compile --quiet --upgrade --universal --python-version 3.11 --generate-hashes --no-header --no-annotate
+
 .PHONY: lock
-lock: venv ## upgrade requirements.lock and regenerate the list of dependencies
+lock: venv ## upgrade the lock files and regenerate the list of dependencies
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check uv
-	$(BIN)/uv pip compile setup.cfg --quiet --upgrade --universal --python-version 3.11 --generate-hashes --no-header --no-annotate --output-file requirements.lock
-	$(BIN)/uv pip compile setup.cfg --extra https --constraint requirements.lock --quiet --upgrade --universal --python-version 3.11 --generate-hashes --no-header --no-annotate \
-		$$(sed -n 's/^\([a-z0-9.-]*\)==.*/--no-emit-package \1/p' requirements.lock) --output-file requirements-https.lock
+	$(COMPILE_LOCK) setup.cfg --output-file requirements.lock
+	echo setuptools | $(COMPILE_LOCK) - --output-file requirements/build.lock
+	for extra in https planner postgresql s3 stripe upnp; do \
+		$(COMPILE_LOCK) setup.cfg --extra $$extra --constraint requirements.lock --output-file requirements/$$extra.lock \
+			$$(sed -n 's/^\([a-z0-9.-]*\)==.*/--no-emit-package \1/p' requirements.lock) || exit 1; \
+	done
 	$(BIN)/python -m tests.tools.dependencies
 
 .PHONY: release

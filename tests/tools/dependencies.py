@@ -26,7 +26,7 @@ _CLASSIFIER_PREFIX = "License :: OSI Approved :: "
 _LICENSE_OVERRIDES = {"click-default-group": "BSD-3-Clause", "pynacl": "Apache-2.0", "pyrage": "MIT"}
 """Packages that ship a license text but do not name the license precisely in their metadata."""
 _PAGE_HEADER = (
-    "# Dependencies\n\nPackages installed by `pip install .`. "
+    "# Dependencies\n\nRuntime packages. "
     "`requirements.lock` pins versions and hashes;\nthe container image is built from "
     "it. The reason for each direct dependency is in [decisions](decisions.md#dependencies).\n`make lock` "
     "upgrades to the latest versions; `make release` writes a CycloneDX SBOM.\n\n| package | "
@@ -44,10 +44,10 @@ class LockedPackage:
     """SHA-256 of each distribution file that may be installed."""
 
 
-def read_lock_file() -> list[LockedPackage]:
-    """Return the packages in the lock file, sorted by name."""
+def read_lock_file(path: Path = LOCK_FILE) -> list[LockedPackage]:
+    """Return the packages in a lock file, sorted by name."""
     packages = []
-    for entry in re.split(r"\n(?=[a-z0-9])", LOCK_FILE.read_text("utf-8").strip()):
+    for entry in re.split(r"\n(?=[a-z0-9])", path.read_text("utf-8").strip()):
         match = _LOCK_ENTRY.match(entry)
         assert match is not None, entry[:80]
         packages.append(LockedPackage(match[1], match[2], tuple(re.findall(r"--hash=sha256:(\w+)", entry))))

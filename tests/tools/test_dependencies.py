@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import configparser
 import re
 
 from tests.tools import dependencies
@@ -26,6 +27,28 @@ def test_lock_file_satisfies_requirements() -> None:
 
 def test_every_package_has_hashes() -> None:
     assert not [package.name for package in dependencies.read_lock_file() if not package.hashes]
+
+
+def test_every_extra_for_operators_is_locked() -> None:
+    parser = configparser.ConfigParser()
+    parser.read(dependencies.ROOT / "setup.cfg", "utf-8")
+    extras = {**parser["options.extras_require"], "build": "setuptools>=77"}
+    for extra in extras.keys() - {"docs", "fuzz", "test"}:
+        packages = dependencies.read_lock_file(dependencies.ROOT / "requirements" / f"{extra}.lock")
+        assert all(package.hashes for package in packages), extra
+        pinned = {package.name: package.version for package in packages}
+        for name, minimum in re.findall(r"([\w-]+)>=([\d.]+)", extras[extra]):
+            assert parse_version(pinned[name]) >= parse_version(minimum), extra
+
+
+def test_documented_installation_downloads_nothing_unchecked() -> None:
+    root = dependencies.ROOT
+    pages = [page for page in (root / "docs").rglob("*.md") if page.parent.name != "development"]
+    files = [*pages, root / "README.md", root / "Containerfile", root / "coopnode/web/templates/shop/invitation.html"]
+    commands = [match for file in files for match in re.findall(r"(?:pipx?|uv tool) install[^\n<]*", file.read_text())]
+    assert commands
+    for command in commands:
+        assert "--require-hashes" in command or "--no-index --no-build-isolation" in command, command
 
 
 def test_docs_page_matches_lock_file() -> None:

@@ -32,7 +32,7 @@ def check_acme_installed() -> None:
     """Raise CertificateError if the `https` extra is missing."""
     if find_spec("acme") is None:
         raise CertificateError(
-            "Automatic HTTPS needs an optional package. Install it with `pip install '.[https]'`, then "
+            "Automatic HTTPS needs an optional package. Install it with `pip install -r requirements/https.lock`, then "
             "restart the node."
         )
 

@@ -106,7 +106,9 @@ class UpnpClient:
             from async_upnp_client.client_factory import UpnpFactory
         except ImportError as error:
             raise PortMappingError(
-                Message("The router opens ports only by UPnP, which needs an extra: pip install '.[upnp]'.")
+                Message(
+                    "The router opens ports only by UPnP, which needs an extra: pip install -r requirements/upnp.lock"
+                )
             ) from error
         requester: Any = GatewayRequester(self._route.gateway)  # the base class is in the optional library
         async with _translate_errors():

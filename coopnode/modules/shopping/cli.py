@@ -138,7 +138,8 @@ def plan_route(
         output.print_line(optimality.text)
         if optimality.status == "no_solver":
             output.print_note(
-                "To prove optimality, install OR-Tools with `pip install '.[planner]'` and restart the node."
+                "To prove optimality, install OR-Tools with `pip install -r requirements/planner.lock` "
+                "and restart the node."
             )
     output.print_line()
     output.print_table(

@@ -196,7 +196,9 @@ class StripeReconciler:
         try:
             module = await asyncio.to_thread(import_module, "coopnode.modules.stripe.gateway")
         except ImportError as error:
-            raise NodeError("Card payments need the Stripe library. Install it: pip install '.[stripe]'") from error
+            raise NodeError(
+                "Card payments need the Stripe library. Install it: pip install -r requirements/stripe.lock"
+            ) from error
         gateway: StripeGateway = module.StripeGateway(credentials.api_key)
         return gateway, credentials.is_test
 

@@ -89,7 +89,9 @@ def save_credentials(mailbox: MessageBox, api_key: str, webhook_secret: str) -> 
     """Store credentials, keeping those that are not given, and check all open orders. Raises InvalidInputError."""
     tx, context = mailbox.tx, mailbox.context
     if find_spec("stripe") is None:
-        raise InvalidInputError("Card payments need the Stripe library. Install it: pip install '.[stripe]'")
+        raise InvalidInputError(
+            "Card payments need the Stripe library. Install it: pip install -r requirements/stripe.lock"
+        )
     stored = load_credentials(tx, context) or StripeCredentials("", "")
     api_key, webhook_secret = api_key.strip() or stored.api_key, webhook_secret.strip() or stored.webhook_secret
     if not re.fullmatch(r"[sr]k_(test|live)_\w{1,255}", api_key, re.ASCII):

@@ -25,7 +25,7 @@ try:
 except ImportError as error:
     raise StorageError(
         "The `database_url` setting points to PostgreSQL, but the driver is not installed. Run: pip install "
-        "'.[postgresql]'."
+        "-r requirements/postgresql.lock"
     ) from error
 
 DISTRIBUTED_TABLES = ("chunk_entries", "chunk_bodies")

@@ -1,6 +1,6 @@
 """Optional exact solver (CP-SAT) that proves a shopping plan optimal or bounds its optimality gap.
 
-Requires OR-Tools (`pip install '.[planner]'`). It runs on one thread with the strongest linear relaxation, which
+Requires OR-Tools (the `planner` extra). It runs on one thread with the strongest linear relaxation, which
 is fastest on these problems. It uses the same cost function as the local search, so their results are directly
 comparable.
 """
@@ -42,7 +42,9 @@ def _import_cp_model() -> Any:
     try:
         from ortools.sat.python import cp_model
     except ImportError as error:
-        raise SolverUnavailableError("OR-Tools is not installed; run `pip install '.[planner]'`") from error
+        raise SolverUnavailableError(
+            "OR-Tools is not installed; run `pip install -r requirements/planner.lock`"
+        ) from error
     return cp_model
 
 

@@ -221,7 +221,7 @@ async def test_retry_after_holds_across_restarts(
 
 async def test_missing_extra_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(manager_module, "find_spec", lambda _: None)
-    assert "pip install '.[https]'" in await ManagerHarness(tmp_path).get_problem()
+    assert "pip install -r requirements/https.lock" in await ManagerHarness(tmp_path).get_problem()
 
 
 def test_ip_address_uses_the_short_lived_profile_where_offered() -> None:

@@ -178,7 +178,7 @@ async def test_missing_upnp_extra_is_named(router: ScriptedRouter, monkeypatch: 
     monkeypatch.setitem(sys.modules, "async_upnp_client.client_factory", None)
     router.offer_upnp("http://127.0.0.1:5000/root.xml")
     await router.mapper.refresh()
-    assert "pip install '.[upnp]'" in str(router.mapper.problem)
+    assert "pip install -r requirements/upnp.lock" in str(router.mapper.problem)
 
 
 @pytest.mark.skipif(sys.byteorder != "little", reason="kernel: the route table below is little-endian")
