@@ -54,6 +54,14 @@ class ReverseProxy:
     http_port: int
     shops: list[ShopProcess]
 
+    def connect(self, name: str, address: str = LOCALHOST) -> HTTPConnection:
+        """Open an HTTPS connection for host `name` to `address`."""
+        context = ssl.create_default_context(cafile=os.environ["SSL_CERT_FILE"])
+        connection = HTTPConnection(name)
+        sock = socket.create_connection((address, self.port), timeout=20)
+        connection.sock = context.wrap_socket(sock, server_hostname=name)
+        return connection
+
     def request(
         self,
         path: str,
@@ -66,10 +74,7 @@ class ReverseProxy:
 
         With an Accept header, only the first line of the body is read.
         """
-        context = ssl.create_default_context(cafile=os.environ["SSL_CERT_FILE"])
-        with closing(HTTPConnection(name)) as connection:
-            sock = socket.create_connection((address, self.port), timeout=20)
-            connection.sock = context.wrap_socket(sock, server_hostname=name)
+        with closing(self.connect(name, address)) as connection:
             connection.request("GET" if body is None else "POST", path, body, headers or {})
             with connection.getresponse() as response:
                 return response.status, (
@@ -219,6 +224,15 @@ def test_storefront_is_served_on_its_own_domain(reverse_proxy: ReverseProxy) -> 
         response = connection.getresponse()
         assert response.status in (301, 308)
         assert str(response.headers["Location"]).startswith(f"https://{HOSTNAMES[0]}")
+
+
+@pytest.mark.parametrize("name", HOSTNAMES)
+def test_pages_and_errors_have_hsts(reverse_proxy: ReverseProxy, name: str) -> None:
+    for path in ("/healthz", "/admin/orders", "/missing"):
+        with closing(reverse_proxy.connect(name)) as connection:
+            connection.request("GET", path)
+            with connection.getresponse() as response:
+                assert response.headers.get_all("Strict-Transport-Security") == ["max-age=15552000"], path
 
 
 def test_spoofed_forwarded_for_does_not_bypass_rate_limit(reverse_proxy: ReverseProxy) -> None:
