@@ -2102,6 +2102,22 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/protocol/governance/admission.py",
+        (
+            "and not has_proof(application, invitation, state.coop_id)",
+            "and False",
+            "faults/quiet/test_member.py::test_code_rebuilt_from_gossip_admits_nobody",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/consensus/engine.py",
+        (
+            "and not self._has_invitation_proof(ctx, action)",
+            "and False",
+            "faults/quiet/test_member.py::test_leader_cannot_put_an_unproven_admission_into_a_block",
+        ),
+    ),
+    *_in_file(
         "requirements.lock",
         ("\nclick==", "\nanything==1.0 \\\nclick==", "tools/test_dependencies.py::test_every_package_has_hashes"),
     ),
