@@ -100,6 +100,7 @@ def _restore_old_file(coop: Coop, victim: Machine) -> None:
     file = victim.cli("backup", str(coop.base))["file"]
     _lose_data(coop, victim)
     victim.cli("restore", file)
+    operators.confirm_destinations(coop, victim)
     _start_on_old_data(coop, victim, is_noticed=True)
 
 

@@ -18,7 +18,7 @@ from coopnode.node.backups.stores import LogDirectory, MemberStore, StoreError
 from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.protocol import backups
 from coopnode.protocol.backups import MAX_NUMBER, format_name
-from coopnode.sales.orders.rpc_schemas import CreateOrder
+from coopnode.sales.orders.rpc_schemas import CreateOrder, CustomerDetails
 from coopnode.sales.schemas import OrderItemInput
 from tests.unit.cli.runner import NodeCli
 from tests.unit.node import test_continuous_backup
@@ -49,7 +49,7 @@ async def test_old_file_and_old_disk_open_no_later_order(shop: BackedUpShop) -> 
     shutil.copytree(shop.anna.data_dir.path, path / "old disk")
     shop.anna = await shop.cluster.start("anna")
     await shop.anna.node.execute(
-        CreateOrder([OrderItemInput(sku="flour", quantity=1)], customer={"name": MARKED_BUYER})
+        CreateOrder([OrderItemInput(sku="flour", quantity=1)], customer=CustomerDetails(name=MARKED_BUYER))
     )
     await shop.back_up()
     await shop.cluster.stop("anna")
