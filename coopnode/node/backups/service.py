@@ -8,7 +8,7 @@ from collections.abc import Coroutine, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, Protocol, TypeVar
 
 from msgspec.structs import replace
 
@@ -19,16 +19,15 @@ from coopnode.node.backups.models import BackupCopy, BackupProgress
 from coopnode.node.backups.replica import CHECK_INTERVAL_MS, BackupReplica
 from coopnode.node.backups.stores import BackupStore, MemberStore, list_own_locations, rank_holders
 from coopnode.node.backups.writer import BackupWriter
+from coopnode.p2p.circuits.server import CircuitRelayServer
 from coopnode.p2p.connection import PeerConnection
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging.addresses_and_relays import find_host
-from coopnode.p2p.peer_client import TunnelTarget
+from coopnode.p2p.peer_client import PeerClient, TunnelTarget
 from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS
 from coopnode.protocol.p2p.circuits import build_circuit_url
 from coopnode.storage import StorageError, Transaction
 from coopnode.storage.tables.peers import PeerAddressRow
-
-if TYPE_CHECKING:
-    from coopnode.node.runtime import NodeRuntime
 
 log = logging.getLogger(__name__)
 T = TypeVar("T")
@@ -47,10 +46,21 @@ MAX_SILENCE_MS = DAY_MS
 """Members switch their nodes off for the night. If all holders are off for longer, the backup counts as stopped."""
 
 
+class BackupHost(PeerHost, Protocol):
+    """What the backup needs of a running node."""
+
+    peer_client: PeerClient
+    relay_server: CircuitRelayServer
+
+    @property
+    def local_url(self) -> str:
+        """The URL at which this machine reaches the node."""
+
+
 class ContinuousBackup:
     """Backs up one running node. Runs on the event loop."""
 
-    def __init__(self, node: NodeRuntime) -> None:
+    def __init__(self, node: BackupHost) -> None:
         self._node = node
         self._context = node.context
         self._writer = BackupWriter(node)
