@@ -13,6 +13,7 @@ from coopnode.core.rpc import mutation, query
 from coopnode.governance import labels as governance_labels
 from coopnode.governance import operator_alerts
 from coopnode.governance.members import founding, rpc_schemas
+from coopnode.p2p.messaging import keys as message_keys
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
 from coopnode.protocol.governance.charter import ADMISSION
@@ -35,6 +36,7 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.Rota
         _check_sheet_is_not_due(tx, context)
         epoch = _next_key_epoch(max(context.publisher.get_epoch(tx), known.current.epoch))
         new_keys = keystore.rotate_keys(_get_rotation_base(context.keys, known), epoch, context.env.random_bytes)
+        message_keys.add_key(tx, context)  # so that an old disk opens no later message
     else:
         if was_restored_elsewhere(context):
             raise NodeError(

@@ -27,6 +27,12 @@ def ensure_current_key(tx: Transaction, context: NodeContext) -> bytes:
     is_current = stored_keys and now_ms < stored_keys[0].created_at_ms + ENCRYPTION_KEY_ROTATION_MS
     if is_current and _decrypt_private_key(context, stored_keys[0]) is not None:
         return stored_keys[0].public
+    return add_key(tx, context)
+
+
+def add_key(tx: Transaction, context: NodeContext) -> bytes:
+    """Replace the current key, which still decrypts what is on its way, and return the new public key."""
+    now_ms = context.get_confirmed_time_ms()
     secret = context.env.random_bytes(encryption.KEY_BYTES)
     public = encryption.derive_encryption_public_key(secret)
     key_id = keys.compute_key_id(public)

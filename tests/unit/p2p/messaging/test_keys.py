@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.p2p.messaging import keys
 from coopnode.protocol.crypto import encryption
 from coopnode.protocol.crypto import keys as crypto_keys
@@ -11,6 +12,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import ENCRYPTION_KEY_ROTATION_MS, RELAY_RETENTION_MS
 from coopnode.storage import Transaction
+from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import OrderEnvironment
 
 MINUTE_MS = 60_000
@@ -49,3 +51,11 @@ def test_message_for_lost_key_is_reencrypted(market: OrderEnvironment) -> None:
     market.net.clock.tick(1)
     market.post.deliver_all()
     assert market.view_order("bert", order)["status"] == "accepted"
+
+
+def test_new_signing_key_comes_with_a_new_encryption_key(market: OrderEnvironment) -> None:
+    context = market.net["anna"].context
+    first = context.write(keys.ensure_current_key, context)
+    market.net.run_operation("anna", rpc(RotateKey))
+    assert context.write(keys.ensure_current_key, context) != first
+    assert context.database.read(keys.get_private_key, context, crypto_keys.compute_key_id(first))
