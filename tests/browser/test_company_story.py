@@ -27,7 +27,7 @@ from tests.browser.page_checks import DESKTOP, check_page
 from tests.browser.test_checkout import ShopNetwork
 from tests.browser.test_pages import log_in
 from tests.conformance.einvoices import schematron
-from tests.support.backups import get_sheet, restore_file, write_file
+from tests.support.backups import restore_file, write_file
 from tests.support.rpc import rpc
 from tests.unit.modules.shopping.builders import product_records, profile_record
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
@@ -303,7 +303,7 @@ async def test_purchase_and_standing_order_survive_restoring_an_older_file(
     await network.stop(2)
     network.coop.shops[2].close()
     target = DataDirectory(tmp_path / "new machine")
-    await asyncio.to_thread(restore_file, file, get_sheet(context.config.name), target, context.env)
+    await asyncio.to_thread(restore_file, file, network.coop.recovery_keys[context.config.name], target, context.env)
     network.coop.shops[2] = MemberNode(*open_context(target, context.env, None))
     await network.start(2)
     enable_email(home := network.nodes[2])

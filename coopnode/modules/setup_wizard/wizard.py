@@ -46,6 +46,8 @@ from coopnode.web.services.uploads import read_upload
 PATH = "/setup"
 SESSION_MAX_AGE_S = 7 * 86_400
 RESTORE_POLL_INTERVAL_S = 0.1
+MAX_SILENT_RESTORE_MS = 10_000
+"""A restore that takes longer gets a page with its progress."""
 MAX_BACKUP_BYTES = 2**40
 MAX_ADDRESS_BYTES, MAX_EMAIL_BYTES = 500, 200
 OPEN_STEPS = {
@@ -264,7 +266,10 @@ class SetupWizard:
         else:
             task = asyncio.ensure_future(asyncio.to_thread(restore, form.get("source", "").strip()))
         self._sheet_restore = SheetRestore(form, rendezvous, task, progress)
+        deadline_ms = self._builder.env.monotonic_ms() + MAX_SILENT_RESTORE_MS
         while not task.done() and not rendezvous.private_url:
+            if progress and self._builder.env.monotonic_ms() >= deadline_ms:  # An upload has been copied by then.
+                break
             await asyncio.wait([task], timeout=RESTORE_POLL_INTERVAL_S)
         return await self._follow_restore(request, self._sheet_restore)
 

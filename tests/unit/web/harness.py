@@ -104,13 +104,16 @@ class LocalCoop:
     path: Path
     clock: OffsetClock = field(default_factory=OffsetClock)
     shops: list[MemberNode] = field(default_factory=list)
+    recovery_keys: dict[str, str] = field(default_factory=dict)
+    """By shop name."""
 
     def add_node(self, name: str, *, port: int = 8420) -> MemberNode:
         """Create a node that has not joined a co-op."""
         directory = DataDirectory(self.path / f"shop{len(self.shops)}")
         directory.create()
         world = self.clock.environment()
-        keys, _ = keystore.generate_keys(world.random_bytes)
+        keys, recovery_seed = keystore.generate_keys(world.random_bytes)
+        self.recovery_keys[name] = keystore.format_recovery_key(recovery_seed)
         keystore.save_keys(directory.keys, keys, None, world.random_bytes)
         config.save_config(directory.config, NodeConfig(name=name, discovery=False, port=port))
         shop = MemberNode(*open_context(directory, world, None))

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import html
+import io
 import re
+import shutil
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
@@ -24,6 +26,9 @@ from coopnode.core.context import open_context
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, ListInvitations
 from coopnode.modules.setup_wizard.builder import NodeBuilder
 from coopnode.modules.setup_wizard.server import create_setup_app
+from coopnode.node.backups import files
+from coopnode.node.backups.models import BackupInfo
+from coopnode.storage.engines import open_read_only
 from tests.support.backups import write_old_file
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import AdminSession, coop, log_in_admin, member, node
@@ -296,6 +301,32 @@ async def test_old_backup_file_is_restored_at_this_machines_address(home: DataDi
         assert "Starting your shop" in wizard.text
     assert keystore.load_keys(home.keys, None) == node.node.context.keys
     assert load_config(home.config).port == 8420
+
+
+@pytest.mark.on_file
+async def test_sheet_restores_the_chosen_branch_of_a_file(
+    home: DataDirectory, coop: LocalCoop, node: RunningNode, tmp_path: Path
+) -> None:
+    context = node.node.context
+    for note in (b"own", b"other"):  # Two copies that know nothing of each other, with the same time.
+        await node.node.write(lambda tx, note: tx.meta.set("note", note), note)
+        await node.node.read(
+            files.write_single_copy, BackupInfo("", "", "", 1), context.keys, context.data_dir, context.env
+        )
+        shutil.copytree(context.data_dir.single_copy, tmp_path / "both", dirs_exist_ok=True)
+        if note == b"own":
+            own_branch = next(context.data_dir.single_copy.glob("*.log")).stem[-8:]
+    files.write_zip(tmp_path / "both", data := io.BytesIO())
+    fields: dict[str, str | bytes] = {"file": data.getvalue(), "recovery_key": coop.recovery_keys[context.config.name]}
+    async with run_wizard(home) as wizard:
+        await wizard.open_link()
+        await wizard.submit("sheet", **fields)
+        assert "choose a branch" in wizard.get_error("branch")
+        assert f'<option value="{own_branch}">Branch {own_branch}: last changed' in wizard.text
+        await wizard.submit("sheet", **fields, branch=own_branch)
+        assert "Starting your shop" in wizard.text
+    with open_read_only(home.database) as tx:
+        assert tx.meta.get("note") == b"own"
 
 
 async def test_node_from_init_is_led_to_create_a_coop(tmp_path: Path) -> None:

@@ -15,7 +15,8 @@ import pytest
 
 from coopnode.common import config
 from coopnode.core import keystore
-from coopnode.node.backups import files
+from coopnode.core.keystore import format_recovery_key
+from coopnode.node.backups import files, status
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.notifications.channels import send_test_notification
 from coopnode.node.notifications.scheduler import run_notification_scheduler
@@ -232,6 +233,16 @@ async def test_failed_backup_is_shown_until_one_succeeds(
     (tmp_path / "usb").mkdir()
     await member.post_form("/admin/settings/backups/create")
     assert "usb does not exist" not in (await member.get("/admin")).text
+
+
+@pytest.mark.on_file
+async def test_sheet_is_tested_on_the_backups_page(coop: LocalCoop, member: AdminSession, node: RunningNode) -> None:
+    await node.node.write(status.record_sheet_test, 1)
+    assert "yearly test of your recovery sheet" in (await member.get("/admin")).text
+    wrong = await member.post_form("/admin/settings/backups/test", recovery_key=format_recovery_key(bytes(32)))
+    assert (wrong.status, "not your current recovery key" in wrong.text) == (400, True)
+    await member.post_form("/admin/settings/backups/test", recovery_key=coop.recovery_keys["Anna's Tools"])
+    assert "yearly test" not in (await member.get("/admin")).text
 
 
 async def test_failed_backup_is_emailed(node: RunningNode, smtp: FakeSmtpServer, tmp_path: Path) -> None:
