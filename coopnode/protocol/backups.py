@@ -112,6 +112,11 @@ def is_pack(name: str) -> bool:
     return get_number(name) == PACK_NUMBER
 
 
+def is_old_generation(name: str) -> bool:
+    """Return whether release 0.3 has written a log."""
+    return get_number(name) < PACK_NUMBER
+
+
 def wrap_commit_key(log: str, secret: bytes, backup_key: bytes) -> EntryKey:
     """Return the key of a commit's first entry. *secret* is 32 random bytes, and must not be stored."""
     return EntryKey(secret, encryption.wrap_key(secret, backup_key, _build_info(log)))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import threading
+from collections import defaultdict
 from collections.abc import Collection
 from contextlib import suppress
 
@@ -35,7 +36,8 @@ from coopnode.storage import Transaction
 
 MAX_OWNERS = 12
 
-_lock = threading.Lock()
+_locks = defaultdict[bytes, threading.Lock](threading.Lock)
+"""By owner, so that one member's appends do not delay another's orders."""
 
 
 def get_directory(data_dir: DataDirectory, owner_id: bytes) -> LogDirectory:
@@ -90,7 +92,7 @@ def append(context: NodeContext, owner_id: bytes, name: str, offset: int, data: 
         return has_no_room or (not offset and len(sizes) >= shares * MAX_LOGS)
 
     try:
-        with _lock:
+        with _locks[owner_id]:
             sizes = directory.get_sizes()
             if (
                 context.is_tenant
@@ -120,7 +122,7 @@ def retire(context: NodeContext, owner_id: bytes, names: Collection[str]) -> Non
     """Retire exactly these logs of a member, who thereby shows that they need the others."""
     directory = get_directory(context.data_dir, owner_id)
     now_ms = context.get_confirmed_time_ms()
-    with _lock, suppress(OSError):  # The owner repeats it every hour.
+    with _locks[owner_id], suppress(OSError):  # The owner repeats it every hour.
         directory.retire(lambda stored: stored.name in names, now_ms)
         directory.claim(now_ms)
 
@@ -137,7 +139,7 @@ def prune(tx: Transaction, context: NodeContext) -> None:
             (min(item.received_ms, statements.decode_statement(item.data).revision // 1_000) for item in items),
             default=0,
         )
-        with _lock:
+        with _locks[owner_id]:
             directory = get_directory(context.data_dir, owner_id)
             if not state.is_member(owner_id):
                 _retire_older(directory, now_ms + 1, now_ms)

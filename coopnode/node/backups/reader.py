@@ -16,7 +16,7 @@ from coopnode.core.keystore import MemberKeys
 from coopnode.node.backups import records
 from coopnode.node.backups.download import LogDownloader
 from coopnode.node.backups.records import BackupRecord, CommitRecord, FileRecord, GenerationRecord, SnapshotRecord
-from coopnode.node.backups.state import merge_sizes
+from coopnode.node.backups.state import get_included_size
 from coopnode.protocol import backups
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders.transitions import OrderSide
@@ -80,7 +80,7 @@ class BackupReader:
         for name in sorted(self.downloader.list_names(), reverse=True):
             if backups.is_pack(name):
                 continue
-            covered = [(known_sizes or {}).get(name, 0)]
+            covered = [get_included_size(known_sizes or {}, name)]
             covered += (self._get_covered_size(branch, name) for branch in self._branches.values())
             if await self.downloader.has_entry(name, max(covered)) and (branch := await self._rebuild(name)):
                 self._branches[name] = branch
@@ -91,21 +91,23 @@ class BackupReader:
     def _get_covered_size(self, branch: BackupBranch, name: str) -> int:
         # A generation cannot include what arrived after its own end, whatever a thief has made it say.
         updated_ms = self.downloader.get_updated_ms(branch.name)
-        size = branch.sizes.get(name, 0)
+        size = get_included_size(branch.sizes, name)
         claimed = (source.logs[name].size for source in self.downloader.sources if name in source.logs)
         is_doubtful = size > max(claimed, default=0) and 0 < updated_ms < self.downloader.get_updated_ms(name)
-        return 0 if is_doubtful and branch.name != name else size
+        return 0 if is_doubtful and not backups.is_old_generation(name) else size
 
     def _is_continued(self, branch: BackupBranch, other: BackupBranch) -> bool:
         return other is not branch and self._get_covered_size(other, branch.name) >= branch.sizes[branch.name]
 
     def _is_outdated_copy(self, branch: BackupBranch) -> bool:
         """Return whether a branch is a backup file, and the shop that made it has backed up more since."""
-        latest = max(branch.sizes.keys() - {branch.name}, default="")
-        return branch.is_single_copy and any(
-            other.time_ms > branch.time_ms and other.sizes.get(latest, 0) >= branch.sizes.get(latest, 0)
-            for other in self._branches.values()
-        )
+
+        def descends(other: BackupBranch) -> bool:
+            names = (name for name in branch.sizes if name >= min(other.sizes) and name != branch.name)
+            return all(other.sizes.get(name, 0) >= branch.sizes[name] for name in names)
+
+        later = (other for other in self._branches.values() if other.time_ms > branch.time_ms)
+        return branch.is_single_copy and any(map(descends, later))
 
     async def _rebuild(self, name: str) -> BackupBranch | None:
         branch = BackupBranch(name, DataDirectory(Path(tempfile.mkdtemp(dir=self.downloader.directory.path))))
@@ -145,20 +147,12 @@ class BackupReader:
                         file, content = settings.popitem()
                         write_durably(branch.data_dir.path / file, content)
                     branch.time_ms = record.time_ms
-                    branch.sizes |= {**self._list_continued(name, record), name: end}
+                    branch.sizes |= {**record.continues, name: end}
                     branch.packs |= record.packs
         if not self.before_ms and branch.name not in branch.sizes:
             self.empty_sizes[branch.name] = chain[branch.name]
         elif not self.before_ms:
             branch.sizes[branch.name] = chain[branch.name]
-
-    def _list_continued(self, name: str, commit: CommitRecord) -> dict[str, int]:
-        if commit.continues is not None:
-            return commit.continues
-        sizes: dict[str, int] = {}
-        for source in self.downloader.sources:
-            sizes = merge_sizes(sizes, {other: stored.size for other, stored in source.logs.items() if other < name})
-        return sizes
 
     def _inspect(self, branch: BackupBranch) -> bool:
         """Set the branch's `order_count`, and return whether this release can use its database."""

@@ -67,11 +67,8 @@ class CommitRecord(Struct, frozen=True, array_like=True, tag="commit"):
     seq: int
     """The last change that it includes."""
     counters: dict[str, int]
-    continues: dict[str, int] | None = None
-    """The other generations whose changes it includes, and up to which size. Only what earlier commits do not say.
-
-    None in release 0.3, where a generation continues all that have smaller names.
-    """
+    continues: dict[str, int] = {}
+    """The other generations whose changes it includes, and up to which size. Only what earlier commits do not say."""
     packs: dict[str, int] = {}
     """Likewise, the packs that hold its images and documents."""
 

@@ -166,9 +166,9 @@ class BackupReplica:
         needed = {name: size for entry in self._writer.plan.chains for name, size in entry.logs.items()}
         self._foreign = reported & self._sizes.keys()
         self.has_damaged_copy = False
-        unknown = [stored for stored in listing if stored.size > known_sizes.get(stored.name, 0)]
-        for stored in sorted(unknown, key=lambda stored: stored.name, reverse=True):
-            if not backups.is_pack(stored.name) and await self._has_entry(stored, known_sizes.get(stored.name, 0)):
+        for stored in listing:
+            offset = state.get_included_size(known_sizes, stored.name)
+            if stored.size > offset and not backups.is_pack(stored.name) and await self._has_entry(stored, offset):
                 await self._report_branch(stored, is_diverged=False)
         self.copy = replace(self.copy, has_unrestored_changes=bool(self._foreign))
         if self.is_chosen:

@@ -8,11 +8,13 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from coopnode.protocol.backups import is_old_generation
 from coopnode.storage import Transaction
 from coopnode.storage.change_log import LOCAL_META_KEY
 
 MAX_KNOWN_GENERATIONS = 400
 """A holder who returns with an older one causes a false alarm, never a loss."""
+_WHOLE_LOG = 2**53
 
 
 class BackupChain(Struct, frozen=True):
@@ -56,11 +58,14 @@ def account_for_generations(tx: Transaction, sizes: Mapping[str, int]) -> None:
     _save(tx, load_state(tx), sizes)
 
 
-def merge_sizes(known: Mapping[str, int], sizes: Mapping[str, int]) -> dict[str, int]:
-    """Return the greater size of each log in either mapping."""
-    return {**known, **{name: size for name, size in sizes.items() if size > known.get(name, 0)}}
+def get_included_size(sizes: Mapping[str, int], name: str) -> int:
+    """Return how much of a generation is accounted for by *sizes*."""
+    if is_old_generation(name) and any(other > name and is_old_generation(other) for other in sizes):
+        return _WHOLE_LOG  # In release 0.3, a generation continues all that have smaller names.
+    return sizes.get(name, 0)
 
 
 def _save(tx: Transaction, state: BackupState, sizes: Mapping[str, int]) -> None:
-    known_sizes = dict(sorted(merge_sizes(state.known_sizes, sizes).items())[-MAX_KNOWN_GENERATIONS:])
+    grown = {name: size for name, size in sizes.items() if size > state.known_sizes.get(name, 0)}
+    known_sizes = dict(sorted((state.known_sizes | grown).items())[-MAX_KNOWN_GENERATIONS:])
     tx.meta.set(LOCAL_META_KEY, msgspec.msgpack.encode(replace(state, known_sizes=known_sizes)))

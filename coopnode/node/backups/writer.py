@@ -23,7 +23,7 @@ from coopnode.core.keystore import MemberKeys
 from coopnode.node.backups import records, state
 from coopnode.node.backups.packs import PackWriter, select_stale_packs
 from coopnode.node.backups.records import BackupRecord, CommitRecord, GenerationRecord, LogWriter
-from coopnode.node.backups.state import BackupChain
+from coopnode.node.backups.state import BackupChain, BackupState
 from coopnode.node.backups.stores import CHAIN_MS, LogDirectory
 from coopnode.protocol import backups
 from coopnode.protocol.backups import LogPosition
@@ -166,14 +166,13 @@ class BackupWriter:
         changes = ChangeLog(tx.connection)
         keys = self._context.keys
         saved = state.load_state(tx)
-        known_sizes = saved.known_sizes
         extended = []
         with PackWriter(BackupBlobTable(tx.connection), self._pack_position, partial(self._open_pack, keys)) as packs:
             for entry in chains or self._resume(tx, saved.chain):
                 if self._can_extend(entry.chain, changes, keys):
                     rows = changes.iter_changes(self._context.member_id, entry.chain.seq)
-                    extended.append(self._write_commit(changes, keys, entry, rows, packs, known_sizes))
-                    known_sizes = known_sizes | extended[-1].chain.generations
+                    extended.append(self._write_commit(changes, keys, entry, rows, packs, saved))
+                    saved = replace(saved, known_sizes=saved.known_sizes | extended[-1].chain.generations)
         return _Update(extended, packs.position if extended else None, list(packs.added.values()))
 
     def _resume(self, tx: Transaction, chain: BackupChain | None) -> list[OpenChain]:
@@ -215,7 +214,7 @@ class BackupWriter:
         entry = OpenChain(chain, {name: size for name, size in pack_sizes.items() if name not in dropped})
         with PackWriter(table, None, partial(self._open_pack, keys), dropped) as packs:
             rows = changes.iter_rows(self._context.member_id)
-            entry = self._write_commit(changes, keys, entry, rows, packs, saved.known_sizes)
+            entry = self._write_commit(changes, keys, entry, rows, packs, saved)
         # New documents go into another pack, so that erasing one does not move the old ones yet again.
         return _Update([*previous, entry], None, list(packs.added.values()), dropped)
 
@@ -226,13 +225,13 @@ class BackupWriter:
         entry: OpenChain,
         rows: Iterable[RowChange],
         packs: PackWriter,
-        known_sizes: dict[str, int],
+        saved: BackupState,
     ) -> OpenChain:
         """Append *rows* and the changed files to a chain, unless there is nothing to say."""
-        position = entry.position or LogPosition(self._name_generation(keys, known_sizes))
+        position = entry.position or LogPosition(self._name_generation(keys, saved.chain))
         seq = changes.get_last_seq()
         files_hash = self._hash_files()
-        continues = {name: size for name, size in known_sizes.items() if name != position.log}
+        continues = {name: size for name, size in saved.known_sizes.items() if name != position.log}
         if (seq, files_hash, continues) == (entry.chain.seq, entry.files_hash, entry.continues):
             return entry
         pack_sizes = dict(entry.packs)
@@ -272,9 +271,9 @@ class BackupWriter:
         chain = replace(entry.chain, generations=generations, seq=seq)
         return OpenChain(chain, pack_sizes, log.position, files_hash, continues)
 
-    def _name_generation(self, keys: MemberKeys, known: Iterable[str]) -> str:
-        number = max([backups.PACK_NUMBER, *map(backups.get_number, known)]) + 1
-        return self._name_log(keys, min(number, backups.MAX_NUMBER))
+    def _name_generation(self, keys: MemberKeys, latest: BackupChain | None) -> str:
+        number = backups.PACK_NUMBER if latest is None else max(map(backups.get_number, latest.generations))
+        return self._name_log(keys, number + 1)
 
     def _name_log(self, keys: MemberKeys, number: int) -> str:
         return backups.format_name(keys.identity.current.epoch, number, self._context.env.random_bytes(4))

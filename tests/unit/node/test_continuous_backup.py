@@ -29,7 +29,7 @@ from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.governance.operator_alerts import get_alerts
 from coopnode.inventory.rpc_schemas import AddListing, ListInventory, RemoveListing
-from coopnode.node.backups import holder, records, restore
+from coopnode.node.backups import holder, records, restore, state
 from coopnode.node.backups.models import BackupReport
 from coopnode.node.backups.own_stores import open_store
 from coopnode.node.backups.status import build_backup_report, describe_missing_period
@@ -38,7 +38,7 @@ from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.node.notifications.security import get_backup_warnings
 from coopnode.node.recovery.rpc_schemas import DiagnoseNode
 from coopnode.node.rpc_schemas import DismissOtherCopy, MergeOtherCopy, VerifyRecoverySheet
-from coopnode.protocol.backups import format_name, is_pack
+from coopnode.protocol.backups import PACK_NUMBER, format_name, is_pack
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import unpack
@@ -814,3 +814,29 @@ async def test_sheet_is_asked_for_once_a_year(shop: BackedUpShop) -> None:
     assert is_due()
     result = await shop.anna.node.execute(VerifyRecoverySheet(SHEET))
     assert (result.order_count, result.places, is_due()) == (1, ["bert", "cora"], False)
+
+
+async def test_five_years_of_twenty_invoices_a_day_fit_the_default_quota(shop: BackedUpShop) -> None:
+    async def measure() -> tuple[int, int, int]:
+        """Return the bytes of a holder's packs, of the generation that has just ended, and of a new snapshot."""
+        await shop.back_up()
+        shop.advance_clocks(14)
+        await shop.back_up()
+        *_, ended, snapshot = (file.stat().st_size for file in shop.list_held() if "bert" in file.parts)
+        return sum(file.stat().st_size for file in shop.list_held(are_packs=True)) // 2, ended, snapshot
+
+    await shop.sell()
+    _, _, empty_bytes = await measure()
+    for _ in range(5):
+        await shop.sell(is_invoiced=True)
+    pack_bytes, ended_bytes, snapshot_bytes = await measure()
+    # Three snapshots exist for a moment, and the changes of four weeks.
+    kept_per_order = (pack_bytes + 3 * (snapshot_bytes - empty_bytes)) / 5
+    total_bytes = 5 * 365 * 20 * kept_per_order + 28 * 20 * (ended_bytes - empty_bytes) / 5
+    assert 1e9 < total_bytes < shop.anna.context.config.backup_quota_mb * 1e6
+
+
+def test_generation_of_the_previous_release_includes_those_before_it() -> None:
+    first, second, third = (format_name(0, number, b"name") for number in (1, 2, 3))
+    sizes = {second: 500, format_name(0, PACK_NUMBER + 1, b"name"): 100}
+    assert [min(state.get_included_size(sizes, name), 999) for name in (first, second, third)] == [999, 500, 0]

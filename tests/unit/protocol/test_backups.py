@@ -21,3 +21,4 @@ def test_name_gives_the_era_and_the_kind() -> None:
     assert backups.get_era("000002000000007-10000001-0a0b0c0d") == 2
     assert not backups.is_pack("000002000000007-10000001-0a0b0c0d")
     assert backups.is_pack("000002000000007-10000000-0a0b0c0d")
+    assert backups.is_old_generation("000002000000007-00000012-0a0b0c0d")
