@@ -5,8 +5,8 @@ signing key. The recovery key can replace both; it is printed once at `init` and
 does not reveal it.
 
 Each key change is signed and appended to the member's identity log. A member who loses all three keys creates new ones
-in a *claim*, which takes effect after a vote. A lost recovery key is replaced in the same way, while the other two stay
-(`sheet_replacement.py`). Keys never leave the data directory and are never logged.
+in a *claim*, which takes effect after a vote. A lost recovery key is replaced in the same way, while the signing key
+stays (`sheet_replacement.py`). Keys never leave the data directory and are never logged.
 """
 
 from __future__ import annotations
@@ -168,7 +168,8 @@ def generate_claim_keys(
 
 
 def _with_recovery_key(member_keys: MemberKeys, recovery_seed: bytes) -> MemberKeys:
-    vault_seeds = (member_keys.rotation_seed, *member_keys.vault_seeds)
+    # Backups hold the vault seeds, so these must not reveal the rotation key, as those from release 0.3 do.
+    vault_seeds = (hmac.digest(member_keys.rotation_seed, b"vault", "sha256"), *member_keys.vault_seeds)
     return replace(member_keys, vault_seeds=vault_seeds, backup_key=_derive_backup_key(recovery_seed))
 
 
@@ -187,7 +188,7 @@ def request_sheet(current: MemberKeys, recovery_seed: bytes) -> MemberKeys:
 
 
 def sign_sheet_change(member_keys: MemberKeys) -> bytes:
-    """Return the identity statement that announces the pending recovery key and keeps the others. Deterministic."""
+    """Return the statement that announces the pending recovery key and keeps the signing key. Deterministic."""
     last = member_keys.identity.current
     return _sign_sheet_statement(member_keys, seq=last.seq + 1, prev=last.statement_id, epoch=last.epoch + 1)
 
@@ -195,32 +196,45 @@ def sign_sheet_change(member_keys: MemberKeys) -> bytes:
 def restart_identity(member_keys: MemberKeys) -> MemberKeys:
     """Return the same keys under a new member ID, whose identity announces the pending recovery key from the start."""
     first = _sign_sheet_statement(member_keys, seq=0, prev=None, epoch=0)
-    return replace(member_keys, identity_log=(first,), claim_id=None, sheet_hash=b"")
+    rotation_seed = _derive_next_rotation_seed(member_keys)
+    return replace(member_keys, identity_log=(first,), claim_id=None, sheet_hash=b"", rotation_seed=rotation_seed)
+
+
+def _derive_next_rotation_seed(member_keys: MemberKeys) -> bytes:
+    """Return the rotation key that comes with a new sheet, since the lost one may open a backup with the current key.
+
+    It follows from the signing key, which no backup holds, so that the node can adopt it without its passphrase.
+    """
+    return hmac.digest(member_keys.signing_seed, b"rotation" + member_keys.rotation_seed, "sha256")
 
 
 def _sign_sheet_statement(member_keys: MemberKeys, *, seq: int, prev: bytes | None, epoch: int) -> bytes:
+    rotation_seed = _derive_next_rotation_seed(member_keys)
+    rotation = keys.derive_public_key(rotation_seed)
     body = identity.encode_identity_body(
         seq=seq,
         prev=prev,
-        rotation=member_keys.identity.current.rotation,
+        rotation=[rotation],
         key=member_keys.identity.current.key,
         epoch=epoch,
         next_hash=member_keys.sheet_hash,
-        signer_key=keys.derive_public_key(member_keys.rotation_seed),
+        signer_key=rotation,
     )
-    return signing.sign_object(identity.IDENTITY_DOMAIN, signing.NO_COOP, body, member_keys.rotation_seed).to_bytes()
+    return signing.sign_object(identity.IDENTITY_DOMAIN, signing.NO_COOP, body, rotation_seed).to_bytes()
 
 
 def follow_identity(current: MemberKeys, known: MemberIdentity) -> MemberKeys:
     """Return our keys with the co-op's view of their history, if that differs but still ends in our signing key.
 
-    No secret changes, so the key file need not be written, which would take its passphrase.
+    Every secret follows from the key file, so that need not be written, which would take its passphrase.
     """
     own = current.identity.current
     if known.current.key != own.key or known.current.statement_id == own.statement_id:
         return current
     log = tuple(statement.signed.to_bytes() for statement in known.log)
     sheet_hash = current.sheet_hash or own.next_hash or b""
+    if keys.derive_public_key(rotation_seed := _derive_next_rotation_seed(current)) in known.current.rotation:
+        current = replace(current, rotation_seed=rotation_seed)
     return _drop_needless_claim(
         replace(current, identity_log=log, claim_id=known.current.statement_id, sheet_hash=sheet_hash)
     )

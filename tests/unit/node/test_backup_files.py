@@ -100,7 +100,11 @@ def test_only_the_sheet_opens_a_file_and_it_has_no_signing_key(pair: InMemoryCoo
         for record, _ in records.iter_records(directory.iter_entries(log.name, log.size), seeds)
     )
     keys = pair["anna"].context.keys
-    assert (keys.backup_key in plaintext, keys.signing_seed in plaintext) == (True, False)
+    assert [key in plaintext for key in (keys.backup_key, keys.signing_seed, keys.rotation_seed)] == [
+        True,
+        False,
+        False,
+    ]
 
 
 def test_old_encrypted_backup_requires_its_passphrase(pair: InMemoryCoop) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from typing import Any
 
 import pytest
@@ -360,3 +361,16 @@ def test_member_that_has_lost_its_database_keeps_its_id(net: InMemoryCoop, monke
     net.start("anna")
     ask_for_sheet(net)
     assert keystore.load_keys(data_dir.keys, None).identity.member_id == member_id
+
+
+def test_new_sheet_comes_with_a_new_rotation_key(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The lost sheet opens old backups, and those of release 0.3 reveal the rotation key."""
+    found_coop(net, monkeypatch, 1)
+    revealed = net["anna"].context.keys.rotation_seed
+    ask_for_sheet(net)
+    wait_days(net, 11)
+    net.stop("anna")
+    keys = net.start("anna").context.keys
+    with pytest.raises(NodeError, match="no longer valid"):
+        keystore.rotate_keys(replace(keys, rotation_seed=revealed), 9, os.urandom)
+    assert keystore.rotate_keys(keys, 9, os.urandom).identity.current.epoch == 9
