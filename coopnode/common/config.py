@@ -113,6 +113,7 @@ class NodeConfig:
         editor=SettingEditor.TENANT,
         is_live=True,
         bounds=(1, MAX_GUEST_RETENTION_DAYS),
+        after_recovery=AfterRecovery.CONFIRM,
     )
     images: bool = SettingSection.GENERAL.define(True, Message("Show product images"), editor=SettingEditor.TENANT)
 
@@ -182,6 +183,7 @@ class NodeConfig:
         editor=SettingEditor.TENANT,
         is_live=True,
         bounds=(0, 3),
+        after_recovery=AfterRecovery.CONFIRM,
     )
     backup_quota_mb: int = SettingSection.BACKUPS.define(
         2_000,

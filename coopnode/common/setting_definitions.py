@@ -48,7 +48,7 @@ class AfterRecovery(Enum):
     """What a recovery does to a setting whose value may be a thief's; see `core.destinations`."""
 
     TRUST = "trust"
-    """Nothing, because it neither sends anything anywhere nor lets anyone in."""
+    """Nothing, because it sends nothing anywhere, lets nobody in and deletes nothing unseen."""
     PAUSE = "pause"
     """The node uses the default until the owner confirms the value."""
     CONFIRM = "confirm"

@@ -74,7 +74,9 @@ def _iter_keys(data_dir: DataDirectory, config: NodeConfig) -> Iterator[tuple[st
 
 def _get_key(name: str, config: NodeConfig) -> DestinationKey:
     value = getattr(config, name)
-    return DestinationKey(f"setting {name}", f"{LIST_SEPARATOR} ".join(value) if isinstance(value, tuple) else value)
+    return DestinationKey(
+        f"setting {name}", f"{LIST_SEPARATOR} ".join(value) if isinstance(value, tuple) else str(value)
+    )
 
 
 def _hide_secret(value: str) -> str:
