@@ -32,6 +32,8 @@ class ForkReport(Struct, omit_defaults=True):
     """When another copy was last known to be active, unless a restore explains that or its orders were added."""
     newer_backups: dict[str, int] = {}
     """The generations of the continuous backup that hold changes which this database lacks, with their sizes."""
+    missing_documents: list[str] = []
+    """The hex IDs of the messages whose documents a restore did not get, and which a holder may still have."""
     is_shut_out: bool = False
     """Whether a key recovery has shut out the other copy. It may be a thief's, and only the previous sheet opens it."""
     oversold: dict[str, OversoldProduct] = {}

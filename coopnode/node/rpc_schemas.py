@@ -243,6 +243,8 @@ class MergeOtherCopy(RpcRequest[MergeResult], tag="other_copy.merge"):
     """The copy's data directory or backup file. Empty for its branch of the continuous backup."""
     secret: str | None = None
     """The recovery key, or the passphrase of a file from release 0.3. A data directory needs neither."""
+    branch: str = ""
+    """Which branch of the backup to add, if there are several."""
 
 
 class DismissOtherCopy(RpcRequest[None], tag="other_copy.dismiss"):

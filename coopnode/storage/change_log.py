@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import sqlite3
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -189,10 +189,15 @@ class ChangeLog(Table):
             references.setdefault(reference.removeprefix(_REFERENCE_PREFIX), []).append(row_id)
         return references
 
-    def insert_document(self, row_ids: Iterable[int], content: bytes | None) -> None:
-        """Replace the references in these rows with their document. None marks it as erased."""
+    def insert_document(self, row_ids: Iterable[int], content: bytes) -> None:
+        """Replace the references in these rows with their document."""
         sql = f"UPDATE {_DOCUMENT_TABLE} SET {_DOCUMENT_COLUMN} = ? WHERE rowid = ?"
         self._db.executemany(sql, ((content, row_id) for row_id in row_ids))
+
+    def clear_references(self, documents: Iterable[Sequence[int]]) -> list[bytes]:
+        """Leave these rows from `list_references` without their documents, and return the IDs of their messages."""
+        sql = f"UPDATE {_DOCUMENT_TABLE} SET {_DOCUMENT_COLUMN} = NULL WHERE rowid = ? RETURNING message_id"
+        return [key for row_ids in documents for row_id in row_ids for key in self._list(bytes, sql, (row_id,))]
 
     # Applying, to a database that no node has open
 

@@ -36,6 +36,15 @@ def copy_message(tx: Transaction, source: Transaction, message_id: bytes) -> Non
         _insert_missing(tx, table, _select(source, table, "message_id", message_id))
 
 
+def copy_private_part(tx: Transaction, source: Transaction, message_id: bytes) -> bool:
+    """Give a message its private part back, and return whether *source* has it."""
+    stored = source.messages.get(message_id)
+    if stored is None or stored.private is None:
+        return False
+    tx.connection.execute("UPDATE messages SET private = ? WHERE message_id = ?", (stored.private, message_id))
+    return True
+
+
 def copy_order_rows(tx: Transaction, source: Transaction, thread_id: bytes) -> None:
     """Copy what cannot be derived from the messages of an order that *tx* lacks, such as the guest's link."""
     for table in _THREAD_TABLES:

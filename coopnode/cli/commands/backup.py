@@ -246,7 +246,7 @@ def _restore_with_sheet(
             output.print_note(str(description))
         advice = "Take your own. The others are kept, and `coopnode recover` adds their orders afterward."
         if not is_interactive():
-            text = Message("{error} {advice} Run `coopnode restore` with --branch NAME.", error=error, advice=advice)
+            text = Message("{error} {advice} Repeat this command with --branch NAME.", error=error, advice=advice)
             raise NodeError(text, code=error.code) from error
         output.print_note(f"{error} {advice}")
         branch = click.prompt("Branch", type=click.Choice(list(error.branches)), err=True)

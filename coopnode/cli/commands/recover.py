@@ -54,6 +54,7 @@ class RecoveryOptions(Struct, frozen=True):
     has_lost_sheet: bool
     sheet: Path | None
     without_backup: bool
+    branch: str
 
 
 class Remedy(Struct, frozen=True):
@@ -81,6 +82,7 @@ class Remedy(Struct, frozen=True):
 @click.option("--member", metavar="NAME", help="Without a backup: recover only this membership and its products.")
 @click.option("--lost-sheet", "has_lost_sheet", is_flag=True, help="Ask the members for a new recovery sheet.")
 @click.option("--without-backup", is_flag=True, help="With --member: go on although the members keep a backup.")
+@click.option("--branch", default="", metavar="NAME", help="Which branch of the backup to use, if there are several.")
 @sheet_option
 @click.option("--dismiss", is_flag=True, help="Stop reporting another copy's orders and the conflicts with them.")
 @click.option(
@@ -95,6 +97,7 @@ def recover(
     member: str | None,
     has_lost_sheet: bool,
     without_backup: bool,
+    branch: str,
     sheet: Path | None,
     dismiss: bool,
     keep: tuple[str, ...],
@@ -108,7 +111,7 @@ def recover(
     deleted. Exits with code 1 if an accident is left unrepaired. On a working shop, --from adds the orders that only
     another copy of it has.
     """
-    options = RecoveryOptions(source, member, has_lost_sheet, sheet, without_backup)
+    options = RecoveryOptions(source, member, has_lost_sheet, sheet, without_backup, branch)
     if has_lost_sheet and member is None and source is None and state.data_dir.exists():
         if not yes and is_interactive():
             click.confirm("Replace this shop's recovery sheet?", abort=True, err=True)
@@ -206,7 +209,7 @@ def _restore_shop(state: CliContext, options: RecoveryOptions) -> None:
     is_file = os.path.isfile(source)  # noqa: PTH113  # never raises
     arguments = {"file": Path(source)} if is_file else {"source": source or None}
     try:
-        click.get_current_context().invoke(backup_commands.restore, **arguments)
+        click.get_current_context().invoke(backup_commands.restore, branch=options.branch, **arguments)
     except NodeError as error:
         if is_file or not is_interactive() or error.code != "no_backup":
             raise
@@ -325,7 +328,12 @@ def _add_orders(state: CliContext, options: RecoveryOptions, recovery_key: str |
     else:
         is_encrypted = path.is_file() and old_files.needs_passphrase(path)
         request = MergeOtherCopy(str(path), prompt_passphrase() if is_encrypted else None)
-    result = state.execute(request)
+    try:
+        result = state.execute(replace(request, branch=options.branch))
+    except NodeError as error:
+        if error.code != "several_branches":
+            raise
+        raise NodeError("{error} Add your own with --branch NAME, and then --dismiss the rest.", error=error) from error
     findings = map(str, (*result.conflicts, *result.problems))
     return [f"Added or updated {output.pluralize(len(result.orders), 'order')}.", *findings]
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Coroutine, Iterable
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from coopnode.common.environment import Environment
 from coopnode.common.i18n import Message
@@ -21,6 +22,8 @@ MAX_WASTED_MS = 10_000
 """Once a store's failures have cost this much time, its word no longer counts for what exists."""
 MAX_WASTED_ON_NEEDED_MS = 60_000
 """Until then it is still asked for logs that a signed commit names, in case it was only a bad connection."""
+MAX_ATTEMPTS = 3
+"""How often a store may fail to answer for one log, within those limits."""
 MIN_PATIENCE_S = 1.0
 """How long the quickest store has to itself, before the others are asked too."""
 PROGRESS_INTERVAL_MS = 3_000
@@ -42,6 +45,8 @@ class LogSource:
         self.identity = identity
         self.party = party
         self.latency_ms = 0
+        self.failures = Counter[str]()
+        """By log."""
 
 
 class LogDownloader:
@@ -110,18 +115,27 @@ class LogDownloader:
     async def _fetch(
         self, name: str, offset: int, check: Callable[[list[BackupEntry]], None], allowance_ms: int
     ) -> list[BackupEntry]:
-        """Return the first valid answer. The quickest store is asked first, and all others if it is slow or fails."""
-        waiting = [
+        """Return the first valid answer, or nothing once no store that can be believed claims to have one."""
+        while sources := [
             source
-            for source in sorted(self.sources, key=lambda source: source.latency_ms)
+            for source in self.sources
             if name in source.logs and source.logs[name].size > offset and self._wasted_ms[source.party] < allowance_ms
-        ]
+        ]:
+            if entries := await self._race(sources, partial(self._ask, name=name, offset=offset, check=check)):
+                return entries
+        return []
+
+    async def _race(
+        self, sources: Iterable[LogSource], ask: Callable[[LogSource], Coroutine[Any, Any, list[BackupEntry]]]
+    ) -> list[BackupEntry]:
+        """Ask the quickest store first, and all others if it is slow or fails."""
+        waiting = sorted(sources, key=lambda source: source.latency_ms)
         tasks: set[asyncio.Task[list[BackupEntry]]] = set()
         count = 1
         try:
             while waiting or tasks:
                 patience_s = max(MIN_PATIENCE_S, waiting[0].latency_ms / 500) if waiting[count:] else None
-                tasks |= {asyncio.create_task(self._ask(source, name, offset, check)) for source in waiting[:count]}
+                tasks |= {asyncio.create_task(ask(source)) for source in waiting[:count]}
                 waiting = waiting[count:]
                 count = len(waiting)
                 done, tasks = await asyncio.wait(tasks, timeout=patience_s, return_when=asyncio.FIRST_COMPLETED)
@@ -132,26 +146,30 @@ class LogDownloader:
         return []
 
     async def _ask(
-        self, source: LogSource, name: str, offset: int, check: Callable[[list[BackupEntry]], None]
+        self, source: LogSource, *, name: str, offset: int, check: Callable[[list[BackupEntry]], None]
     ) -> list[BackupEntry]:
-        """Return a store's entries from *offset*. If it has no valid ones, its claim to have them is dropped."""
+        """Return a store's entries from *offset*. If it has no valid ones, or keeps failing, its claim is dropped."""
         started_ms = self._env.monotonic_ms()
         reason: object = Message("its end is cut off")
+        may_retry = False
         try:
             if entries := await fetch_entries(source.store, source.logs[name], offset, source.identity, WINDOW_CHUNKS):
                 check(entries)
                 return entries
         except StoreError as error:
             reason = error
+            source.failures[name] += 1
+            may_retry = source.failures[name] < MAX_ATTEMPTS
         except ProtocolError as error:
             is_signed = error.reason is RejectionReason.NOT_SUCCESSOR
             reason = Message("it differs from another copy") if is_signed else Message("it is damaged or forged")
         finally:
             source.latency_ms = self._env.monotonic_ms() - started_ms
         self._wasted_ms[source.party] += source.latency_ms
-        stored = source.logs[name]
-        source.logs[name] = StoredLog(name, min(stored.size, offset), stored.created_ms)
-        self.report(source.store.label, reason)
+        if not may_retry:
+            source.logs[name] = StoredLog(name, offset, source.logs[name].created_ms)
+        if not may_retry or self._wasted_ms[source.party] >= MAX_WASTED_MS:
+            self.report(source.store.label, reason)
         return []
 
     def _count_bytes(self, size: int) -> None:

@@ -13,7 +13,6 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.node.backups.records import MIN_FREE_BYTES
 from coopnode.node.backups.stores import (
     CHAIN_MS,
     HOLDER_VERSION,
@@ -35,6 +34,8 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 
 MAX_OWNERS = 12
+MIN_FREE_BYTES = 200_000_000
+"""Others' backups must not take the room that this shop needs to trade and to write its own."""
 
 _locks = defaultdict[bytes, threading.Lock](threading.Lock)
 """By owner, so that one member's appends do not delay another's orders."""
@@ -84,7 +85,7 @@ def append(context: NodeContext, owner_id: bytes, name: str, offset: int, data: 
     """Extend a member's log. Blocks until the data is durable."""
     directory = get_directory(context.data_dir, owner_id)
     era = context.require_membership().identities[owner_id].current.era
-    if not re.fullmatch(NAME_PATTERN, name) or get_era(name) != era:
+    if not data or not re.fullmatch(NAME_PATTERN, name) or get_era(name) != era:
         return AppendOutcome.CONFLICT
 
     def is_over(sizes: Collection[int], shares: int) -> bool:

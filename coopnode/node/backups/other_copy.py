@@ -35,14 +35,12 @@ from coopnode.sales.guests import blocklist, limits
 from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.orders import merging
 from coopnode.sales.payments import methods as payment_methods
-from coopnode.storage import Transaction, instance_ids, open_database
+from coopnode.storage import Transaction, instance_ids, open_database, order_rows
 from coopnode.storage.engines import open_read_only
 from coopnode.storage.image_store import ImageStore
 
 if TYPE_CHECKING:
     from coopnode.node.runtime import NodeRuntime
-
-_COPY_PREFIX = "copy"
 
 
 def merge_offline(context: NodeContext, request: MergeOtherCopy) -> MergeResult:
@@ -60,31 +58,30 @@ async def merge_on_node(node: NodeRuntime, request: MergeOtherCopy) -> MergeResu
 
 
 def _unpack(context: NodeContext, request: MergeOtherCopy) -> list[Message]:
-    """Put a data directory for each copy into the scratch directory, and return what could not be read."""
+    """Put the copy as a data directory into the scratch directory, and return what could not be read."""
     context.require_member()
     source = DataDirectory(Path(request.path))
-    target = DataDirectory(context.data_dir.other_copies / _COPY_PREFIX)
+    target = _get_copy(context)
     problems = []
     if request.path and context.is_tenant:
         raise InvalidInputError("A hosted shop cannot read its host's files. Use your recovery sheet instead.")
     if not request.path and context.config.database_url:
         raise InvalidInputError("This shop's data is in PostgreSQL, which other members do not back up.")
     if not request.path or (source.path.is_file() and not old_files.is_old_file(source.path)):
-        problems = asyncio.run(_rebuild_branches(context, request))
+        problems = asyncio.run(_rebuild_branch(context, request))
     elif source.path.is_file():
         target.create()
         old_files.extract(source.path, request.secret, target)
     else:
         _copy_data_directory(source, target)
-    for copy in _list_copies(context) if request.path else ():
-        with closing(open_database(copy.database)) as database:  # migrates a copy from an earlier release
-            if not database.read(_is_same_shop, context):
-                raise InvalidInputError("{path} is not a copy of this shop. Nothing was changed.", path=request.path)
+    with closing(open_database(target.database)) as database:  # migrates a copy from an earlier release
+        if request.path and not database.read(_is_same_shop, context):
+            raise InvalidInputError("{path} is not a copy of this shop. Nothing was changed.", path=request.path)
     return problems
 
 
-def _list_copies(context: NodeContext) -> list[DataDirectory]:
-    return [DataDirectory(path) for path in sorted(context.data_dir.other_copies.glob(f"{_COPY_PREFIX}*"))]
+def _get_copy(context: NodeContext) -> DataDirectory:
+    return DataDirectory(context.data_dir.other_copies / "copy")
 
 
 def _copy_data_directory(source: DataDirectory, target: DataDirectory) -> None:
@@ -99,8 +96,8 @@ def _copy_data_directory(source: DataDirectory, target: DataDirectory) -> None:
     ImageStore(target.images).import_own_images(ImageStore(source.images))
 
 
-async def _rebuild_branches(context: NodeContext, request: MergeOtherCopy) -> list[Message]:
-    """Rebuild a backup file, or else the branches of the continuous backup that this shop's database lacks."""
+async def _rebuild_branch(context: NodeContext, request: MergeOtherCopy) -> list[Message]:
+    """Rebuild a backup file, or else a branch of the continuous backup that this shop's database lacks."""
     reader = own_backup.create_reader(context, request.secret or "")
     async with AsyncExitStack() as resources:
         if request.path:
@@ -109,18 +106,23 @@ async def _rebuild_branches(context: NodeContext, request: MergeOtherCopy) -> li
         else:
             await resources.enter_async_context(own_backup.connect_stores(reader, context))
             branches = await reader.find_branches(context.database.read(state.load_state).known_sizes)
-        for number, branch in enumerate(branches):
-            is_complete = await reader.complete(branch)
-            with closing(open_database(branch.data_dir.database)) as database:
-                # Its holders must keep a branch of which something is still missing.
-                database.write(state.account_for_generations, reader.empty_sizes | branch.sizes if is_complete else {})
-            branch.data_dir.path.rename(context.data_dir.other_copies / f"{_COPY_PREFIX}{number}")
-    if not branches:
-        raise NodeError(
-            "No backup of another copy was found, and nothing was changed. {problems} Check the recovery key, or "
-            "try again when more members' nodes are running.",
-            problems=restore.format_problems(reader.downloader.problems),
-        )
+        if not branches:
+            raise NodeError(
+                "No backup of another copy was found, and nothing was changed. {problems} Check the recovery key, or "
+                "try again when more members' nodes are running.",
+                problems=restore.format_problems(reader.downloader.problems),
+            )
+        try:  # One at a time, because another may be a thief's.
+            branch = restore.choose_branch(branches, request.branch)
+        except restore.SeveralBranchesError as error:
+            text = Message(
+                "{error} {branches}", error=error.message, branches=restore.format_problems(error.branches.values())
+            )
+            raise InvalidInputError(text, code=error.code).for_field("branch") from error
+        missing = await reader.complete(branch)
+    with closing(open_database(branch.data_dir.database)) as database:
+        database.write(restore.account_for_branch, reader, branch, missing)
+    branch.data_dir.path.rename(_get_copy(context).path)
     return reader.downloader.problems
 
 
@@ -133,25 +135,34 @@ def _is_same_shop(source: Transaction, context: NodeContext) -> bool:
 
 
 def merge_unpacked(tx: Transaction, context: NodeContext, request: MergeOtherCopy) -> MergeResult:
-    """Merge the copies in the scratch directory, all or nothing."""
-    orders: set[bytes] = set()
-    for copy in _list_copies(context):
-        ImageStore(context.data_dir.images).import_own_images(ImageStore(copy.images))
-        with open_read_only(copy.database) as source:
-            try:
-                for head in _list_heads(source, context):
-                    _merge_catalog(tx, context, source, head)
-                orders.update(merging.add_missing_orders(tx, context, source))
-            except ProtocolError as error:
-                raise NodeError("That copy is damaged: {detail}. Nothing was changed.", detail=error.detail) from error
-            guest_retention.repeat_erasures(tx, source)
-            with destinations.review_additions(tx, context, context.env):
-                payment_methods.adopt_announced_methods(tx, context, source)
-                if request.path:  # A branch of the continuous backup may be a thief's.
-                    _adopt_missing_settings(tx, source)
-            _update_report(tx, context, source)
+    """Merge the copy in the scratch directory, all or nothing."""
+    copy = _get_copy(context)
+    ImageStore(context.data_dir.images).import_own_images(ImageStore(copy.images))
+    with open_read_only(copy.database) as source:
+        try:
+            for head in _list_heads(source, context):
+                _merge_catalog(tx, context, source, head)
+            orders = merging.add_missing_orders(tx, context, source)
+        except ProtocolError as error:
+            raise NodeError("That copy is damaged: {detail}. Nothing was changed.", detail=error.detail) from error
+        _add_missing_documents(tx, source)
+        guest_retention.repeat_erasures(tx, source)
+        with destinations.review_additions(tx, context, context.env):
+            payment_methods.adopt_announced_methods(tx, context, source)
+            if request.path:  # A branch of the continuous backup may be a thief's.
+                _adopt_missing_settings(tx, source)
+        _update_report(tx, context, source)
     context.process_pending(tx)
     return MergeResult(sorted(order_id.hex() for order_id in orders), list(status.describe_conflicts(tx)))
+
+
+def _add_missing_documents(tx: Transaction, source: Transaction) -> None:
+    """Take the documents that an earlier restore did not get, and remember those that *source* lacks as well."""
+    with fork_report.edit_report(tx) as report:
+        wanted = dict.fromkeys([*report.missing_documents, *fork_report.load_report(source).missing_documents])
+        report.missing_documents = [
+            key for key in wanted if not order_rows.copy_private_part(tx, source, bytes.fromhex(key))
+        ]
 
 
 def _adopt_missing_settings(tx: Transaction, source: Transaction) -> None:

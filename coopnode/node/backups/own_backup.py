@@ -56,6 +56,7 @@ async def connect_stores(reader: BackupReader, context: NodeContext) -> AsyncIte
             addresses = context.database.read(restore.list_holder_addresses, context.member_id)
             await search.ask(client, context.membership, addresses)
             search.add_sources(reader.downloader)
+            search.report_silent(reader.downloader)
         yield
 
 
@@ -69,7 +70,7 @@ def rehearse_restore(context: NodeContext, request: VerifyRecoverySheet) -> Shee
                 context.database.read(files.copy_shop, context)
                 await restore.add_own_storage(reader, str(context.data_dir.single_copy), context.env)
             branches = await reader.find_branches()
-            if not branches or not await reader.complete(branches[0]):
+            if not branches or await reader.complete(branches[0]) is not None:
                 raise NodeError(
                     "The sheet is right, but the backup could not be restored in full. {problems}",
                     problems=restore.format_problems(reader.downloader.problems),

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import NamedTuple
 
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message
@@ -53,6 +54,13 @@ class BackupBranch:
     def short_name(self) -> str:
         """What the operator calls it."""
         return self.name.rpartition("-")[2]
+
+
+class MissingBlobs(NamedTuple):
+    """Says that some of a branch's images or documents could not be fetched."""
+
+    message_ids: list[bytes]
+    """The messages that lack their document."""
 
 
 class BackupReader:
@@ -165,8 +173,8 @@ class BackupReader:
             return False
         return True
 
-    async def complete(self, branch: BackupBranch) -> bool:
-        """Add a branch's images and documents, and return whether none is missing. Raises OSError or StorageError."""
+    async def complete(self, branch: BackupBranch) -> MissingBlobs | None:
+        """Add a branch's images and documents, and return what is missing. Raises OSError or StorageError."""
         has_all_packs = True
         with open_for_replay(branch.data_dir.database) as changes:
             references = changes.list_references()
@@ -182,14 +190,17 @@ class BackupReader:
                 except (ProtocolError, ValueError, zlib.error):
                     has_all_packs = False
                 self.downloader.delete(name)
-            for row_ids in references.values():
-                changes.insert_document(row_ids, None)
+            message_ids = changes.clear_references(references.values())
             changes.commit(changes.get_counters())
-        if references:
-            self.note(Message("No holder had the files of {count} invoices or other documents.", count=len(references)))
-        if not has_all_packs:
-            self.note(Message("Some images may be missing. `coopnode doctor` lists them."))
-        return has_all_packs and not references
+        if has_all_packs and not message_ids:
+            return None
+        text = Message(
+            "Some images, or the files of {count} invoices, are missing. When more members' nodes are running, "
+            "`coopnode recover` fetches them.",
+            count=len(message_ids),
+        )
+        self.note(text)
+        return MissingBlobs(message_ids)
 
     def _iter_records(self, name: str, size: int) -> Iterator[tuple[BackupRecord, int]]:
         return records.iter_records(self.downloader.directory.iter_entries(name, size) if size else (), self._seeds)

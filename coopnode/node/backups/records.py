@@ -31,7 +31,7 @@ from coopnode.storage.image_store import ImageStore
 
 SETTINGS_FILES = ("config.toml", "columns.json", "confirmed-layouts", "known-settings")
 PLAINTEXT_BYTES = 64 * 1_024
-MIN_FREE_BYTES = 200_000_000
+MIN_FREE_BYTES = 100_000_000
 """Backups must not take the room that the shop needs to trade."""
 
 

@@ -14,6 +14,7 @@ from coopnode.core import fork_report
 from coopnode.core.host import NodeHost
 from coopnode.node.backups import state
 from coopnode.node.backups.models import BackupCopy
+from coopnode.node.backups.state import BackupChain
 from coopnode.node.backups.stores import (
     CHUNK_BYTES,
     BackupStore,
@@ -68,7 +69,9 @@ class BackupReplica:
         self._writer = writer
         self._on_progress = on_progress
         self._sizes: dict[str, int] = {}
-        self._retired: set[str] = set()
+        self._retired_ms: dict[str, int] = {}
+        self._has_open_report = False
+        """Whether any store has a branch that awaits the operator's decision."""
         self._foreign: set[str] = set()
         """The generations that hold changes which this database lacks."""
         self._loss_count = 0
@@ -83,8 +86,9 @@ class BackupReplica:
             if is_check_due:
                 self.next_check_ms = started_ms + CHECK_INTERVAL_MS
                 await self._check()
+                await self._retire_unneeded()  # even if it has no room for more
             await self._send()
-            if is_check_due or chain_name != self.chain_name:
+            if chain_name != self.chain_name:
                 await self._retire_unneeded()
                 await self._send()  # what has changed meanwhile
         except (StoreError, OSError) as error:
@@ -98,6 +102,11 @@ class BackupReplica:
             problem = ""
         if self.is_chosen:
             self.copy = replace(self.copy, problem=problem)
+
+    @property
+    def is_eligible(self) -> bool:
+        """Whether it may be chosen. If a holder stops taking backups, that is a failure like any other."""
+        return self.store.takes_backups or bool(self.copy.current_at_ms)
 
     @property
     def has_refused(self) -> bool:
@@ -144,27 +153,38 @@ class BackupReplica:
     async def _retire_unneeded(self) -> None:
         """Tell the store what it may delete. Another branch stays until its owner has added or dismissed it."""
         chains = self._writer.plan.chains
-        needed = {} if self.is_spare or not chains else chains[-1].logs
-        unneeded = self._sizes.keys() - needed.keys() - self._foreign
-        if self._foreign:  # It may build on any pack and any earlier generation.
-            unneeded = {name for name in unneeded if name > max(self._foreign) and not backups.is_pack(name)}
-        if not (self.is_spare or (chains and chains[-1].chain.name == self.chain_name)):
-            unneeded &= self._retired
+        current = chains[-1] if chains else None
+        unneeded = set(self._sizes) - self._foreign
+        if current is not None and not self.is_spare:
+            unneeded -= current.logs.keys()
+        if self._has_open_report:  # A branch may build on any pack, and on any generation with a smaller name.
+            latest = max(self._foreign, default="")
+            unneeded = {name for name in unneeded if name > latest and not backups.is_pack(name)}
+        if current is None:
+            unneeded = set()
+        elif not self.is_spare and not self._has_snapshot(current.chain):
+            # It still depends on the previous chain, so only a thief can have retired anything since.
+            unneeded = {name for name in unneeded if 0 < self._retired_ms.get(name, 0) < current.chain.created_ms}
         if self._sizes:
             await self.store.retire(unneeded)
-        self._retired = unneeded
+        now_ms = self._host.context.get_confirmed_time_ms()
+        self._retired_ms = {name: self._retired_ms.get(name, now_ms) for name in unneeded}
+
+    def _has_snapshot(self, chain: BackupChain) -> bool:
+        return chain.name == self.chain_name or self._sizes.get(chain.name, 0) >= chain.generations[chain.name]
 
     # Comparing
 
     async def _check(self) -> None:
         listing = await self.store.list_logs()
-        self.is_chosen &= self.store.takes_backups
-        acknowledged = {name: size for name, size in self._sizes.items() if name not in self._retired}
+        self.is_chosen &= self.is_eligible
+        acknowledged = {name: size for name, size in self._sizes.items() if name not in self._retired_ms}
         self._sizes = {stored.name: stored.size for stored in listing}
-        self._retired = {stored.name for stored in listing if stored.retired_ms}
+        self._retired_ms = {stored.name: stored.retired_ms for stored in listing if stored.retired_ms}
         known_sizes, reported = await self._host.read(_load_accounts)
         needed = {name: size for entry in self._writer.plan.chains for name, size in entry.logs.items()}
         self._foreign = reported & self._sizes.keys()
+        self._has_open_report = bool(reported)
         self.has_damaged_copy = False
         for stored in listing:
             offset = state.get_included_size(known_sizes, stored.name)
@@ -230,6 +250,7 @@ class BackupReplica:
                 self._host.context.notice_newer_backup(tx, stored.name, stored.size)
 
         self._foreign.add(stored.name)
+        self._has_open_report = True
         await self._host.write(report)
 
     def _note_loss(self) -> None:

@@ -12,7 +12,7 @@ import os
 import re
 import shutil
 import tempfile
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import AsyncExitStack, aclosing, closing, contextmanager
 from pathlib import Path
 
@@ -24,13 +24,21 @@ from coopnode.common.data_dir import PREVIOUS_PREFIX, DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.core import catalog_merge, keystore, local_coop_state, own_records, restore_detection, suspect_threads
+from coopnode.core import (
+    catalog_merge,
+    fork_report,
+    keystore,
+    local_coop_state,
+    own_records,
+    restore_detection,
+    suspect_threads,
+)
 from coopnode.core.keystore import MemberKeys
 from coopnode.node.archives import archive
 from coopnode.node.backups import files, old_files, own_stores, state, status
 from coopnode.node.backups.download import LogDownloader
 from coopnode.node.backups.models import BackupInfo
-from coopnode.node.backups.reader import BackupBranch, BackupReader
+from coopnode.node.backups.reader import BackupBranch, BackupReader, MissingBlobs
 from coopnode.node.backups.rendezvous import HolderRendezvous
 from coopnode.node.backups.search import SheetSearch
 from coopnode.node.backups.stores import CHAIN_MS, MAX_SEARCHED_MEMBERS, StoreError, rank_holders
@@ -97,6 +105,14 @@ def describe_branch(branch: BackupBranch) -> Message:
         time=branch.time_ms,
         count=branch.order_count,
     )
+
+
+def choose_branch(branches: Sequence[BackupBranch], short_name: str) -> BackupBranch:
+    """Return the branch with this name or, without a name, the only one. Raises SeveralBranchesError."""
+    chosen = [branch for branch in branches if short_name.strip().lower() in ("", branch.short_name)]
+    if len(chosen) != 1:
+        raise SeveralBranchesError(branches)
+    return chosen[0]
 
 
 def restore_with_sheet(
@@ -194,6 +210,18 @@ def list_holder_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddress
     return [replace(address, member_id=holder_id) for holder_id in ranked for address in ranked[holder_id]]
 
 
+def account_for_branch(
+    tx: Transaction, reader: BackupReader, branch: BackupBranch, missing: MissingBlobs | None
+) -> None:
+    """Record in a branch's database what it includes. An incomplete one stays reported, so that holders keep it."""
+    sizes = reader.empty_sizes | branch.sizes
+    if missing is not None:
+        with fork_report.edit_report(tx) as report:
+            report.newer_backups = report.newer_backups | {branch.name: sizes.pop(branch.name)}
+            report.missing_documents = [*report.missing_documents, *(key.hex() for key in missing.message_ids)]
+    state.account_for_generations(tx, sizes)
+
+
 def format_problems(problems: Iterable[Message]) -> str:
     """Join sentences in the current language."""
     return " ".join(problem.translate() for problem in problems)
@@ -224,14 +252,15 @@ class _SheetRestore:
                 branches = await self._read_from_members(source, search, resources)
             branch = self._choose(branches)
             keys = self._recover_keys(branch)
-            await self._reader.complete(branch)
+            missing = await self._reader.complete(branch)
         now_ms = self._env.now_ms()
         for path in branch.data_dir.path.iterdir():
             path.replace(staging.path / path.name)
         staging.database.chmod(0o600)
         keystore.save_keys(staging.keys, keys, self._options.key_passphrase, self._env.random_bytes)
         with closing(open_database(staging.database)) as database:
-            database.write(_prepare_new_keys, keys, self._reader.empty_sizes | branch.sizes, search.addresses)
+            database.write(_prepare_new_keys, keys, search.addresses)
+            database.write(account_for_branch, self._reader, branch, missing)
             database.write(status.record_sheet_test, now_ms)
             period_ms = database.write(_record_restore, branch.time_ms, self._options.before_ms, now_ms)
         pause_restored_destinations(staging, self._env)
@@ -257,7 +286,7 @@ class _SheetRestore:
         member_id = branches[0].keys.identity.member_id
         with closing(open_database(branches[0].data_dir.database)) as database:
             coop_id = database.read(lambda tx: tx.meta.get("coop_id"))
-            addresses = database.read(list_holder_addresses, member_id)
+        addresses = _read_addresses(branches[0])
         if coop_id is None or not addresses:
             return branches
         self._rendezvous.report_progress(Message("Asking the members for newer changes."))
@@ -269,6 +298,7 @@ class _SheetRestore:
             return branches
         self._identity = search.identity
         search.add_sources(self._reader.downloader)
+        search.report_silent(self._reader.downloader)
         return await self._reader.find_branches()
 
     async def _read_from_members(
@@ -282,7 +312,13 @@ class _SheetRestore:
             search.add_sources(self._reader.downloader)
             if self._reader.downloader.list_names():
                 self._rendezvous.report_progress(Message("Reading the backup."))
-            if branches := await self._reader.find_branches():
+            branches = await self._reader.find_branches()
+            if branches and not search.answered >= search.awaited.keys():  # The backup itself knows where they were.
+                await search.ask_more(_read_addresses(branches[0]))
+                search.add_sources(self._reader.downloader)
+                branches = await self._reader.find_branches()
+            search.report_silent(self._reader.downloader)
+            if branches:
                 return branches
         return []
 
@@ -298,14 +334,12 @@ class _SheetRestore:
                 problems=format_problems(problems),
             )
             raise NodeError(text, code="no_backup")
-        if self._options.branch:
-            chosen = [branch for branch in branches if branch.short_name == self._options.branch.strip().lower()]
-        else:  # Only the sheet begins an era, so its owner has already decided against the earlier ones.
-            era = max(backups.get_era(branch.name) for branch in branches)
-            chosen = [branch for branch in branches if backups.get_era(branch.name) == era]
-        if len(chosen) != 1:
-            raise SeveralBranchesError(branches)
-        return chosen[0]
+        if not self._options.branch and self._identity is not None:
+            # Only the sheet begins an era, so its owner has already decided against the earlier ones. But in the
+            # owner's own storage, a thief can give a log any name.
+            eras = [min(backups.get_era(branch.name), self._identity.current.era) for branch in branches]
+            branches = [branch for branch, era in zip(branches, eras, strict=True) if era == max(eras)]
+        return choose_branch(branches, self._options.branch)
 
     def _recover_keys(self, branch: BackupBranch) -> MemberKeys:
         """Return keys of a new era. Raises NodeError if the recovery key has been replaced."""
@@ -324,6 +358,11 @@ class _SheetRestore:
         keys = keystore.recover_keys(no_keys, identity, self._env.random_bytes, seed, None, last_era=last_era)
         backup_key = derive_encryption_public_key(derive_backup_secret(seed))
         return replace(keys, vault_seeds=branch.keys.vault_seeds, backup_key=backup_key)
+
+
+def _read_addresses(branch: BackupBranch) -> list[PeerAddressRow]:
+    with closing(open_database(branch.data_dir.database)) as database:
+        return database.read(list_holder_addresses, branch.keys.identity.member_id)
 
 
 @contextmanager
@@ -349,11 +388,8 @@ def _replace_node(data_dir: DataDirectory, env: Environment) -> Iterator[tuple[D
             raise
 
 
-def _prepare_new_keys(
-    tx: Transaction, keys: MemberKeys, sizes: Mapping[str, int], addresses: Iterable[PeerAddressRow]
-) -> None:
+def _prepare_new_keys(tx: Transaction, keys: MemberKeys, addresses: Iterable[PeerAddressRow]) -> None:
     ChangeLog(tx.connection).disable()
-    state.account_for_generations(tx, sizes)
     own_records.rebuild_inventory_index(tx, keys.identity.member_id)
     for stored_key in tx.relay.list_keys():  # the old machine may be in a thief's hands
         tx.relay.delete_key(stored_key.key_id)

@@ -23,7 +23,7 @@ from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.supervision import cancel_tasks
 from coopnode.node.backups.download import LogDownloader, LogSource
 from coopnode.node.backups.rendezvous import ChannelOffer, HolderRendezvous
-from coopnode.node.backups.stores import CHUNK_BYTES, MemberStore, StoredLog, StoreError
+from coopnode.node.backups.stores import CHUNK_BYTES, MAX_CANDIDATES, MemberStore, StoredLog, StoreError, rank_members
 from coopnode.p2p import join
 from coopnode.p2p.dialer import MAX_BACKOFF_MS
 from coopnode.p2p.peer_client import (
@@ -65,18 +65,32 @@ class HolderSearch:
         """The names of the members who may hold a copy, by ID."""
         self._before_ms = before_ms
         self._listings: list[tuple[MemberStore, list[StoredLog], bytes]] = []
+        self._connection: tuple[PeerClient, CoopMembership] | None = None
         self._tried_urls: set[str] = set()
         self._failures: dict[bytes, StoreError] = {}
 
     async def ask(self, client: PeerClient, membership: CoopMembership, addresses: Iterable[PeerAddressRow]) -> None:
         """Ask at all *addresses* at once, and then everyone whom they name. *client* must stay open for reading."""
-        with suppress(TimeoutError):
-            async with asyncio.timeout(DEADLINE_S):
-                await self._ask_all(client, membership, addresses, _REFERRAL_DEPTH)
+        self._connection = client, membership
+        # By the roster, because a member who is asked may leave the others out.
+        for member_id in rank_members(membership.roster, self.identity.member_id)[:MAX_CANDIDATES]:
+            self.awaited[member_id] = _get_name(membership, member_id)
+        await self.ask_more(addresses)
+
+    async def ask_more(self, addresses: Iterable[PeerAddressRow]) -> None:
+        """Go on with further addresses, unless their members have answered."""
+        if self._connection is not None:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(DEADLINE_S):
+                    await self._ask_all(*self._connection, addresses, _REFERRAL_DEPTH)
 
     def add_sources(self, downloader: LogDownloader) -> None:
-        """Give the downloader the members who have answered, and tell it who has not."""
+        """Give the downloader the members who have answered since the last call."""
         downloader.sources += (LogSource(store, logs, self.identity, party) for store, logs, party in self._listings)
+        self._listings = []
+
+    def report_silent(self, downloader: LogDownloader) -> None:
+        """Tell the downloader who has not answered."""
         for member_id, name in self.awaited.items():
             if member_id not in self.answered:
                 downloader.report(name, self._failures.get(member_id, "it does not answer"))
@@ -88,8 +102,6 @@ class HolderSearch:
         for address in addresses:
             if address.url not in self._tried_urls and address.member_id not in self.answered - {b""}:
                 self._tried_urls.add(address.url)
-                if address.member_id in membership.roster.current and address.member_id != self.identity.member_id:
-                    self.awaited[address.member_id] = _get_name(membership, address.member_id)
                 requests.append(self._ask_one(client, membership, address, depth))
         await asyncio.gather(*requests)
 

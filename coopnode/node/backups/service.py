@@ -17,7 +17,7 @@ from coopnode.core.supervision import cancel_tasks, contain_errors, idle
 from coopnode.node.backups import holder, status
 from coopnode.node.backups.models import BackupCopy, BackupProgress
 from coopnode.node.backups.replica import CHECK_INTERVAL_MS, BackupReplica
-from coopnode.node.backups.stores import BackupStore, MemberStore, list_own_locations, rank_holders
+from coopnode.node.backups.stores import MAX_CANDIDATES, BackupStore, MemberStore, list_own_locations, rank_holders
 from coopnode.node.backups.writer import BackupWriter
 from coopnode.p2p.circuits.server import CircuitRelayServer
 from coopnode.p2p.connection import PeerConnection
@@ -39,7 +39,6 @@ MAX_CONFIRMATION_S = 1.0
 """How long an order or an invoice waits for a copy off this machine."""
 NEXT_STORE_DELAY_S = 0.25
 """How long it waits for one store before it also tries the next."""
-MAX_CANDIDATES = 16
 MAX_OUTAGE_MS = HOUR_MS
 """A holder who is off for longer is replaced."""
 MAX_SILENCE_MS = DAY_MS
@@ -257,7 +256,7 @@ class ContinuousBackup:
         """Keep the holders that work, and fill the other places with the next members."""
         self._candidates = await self._node.read(self._list_candidates)
         now_ms = self._context.env.monotonic_ms()
-        members = [replica for replica in self._candidates if replica.copy.member and replica.store.takes_backups]
+        members = [replica for replica in self._candidates if replica.copy.member and replica.is_eligible]
         has_working = any(
             replica.is_chosen and replica.chain_name and not replica.failing_since_ms for replica in members
         )

@@ -68,4 +68,6 @@ def get_included_size(sizes: Mapping[str, int], name: str) -> int:
 def _save(tx: Transaction, state: BackupState, sizes: Mapping[str, int]) -> None:
     grown = {name: size for name, size in sizes.items() if size > state.known_sizes.get(name, 0)}
     known_sizes = dict(sorted((state.known_sizes | grown).items())[-MAX_KNOWN_GENERATIONS:])
+    for name, size in ({} if state.chain is None else state.chain.generations).items():
+        known_sizes.setdefault(name, size)  # however many greater names were dismissed
     tx.meta.set(LOCAL_META_KEY, msgspec.msgpack.encode(replace(state, known_sizes=known_sizes)))

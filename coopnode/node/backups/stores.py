@@ -41,6 +41,8 @@ CHUNK_BYTES = 240 * 1_024
 MAX_LOGS = 2_000
 """Per owner and era."""
 MAX_LISTING_BYTES = 1_000_000
+MAX_CANDIDATES = 16
+"""Among how many of the ranked members an owner chooses."""
 MAX_SEARCHED_MEMBERS = 48
 REQUEST_TIMEOUT_S = 20.0
 HOLDER_VERSION = 2
@@ -302,11 +304,14 @@ def _check_status(status: int) -> None:
         raise StoreError(f"it answered with status {status}")
 
 
+def rank_members(state: CoopState, owner_id: bytes) -> list[bytes]:
+    """Return the other members in an order that is random but the same on every node."""
+    return sorted(set(state.current) - {owner_id}, key=lambda member_id: hashlib.sha256(owner_id + member_id).digest())
+
+
 def rank_holders(tx: Transaction, state: CoopState, owner_id: bytes, limit: int) -> dict[bytes, list[PeerAddressRow]]:
-    """Return the first members with an address, in an order that is random but the same on every node."""
-    ranked = sorted(
-        set(state.current) - {owner_id}, key=lambda member_id: hashlib.sha256(owner_id + member_id).digest()
-    )
+    """Return the first of the ranked members who have an address."""
+    ranked = rank_members(state, owner_id)
     addressed = ((member_id, get_member_addresses(tx, member_id)) for member_id in ranked)
     return dict(islice((entry for entry in addressed if entry[1]), limit))
 

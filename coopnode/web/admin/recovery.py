@@ -28,7 +28,7 @@ def _parse_confirmation(form: Form) -> ConfirmDestinations:
 
 def _parse_merge(form: Form) -> MergeOtherCopy:
     """Take no path from a form, because that would read the machine's files."""
-    return MergeOtherCopy(secret=form.get("recovery_key", ""))
+    return MergeOtherCopy(secret=form.get("recovery_key", ""), branch=form.get("branch", ""))
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:

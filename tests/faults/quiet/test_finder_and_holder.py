@@ -12,17 +12,19 @@ import pytest
 
 from coopnode.common.environment import Environment
 from coopnode.core import fork_report
+from coopnode.core.context import NodeContext
 from coopnode.node.backups import holder, restore, state
 from coopnode.node.backups.replica import BackupReplica
-from coopnode.node.backups.stores import LogDirectory, MemberStore, StoreError
+from coopnode.node.backups.stores import HolderListing, LogDirectory, MemberStore, StoreError
 from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.protocol import backups
 from coopnode.protocol.backups import MAX_NUMBER, format_name
 from coopnode.sales.orders.rpc_schemas import CreateOrder, CustomerDetails
 from coopnode.sales.schemas import OrderItemInput
+from coopnode.storage import Transaction
 from tests.unit.cli.runner import NodeCli
 from tests.unit.node import test_continuous_backup
-from tests.unit.node.test_continuous_backup import SHEET, BackedUpShop
+from tests.unit.node.test_continuous_backup import SHEET, BackedUpShop, configure
 
 pytestmark = pytest.mark.on_file
 shop = test_continuous_backup.shop
@@ -162,3 +164,40 @@ async def test_holder_who_lies_is_named_and_costs_little_time(
     assert shop.list_restored_orders() == {order}
     assert wasted_ms <= 38_000
     assert ["at cora" in str(problem) for problem in result.problems] == [True] * (lie != "never answers")
+
+
+@pytest.mark.parametrize("is_other_holder_off", [False, True])
+async def test_holder_cannot_hide_the_other_holders(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch, *, is_other_holder_off: bool
+) -> None:
+    orders = {await shop.sell()}
+    await shop.back_up()
+    anna_id = shop.anna.context.member_id
+    bert = shop.cluster["bert"]
+    earlier = holder.get_directory(bert.data_dir, anna_id).list_logs()
+    later = await shop.sell()
+    await shop.back_up()
+    for name in ("anna", "cora")[: 1 + is_other_holder_off]:
+        await shop.cluster.stop(name)
+    build_listing = holder.build_listing
+
+    def list_earlier(tx: Transaction, context: NodeContext, *arguments: Any) -> HolderListing:
+        return HolderListing(earlier, []) if context is bert.context else build_listing(tx, context, *arguments)
+
+    monkeypatch.setattr(holder, "build_listing", list_earlier)
+    problems = (await shop.restore()).problems
+    assert shop.list_restored_orders() == (orders if is_other_holder_off else {*orders, later})
+    assert ["at cora" in str(problem) for problem in problems] == [True] * is_other_holder_off
+
+
+async def test_thief_who_fills_the_quota_cannot_have_the_backup_deleted(shop: BackedUpShop) -> None:
+    await shop.save(b"last")
+    names = {file.stem for file in shop.list_held()}
+    for name in ("bert", "cora"):
+        configure(shop.cluster[name], backup_quota_mb=0)
+        holder.retire(shop.cluster[name].context, shop.anna.context.member_id, names)
+    await shop.save(b"refused")
+    shop.advance_clocks(15)
+    await shop.prune()
+    await shop.restore()
+    assert shop.get_restored_note() == b"last"

@@ -2011,8 +2011,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/node/backups/download.py",
         (
-            "waiting = waiting[count:]",
-            "waiting = []",
+            "if not may_retry:",
+            "self.sources = []\n        if not may_retry:",
             "unit/node/test_continuous_backup.py::test_one_good_holder_is_enough_and_none_is_believed",
         ),
     ),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import os
+import re
 import shutil
 import subprocess
 import time
@@ -33,7 +34,7 @@ from coopnode.node.backups import holder, records, restore, state
 from coopnode.node.backups.models import BackupReport
 from coopnode.node.backups.own_stores import open_store
 from coopnode.node.backups.status import build_backup_report, describe_missing_period
-from coopnode.node.backups.stores import rank_holders
+from coopnode.node.backups.stores import MemberStore, StoreError, rank_holders
 from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.node.notifications.security import get_backup_warnings
 from coopnode.node.recovery.rpc_schemas import DiagnoseNode
@@ -455,7 +456,7 @@ async def test_sale_that_a_restore_missed_is_kept_until_its_owner_decides(
     if not is_dismissed:
         assert (await shop.anna.node.execute(MergeOtherCopy(secret=SHEET))).orders == [lost]
     await shop.back_up()
-    assert (await shop.anna.node.execute(DiagnoseNode())).accidents == []
+    assert not shop.anna.context.database.read(fork_report.load_report).has_other_copy
 
 
 async def test_old_image_adds_the_sales_in_its_backup_and_joins_the_branches(shop: BackedUpShop) -> None:
@@ -605,7 +606,7 @@ async def test_thief_can_neither_backdate_changes_nor_crowd_out_the_recovery(
     await shop.save(b"ruined")
     bert, anna_id = shop.cluster.nodes["bert"].context, shop.anna.context.member_id
     for number in range(1, 10):
-        holder.append(bert, anna_id, format_name(0, number, b"junk"), 0, b"")
+        holder.append(bert, anna_id, format_name(0, number, b"junk"), 0, b"junk")
     await shop.restore(before_ms=theft_ms)
     assert shop.get_restored_note() == b"good"
     await shop.anna.node.execute(RotateKey(SHEET))
@@ -765,16 +766,51 @@ async def test_blobs_are_sent_once_and_an_erased_document_leaves_within_30_days(
     assert (await shop.restore()).problems == []
 
 
-async def test_restore_says_which_documents_no_holder_had(shop: BackedUpShop) -> None:
+async def test_documents_that_a_restore_did_not_get_are_kept_and_added_later(shop: BackedUpShop) -> None:
+    def hash_documents(data_dir: DataDirectory) -> set[bytes]:
+        with open_read_only(data_dir.database) as tx:
+            return ChangeLog(tx.connection).hash_documents()
+
     await shop.back_up()
     order = await shop.sell(is_invoiced=True)
     await shop.back_up()
-    for file in shop.list_held(are_packs=True):
+    documents = hash_documents(shop.anna.data_dir)
+    packs = {file: file.read_bytes() for file in shop.list_held(are_packs=True)}
+    for file in packs:
         file.unlink()
-    assert "the files of 1 invoices" in str((await shop.restore()).problems[0])
-    assert shop.list_restored_orders() == {order}
     with pytest.raises(NodeError, match="could not be restored in full"):
         await shop.anna.node.execute(VerifyRecoverySheet(SHEET))
+    await shop.cluster.stop("anna")
+    assert "the files of 1 invoices, are missing" in str((await shop.restore()).problems[0])
+    assert (shop.list_restored_orders(), hash_documents(shop.target)) == ({order}, set())
+
+    file, data = packs.popitem()  # as if this holder had been off
+    file.write_bytes(data)
+    shop.anna = await shop.cluster.start(shop.target.path.name)
+    await wait_until(lambda: len(shop.anna.get_open_connections()) == 2, "for the holders to accept the new key")
+    for _ in range(3):
+        await shop.back_up()
+        shop.advance_clocks(13)
+        await shop.prune()
+    await shop.anna.node.execute(MergeOtherCopy(secret=SHEET))
+    assert hash_documents(shop.target) == documents
+    assert shop.anna.context.database.read(fork_report.load_report) == fork_report.ForkReport()
+
+
+async def test_restore_tries_again_after_a_timeout(shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch) -> None:
+    await shop.sell(is_invoiced=True)
+    await shop.back_up()
+    read = MemberStore.read
+    tried = set[tuple[str, str]]()
+
+    async def fail_once(store: MemberStore, name: str, offset: int, size: int) -> bytes:
+        if (store.label, name) not in tried:
+            tried.add((store.label, name))
+            raise StoreError("it does not answer")
+        return await read(store, name, offset, size)
+
+    monkeypatch.setattr(MemberStore, "read", fail_once)
+    assert ((await shop.restore()).problems, len(tried)) == ([], 4)
 
 
 @pytest.mark.parametrize("cause", ["full", "off"])
@@ -840,3 +876,23 @@ def test_generation_of_the_previous_release_includes_those_before_it() -> None:
     first, second, third = (format_name(0, number, b"name") for number in (1, 2, 3))
     sizes = {second: 500, format_name(0, PACK_NUMBER + 1, b"name"): 100}
     assert [min(state.get_included_size(sizes, name), 999) for name in (first, second, third)] == [999, 500, 0]
+
+
+async def test_only_the_chosen_branch_is_added(shop: BackedUpShop) -> None:
+    await shop.sell()
+    await shop.back_up()
+    await shop.cluster.stop("anna")
+    orders = []
+    for name in ("own", "thief"):
+        shutil.copytree(shop.cluster.path / "anna", shop.cluster.path / name)
+        shop.anna = await shop.cluster.start(name)
+        orders.append(await shop.sell())
+        await shop.back_up()
+        await shop.cluster.stop(name)
+    node = (await shop.cluster.start("anna")).node
+    await node.continuous_backup.run_round()
+    with pytest.raises(NodeError, match="choose a branch") as error:
+        await node.execute(MergeOtherCopy(secret=SHEET))
+    _, own = re.findall(r"Branch (\w+):", str(error.value))
+    assert (await node.execute(MergeOtherCopy(secret=SHEET, branch=own))).orders == orders[:1]
+    assert len(node.context.database.read(fork_report.load_report).newer_backups) == 1
