@@ -32,6 +32,7 @@ class DirectoryStore:
     """A `BackupStore` in a directory of the operator's choice."""
 
     takes_backups = True
+    expires_logs = False
 
     def __init__(self, root: Path, folder: str, now_ms: Callable[[], int]) -> None:
         self.label, self._directory, self._now_ms = str(root), LogDirectory(root / folder), now_ms
@@ -75,6 +76,7 @@ class S3Store:
     """A `BackupStore` at `https://KEY:SECRET@host/bucket/prefix`. Each append is an object named after its offset."""
 
     takes_backups = True
+    expires_logs = False
 
     def __init__(self, url: str, folder: str, now_ms: Callable[[], int]) -> None:
         self._url, self._now_ms = URL(url), now_ms

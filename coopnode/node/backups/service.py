@@ -190,6 +190,10 @@ class ContinuousBackup:
         is_old = bool(chains) and self._context.get_confirmed_time_ms() > chains[-1].created_ms + DAY_MS
         if is_old and not working and any(replica.has_damaged_copy for replica in chosen):
             self._writer.discard(chains[-1].name, is_urgent=True)
+        # Only if nobody keeps them, or one member could make us send the packs to everyone again and again.
+        if may_begin_chain and chains and working and all(replica.store.expires_logs for replica in working):
+            for name in self._writer.plan.chains[-1].packs:
+                self._writer.discard(name, is_urgent=False)
         keeps_previous = len(chains) > 1 and any(replica.chain_name == chains[0].name for replica in working)
         try:
             await self._writer.update(keeps_previous=keeps_previous, may_begin_chain=may_begin_chain)

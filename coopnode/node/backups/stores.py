@@ -94,6 +94,8 @@ class BackupStore(Protocol):
     label: str
     takes_backups: bool
     """False once it has said that it keeps none."""
+    expires_logs: bool
+    """Whether it is known to delete every log after four weeks, as release 0.3 does."""
 
     async def list_logs(self, before_ms: int = 0) -> list[StoredLog]:
         """Return what is stored, or with *before_ms* what had arrived by then. A thief cannot backdate that."""
@@ -237,6 +239,7 @@ class MemberStore:
         self.targets = list(targets)
         self.label = label
         self.takes_backups = True
+        self.expires_logs = False
         self._client = client
         self._get_connection = get_connection
         self._version = 1
@@ -250,6 +253,7 @@ class MemberStore:
             raise StoreRefusedError("it sent an invalid list of backups") from error
         self._version = listing.version
         self.takes_backups = listing.takes_backups
+        self.expires_logs = listing.version < HOLDER_VERSION
         return listing
 
     async def list_logs(self, before_ms: int = 0) -> list[StoredLog]:
@@ -273,7 +277,7 @@ class MemberStore:
         _check_status(APPEND_STATUSES[AppendOutcome(response.outcome)])
 
     async def retire(self, names: Collection[str]) -> None:
-        """See `BackupStore`. A holder with release 0.3 deletes every log after four weeks, and then gets it again."""
+        """See `BackupStore`."""
         if self._version >= HOLDER_VERSION:
             await self._request("", msgspec.msgpack.encode(sorted(names)))
 

@@ -91,7 +91,7 @@ class BackupWriter:
         self._needs_snapshot = False
 
     def discard(self, name: str, *, is_urgent: bool) -> None:
-        """Replace a log of which a store has a wrong copy: with the next chain, or with one that begins now."""
+        """Replace a log that a store does not keep intact: with the next chain, or with one that begins now."""
         if any(name in entry.logs for entry in self.plan.chains):  # or it has been replaced meanwhile
             self._discarded.add(name)
             self._needs_snapshot |= is_urgent

@@ -797,6 +797,20 @@ async def test_documents_that_a_restore_did_not_get_are_kept_and_added_later(sho
     assert shop.anna.context.database.read(fork_report.load_report) == fork_report.ForkReport()
 
 
+async def test_holders_of_the_previous_release_get_new_packs_before_theirs_expire(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(holder, "HOLDER_VERSION", 1)
+    await shop.sell(is_invoiced=True)
+    await shop.back_up()
+    expiring = [*shop.list_held(), *shop.list_held(are_packs=True)]
+    shop.advance_clocks(14)
+    await shop.back_up()
+    for file in expiring:
+        file.unlink()
+    assert ((await shop.restore()).problems, len(shop.list_restored_orders())) == ([], 1)
+
+
 async def test_restore_tries_again_after_a_timeout(shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch) -> None:
     await shop.sell(is_invoiced=True)
     await shop.back_up()
