@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 @click.command()
 @click.argument("path", type=click.Path(path_type=Path), required=False)
-@click.option("--passphrase", "encrypt", is_flag=True, hidden=True)
+@click.option("--passphrase", "encrypt", is_flag=True, help="Has no effect: every backup is encrypted.")
 @click.option("--keep", type=click.IntRange(1), help="Keep only this many backups in the directory.")
 @click.option("--check", is_flag=True, help="Check that the file at PATH is intact instead of creating one.")
 @click.option("--test", is_flag=True, help="Try a restore with your recovery sheet instead. It changes nothing.")

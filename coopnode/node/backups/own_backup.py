@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation
+from coopnode.core.rpc import node_operation
 from coopnode.node.backups import files, own_stores, restore, status
 from coopnode.node.backups.download import LogDownloader
 from coopnode.node.backups.reader import BackupReader
@@ -19,7 +19,7 @@ from coopnode.node.backups.search import HolderSearch
 from coopnode.node.backups.stores import list_own_locations
 from coopnode.node.rpc_schemas import SheetTestResult, VerifyRecoverySheet
 from coopnode.p2p import join
-from coopnode.storage import Transaction, snapshot
+from coopnode.storage import snapshot
 
 if TYPE_CHECKING:
     from coopnode.node.runtime import NodeRuntime
@@ -93,18 +93,14 @@ def rehearse_restore(context: NodeContext, request: VerifyRecoverySheet) -> Shee
 def verify_sheet_offline(context: NodeContext, request: VerifyRecoverySheet) -> SheetTestResult:
     """Run the operation while no node is running."""
     result = rehearse_restore(context, request)
-    context.write_offline(_record_test, context, request)
+    context.write_offline(status.record_sheet_test, context.get_confirmed_time_ms())
     return result
 
 
 async def _verify_sheet_on_node(node: NodeRuntime, request: VerifyRecoverySheet) -> SheetTestResult:
     result = await asyncio.to_thread(rehearse_restore, node.context, request)
-    await node.transact(request)
+    await node.write(status.record_sheet_test, node.context.get_confirmed_time_ms())
     return result
 
 
-def _record_test(tx: Transaction, context: NodeContext, request: VerifyRecoverySheet) -> None:
-    status.record_sheet_test(tx, context.get_confirmed_time_ms())
-
-
-OPERATIONS = (mutation(VerifyRecoverySheet, _record_test, on_node=_verify_sheet_on_node),)
+OPERATIONS = (node_operation(VerifyRecoverySheet, _verify_sheet_on_node),)

@@ -64,7 +64,12 @@ def test_all_migrations_are_recorded(tmp_path: Path) -> None:
         applied = [row[0] for row in connection.execute("SELECT name FROM _sqlite_migrations")]
     connection.close()
     with_tables = [name for name, module in get_modules().items() if (module.directory / "migrations").is_dir()]
-    expected = ["v001_baseline", "v002_own_heads", *(f"{name}.v001_baseline" for name in with_tables)]
+    expected = [
+        "v001_baseline",
+        "v002_own_heads",
+        "v003_backup_blobs",
+        *(f"{name}.v001_baseline" for name in with_tables),
+    ]
     assert sorted(name.rpartition("_")[0] for name in applied) == sorted(expected)
     assert MIGRATION_SET == "coopnode"
 

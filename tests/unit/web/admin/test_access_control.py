@@ -146,6 +146,7 @@ ACCESS = {
     "/admin/settings/restart": ("", "OM"),
     "/admin/settings/confirm": ("", "O"),
     "/admin/settings/email/test": ("", "O"),
+    "/admin/settings/backups/test": ("", "O"),
     "/admin/settings/address/test": ("", "O"),
     "/admin/move": ("O", "O!"),
     "/admin/hosting": ("O", "O!"),
