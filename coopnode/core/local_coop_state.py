@@ -115,10 +115,23 @@ def load_membership(tx: Transaction) -> CoopMembership | None:
     for data in tx.blocks.list_after(membership.roster.slot, 1_000_000):
         require_supported_rules(membership.roster)
         with explain_unsupported_rules():
-            membership = membership.apply_certificate(blocks.decode_certificate(data))
+            membership = replay_certificate(tx, membership, data)
     if version := tx.meta.get_int(UNAPPLIED_VERSION_PREFIX + membership.roster.block_id.hex()):
         membership = structs.replace(membership, roster=replace(membership.roster, unapplied_version=version))
     return membership.with_identities({**membership.identities, **_reduce_identity_logs(logs, membership)})
+
+
+def replay_certificate(tx: Transaction, membership: CoopMembership, data: bytes) -> CoopMembership:
+    """Apply a stored certificate, and then the stored key changes that build on those which it records.
+
+    A key change that needs a vote counts only once it is recorded, and a later one may have signed the next block.
+    Raises ProtocolError.
+    """
+    result = membership.apply_certificate(blocks.decode_certificate(data))
+    for member_id, member_identity in result.identities.items():
+        if member_identity is not membership.identities.get(member_id):
+            result = result.with_identities({**result.identities, **load_identities(tx, result, member_id)})
+    return result
 
 
 @contextmanager

@@ -147,5 +147,5 @@ def verify_chain(tx: Transaction) -> tuple[CoopMembership | None, int | None]:
         return None, -1
     with suppress(*integrity.CORRUPTION_ERRORS):
         for data in tx.blocks.list_after(0, 1_000_000):
-            membership_state = membership_state.apply_certificate(blocks.decode_certificate(data))
+            membership_state = local_coop_state.replay_certificate(tx, membership_state, data)
     return membership_state, membership_state.roster.slot

@@ -374,3 +374,22 @@ def test_new_sheet_comes_with_a_new_rotation_key(net: InMemoryCoop, monkeypatch:
     with pytest.raises(NodeError, match="no longer valid"):
         keystore.rotate_keys(replace(keys, rotation_seed=revealed), 9, os.urandom)
     assert keystore.rotate_keys(keys, 9, os.urandom).identity.current.epoch == 9
+
+
+@pytest.mark.parametrize("change", ["recovery", "rotation"])
+def test_nodes_start_and_newcomers_join_after_a_further_key_change(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, change: str
+) -> None:
+    found_coop(net, monkeypatch, 2)
+    new_key = ask_for_sheet(net)
+    wait_days(net, 33)
+    net.run_operation("anna", rpc(RotateKey), recovery_key=new_key if change == "recovery" else None)
+    advance_time(net, 3)
+    net.create_member("finn")
+    net.join("finn", net.create_invitation("bert"))
+    advance_time(net, 3)
+    net.sync_blocks()
+    slot = get_coop_state(net, "bert").slot
+    for name in ("anna", "bert", "finn"):
+        net.stop(name)
+        assert net.start(name).context.require_roster().slot == slot
