@@ -105,6 +105,7 @@ class NodeConfig:
         editor=SettingEditor.TENANT,
         is_live=True,
         bounds=(0, MAX_GUEST_CHECKOUTS_PER_HOUR),
+        after_recovery=AfterRecovery.CONFIRM,
     )
     guest_retention_days: int = SettingSection.GENERAL.define(
         30,
@@ -191,6 +192,7 @@ class NodeConfig:
         Message("You keep those of about three members, and at most twelve."),
         is_live=True,
         bounds=(0, 10_000_000),
+        after_recovery=AfterRecovery.CONFIRM,
     )
     backup_s3_url: str = SettingSection.BACKUPS.define(
         "",
@@ -223,6 +225,7 @@ class NodeConfig:
         editor=SettingEditor.TENANT,
         is_live=True,
         bounds=(0, 24 * 366),
+        after_recovery=AfterRecovery.CONFIRM,
     )
     backup_keep: int = SettingSection.BACKUPS.define(
         7, Message("Backups to keep"), editor=SettingEditor.TENANT, is_live=True, bounds=(1, 1_000)
@@ -264,6 +267,7 @@ class NodeConfig:
         Message("0 for no limit."),
         can_lock_out=True,
         bounds=(0, MAX_REQUESTS_PER_MINUTE),
+        after_recovery=AfterRecovery.CONFIRM,
     )
     api_requests_per_minute: int = SettingSection.NETWORK.define(
         600,
@@ -339,7 +343,10 @@ class NodeConfig:
         0, Message("Maximum number of your products"), Message("0 for the co-op's limit."), is_live=True
     )
     max_disk_mb: int = SettingSection.STORAGE.define(
-        0, Message("Disk quota (MB)"), Message("Usage at which the node stops accepting data; 0 for no limit.")
+        0,
+        Message("Disk quota (MB)"),
+        Message("Usage at which the node stops accepting data; 0 for no limit."),
+        after_recovery=AfterRecovery.CONFIRM,
     )
     max_images_mb: int = SettingSection.STORAGE.define(
         256, Message("Disk quota for other members' images (MB)"), Message("0 disables the cache.")

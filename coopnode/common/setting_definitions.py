@@ -48,7 +48,7 @@ class AfterRecovery(Enum):
     """What a recovery does to a setting whose value may be a thief's; see `core.destinations`."""
 
     TRUST = "trust"
-    """Nothing, because it sends nothing anywhere, lets nobody in and deletes nothing unseen."""
+    """Nothing, because it sends nothing anywhere, lets nobody in, and neither stops the shop nor deletes its data."""
     PAUSE = "pause"
     """The node uses the default until the owner confirms the value."""
     CONFIRM = "confirm"

@@ -19,7 +19,12 @@ MANIFEST = Manifest(
         "taxes.operations": ["tax"],
     },
     admin_api=["discounts.rpc_schemas", "orders.rpc_schemas"],
-    providers={"destinations": {"payments": "payments.destinations:list_destinations"}},
+    providers={
+        "destinations": {
+            "payments": "payments.destinations:list_destinations",
+            "discount_codes": "discounts.destinations:list_destinations",
+        }
+    },
     messages={"orders.handlers": ["order"]},
     maintained_tables=[
         "messages",

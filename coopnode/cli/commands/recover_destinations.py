@@ -48,7 +48,7 @@ def review(data_dir: DataDirectory, *, can_ask: bool = True) -> bool:
     if not paused:
         return True
     output.print_line()
-    output.print_line("These are paused until you confirm them, because a thief could have added or changed them:")
+    output.print_line("A thief could have added or changed these. All but some settings are paused until you confirm:")
     if can_ask and is_interactive():
         output.print_lines(f"{number:3}. {_describe(view)}" for number, view in enumerate(paused, 1))
         if (remove := _ask_what_to_remove(paused)) is not None:

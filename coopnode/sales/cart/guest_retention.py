@@ -9,6 +9,7 @@ from collections import Counter
 from functools import cache
 
 from coopnode.core.context import NodeContext
+from coopnode.core.destination_settings import list_unconfirmed_settings
 from coopnode.core.grace_period import get_grace_end_ms
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -54,6 +55,9 @@ def purge_expired_guests(mailbox: MessageBox) -> None:
     order_ids = set(mailbox.tx.orders.list_expired_guest_orders(*cutoffs_ms))
     if not order_ids or get_grace_end_ms(mailbox.tx, now_ms) is not None:
         return
+    context = mailbox.context
+    if "guest_retention_days" in list_unconfirmed_settings(mailbox.tx, context.data_dir, context.config):
+        return  # A thief may have shortened it.
     if order_ids := order_ids.difference(*(kept.order_ids for kept in retained())):
         erase_records(mailbox, Erasure(order_ids=sorted(order_ids)))
 

@@ -25,6 +25,7 @@ from coopnode.sales import customer_accounts, hooks
 from coopnode.sales.amendments import repricing
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.discounts import codes
+from coopnode.sales.discounts.destinations import require_confirmed
 from coopnode.sales.guests import blocklist, expiry, limits
 from coopnode.sales.hooks import LocalOrder
 from coopnode.sales.invoices import issuing
@@ -46,6 +47,7 @@ from coopnode.sales.payments import methods as payment_methods
 from coopnode.sales.payments.status import is_entered_by_seller, is_on_account
 from coopnode.sales.shipping import delivery_days
 from coopnode.sales.taxes.decision import find_tax_country
+from coopnode.storage import Transaction
 
 QUOTE_TTL_MS = 24 * 3600 * 1000
 MAX_QUOTES_PER_ORDER = 50
@@ -180,7 +182,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     body = draft.to_body(
         now_ms + QUOTE_TTL_MS, reservations.reserve_for_quote(tx, terms, thread_id, order, draft.lines)
     )
-    body |= _apply_discount_code(terms, order, draft) | (extra_fields or {})
+    body |= _apply_discount_code(mailbox.tx, terms, order, draft) | (extra_fields or {})
     body |= {"fee_bp": scheduled_effects.get_fee_bp(roster, now_ms), "block": roster.slot}
     if statements.is_central_billing_enabled(roster.policy):
         if not order.buyer[-1]:
@@ -201,12 +203,13 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     sending.send_event(mailbox, order, OrderSide.SELLER, body, legal_texts.build_private_part(texts, order.request))
 
 
-def _apply_discount_code(terms: SellerTerms, order: OrderState, draft: QuoteDraft) -> QuoteBody:
+def _apply_discount_code(tx: Transaction, terms: SellerTerms, order: OrderState, draft: QuoteDraft) -> QuoteBody:
     """Return the quote's fields that the request's discount code changes. Offers and shared orders take none."""
     key = (order.request or {}).get("discount_key")
     if key is None or offers.is_negotiated(order) or not repricing.has_catalog_prices(order):
         return {}
     try:
+        require_confirmed(tx, codes.find_terms(terms, key))
         code, lines = codes.apply_code(terms, key, draft.lines, draft.currency)
     except InvalidInputError:
         return {"text": automatic_texts.CODE_NOT_APPLIED}

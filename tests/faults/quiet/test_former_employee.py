@@ -35,7 +35,6 @@ from coopnode.modules.admin_api.rpc_schemas import AddApiToken
 from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.feeds.service import get_scheduler
 from coopnode.node import registry
-from coopnode.node.backups.service import ContinuousBackup
 from coopnode.node.backups.stores import rank_holders
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
@@ -147,7 +146,7 @@ class Scene:
         return await asyncio.to_thread(NodeCli(self.cluster.path / "new").invoke, *args, stdin=stdin)
 
     async def lose_machine(self) -> None:
-        await ContinuousBackup(self.anna.node).run_round()
+        await self.anna.node.continuous_backup.run_round()
         await self.cluster.stop("anna")
 
     async def restore(self, *answers: str) -> str:
@@ -227,7 +226,7 @@ async def test_buyer_reaches_only_what_the_owner_confirms(scene: Scene, recover:
     files_before = {path: path.stat().st_size for path in share.rglob("*")}
     order_path = await scene.buy("transfer")
     await scene.settle_jobs()
-    await ContinuousBackup(scene.anna.node).run_round()
+    await scene.anna.node.continuous_backup.run_round()
     scheduler = get_scheduler(scene.anna.node)
     scheduler.wake("prices")
     await scheduler.poll()

@@ -18,6 +18,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.inputs import format_period, parse_last_day_ms, parse_period_ms
+from coopnode.core import destinations
 from coopnode.core.own_records import get_own_records
 from coopnode.demo.shops import POSTAL_AREAS
 from coopnode.inventory.rpc_schemas import (
@@ -102,6 +103,16 @@ def test_code_lowers_the_order_and_its_invoice(env: OrderEnvironment, terms: dic
     assert env.view_order("bert", order)["total"]["minor"] == total_minor
     assert env.send_event("anna", order, "invoice")["invoices"][0]["total"]["minor"] == total_minor
     assert run(env, ListDiscountCodes)["codes"][0]["use_count"] == (total_minor < 950)
+
+
+def test_code_is_paused_after_a_recovery_until_it_is_confirmed(env: OrderEnvironment) -> None:
+    key, context = add_code(env, percent="100"), env.net["anna"].context
+    context.write(destinations.start_review, context, context.env)
+    assert env.view_order("bert", env.buy(data={"discount_key": key}))["total"]["minor"] == 950
+    paused = context.database.read(destinations.list_unconfirmed, context)
+    assert ("Discount code SPRING", "100%") in [(str(item.label), item.detail) for item, *_ in paused.values()]
+    context.write(destinations.decide, context, list(paused), [])
+    assert env.view_order("bert", env.buy(data={"discount_key": key}))["total"]["minor"] == 0
 
 
 def test_catalog_reveals_a_code_only_to_who_knows_it(env: OrderEnvironment) -> None:
