@@ -202,11 +202,15 @@ class ChangeLog(Table):
     # Applying, to a database that no node has open
 
     def create_schema(self, statements: Iterable[str]) -> None:
-        """Run the result of `list_schema`. Raises ValueError for anything but a table or an index."""
-        for sql in statements:
-            if not sql.startswith(("CREATE TABLE", "CREATE INDEX", "CREATE UNIQUE INDEX")):
-                raise ValueError("unexpected statement in a schema")
-            self._db.execute(sql)
+        """Run the result of `list_schema`. Raises ValueError or sqlite3.Error for anything but a table or an index."""
+        self._db.set_authorizer(_deny_computation)
+        try:
+            for sql in statements:
+                if not sql.startswith(("CREATE TABLE", "CREATE INDEX", "CREATE UNIQUE INDEX")):
+                    raise ValueError("unexpected statement in a schema")
+                self._db.execute(sql)
+        finally:
+            self._db.set_authorizer(None)
 
     def apply(self, change: RowChange) -> None:
         """Insert, replace or delete a row."""
@@ -238,13 +242,19 @@ class ChangeLog(Table):
             columns = self._db.execute("SELECT name, pk FROM pragma_table_info(?)", (table,)).fetchall()
             has_rowid = "WITHOUT ROWID" not in self._definitions[table]
             key = ["rowid"] if has_rowid else [f'"{name}"' for name, is_key in columns if is_key]
-            assert len(key) <= MAX_KEY_COLUMNS, table
+            if len(key) > MAX_KEY_COLUMNS:
+                raise ValueError(f"the primary key of {table} has too many columns")
             self._shapes[table] = _TableShape(key, [f'"{name}"' for name, _ in columns])
         return self._shapes[table]
 
 
 def _get_skip_condition(table: str, row: str, member_id: bytes) -> str:
     return _SKIPPED_ROWS.get(table, "0").format(row=row, member=f"x'{member_id.hex()}'")
+
+
+def _deny_computation(action: int, *_: object) -> int:
+    """A thief's schema must not run a query, which might never end."""
+    return sqlite3.SQLITE_DENY if action in (sqlite3.SQLITE_SELECT, sqlite3.SQLITE_FUNCTION) else sqlite3.SQLITE_OK
 
 
 def _is_document(value: bytes) -> bool:

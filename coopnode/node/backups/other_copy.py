@@ -98,7 +98,7 @@ def _copy_data_directory(source: DataDirectory, target: DataDirectory) -> None:
 
 async def _rebuild_branch(context: NodeContext, request: MergeOtherCopy) -> list[Message]:
     """Rebuild a backup file, or else a branch of the continuous backup that this shop's database lacks."""
-    reader = own_backup.create_reader(context, request.secret or "")
+    reader = own_backup.create_reader(context, request.secret or "", request.branch)
     async with AsyncExitStack() as resources:
         if request.path:
             await restore.add_own_storage(reader, request.path, context.env)

@@ -38,10 +38,10 @@ def use_scratch(context: NodeContext) -> Iterator[None]:
             shutil.rmtree(scratch, ignore_errors=True)
 
 
-def create_reader(context: NodeContext, recovery_key: str) -> BackupReader:
+def create_reader(context: NodeContext, recovery_key: str, short_name: str = "") -> BackupReader:
     """Return a reader without stores. Call it inside `use_scratch`. Raises NodeError for a mistyped key."""
     downloader = LogDownloader(context.data_dir.other_copies / "logs", context.env, lambda _: None)
-    return BackupReader(downloader, [keystore.parse_recovery_key(recovery_key)], None)
+    return BackupReader(downloader, [keystore.parse_recovery_key(recovery_key)], None, short_name)
 
 
 @asynccontextmanager

@@ -11,6 +11,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
+from msgpack.exceptions import UnpackException
+
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message
 from coopnode.core.keystore import MemberKeys
@@ -28,7 +30,7 @@ from coopnode.storage.image_store import OWN_DIRECTORY, get_image_path
 from coopnode.storage.snapshot import check_schema, open_for_replay
 from coopnode.storage.tables.orders import OrderFilter
 
-_UNREADABLE_ERRORS = (ValueError, KeyError, zlib.error, StorageError, RejectedValueError)
+_UNREADABLE_ERRORS = (ValueError, KeyError, zlib.error, UnpackException, StorageError, RejectedValueError)
 _NO_KEYS = MemberKeys(b"", b"", ())
 
 
@@ -70,9 +72,13 @@ class BackupReader:
         downloader: Has the stores. More may be added between calls.
         seeds: The recovery keys to try.
         before_ms: Unless it is None, later commits are left out.
+        short_name: If it names a generation, no other branch is read, so that none can get in its way.
     """
 
-    def __init__(self, downloader: LogDownloader, seeds: Sequence[bytes], before_ms: int | None) -> None:
+    def __init__(
+        self, downloader: LogDownloader, seeds: Sequence[bytes], before_ms: int | None, short_name: str = ""
+    ) -> None:
+        self._suffix = f"-{short_name.strip().lower()}"
         self.downloader = downloader
         self.before_ms = before_ms or 0
         self.empty_sizes: dict[str, int] = {}
@@ -85,9 +91,8 @@ class BackupReader:
 
         Those that go no further than *known_sizes* are left out.
         """
-        for name in sorted(self.downloader.list_names(), reverse=True):
-            if backups.is_pack(name):
-                continue
+        names = [name for name in sorted(self.downloader.list_names(), reverse=True) if not backups.is_pack(name)]
+        for name in [name for name in names if name.endswith(self._suffix)] or names:
             covered = [get_included_size(known_sizes or {}, name)]
             covered += (self._get_covered_size(branch, name) for branch in self._branches.values())
             if await self.downloader.has_entry(name, max(covered)) and (branch := await self._rebuild(name)):

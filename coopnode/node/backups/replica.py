@@ -16,6 +16,7 @@ from coopnode.node.backups import state
 from coopnode.node.backups.models import BackupCopy
 from coopnode.node.backups.state import BackupChain
 from coopnode.node.backups.stores import (
+    CHAIN_MS,
     CHUNK_BYTES,
     BackupStore,
     StoredLog,
@@ -74,6 +75,7 @@ class BackupReplica:
         """Whether any store has a branch that awaits the operator's decision."""
         self._foreign: set[str] = set()
         """The generations that hold changes which this database lacks."""
+        self._next_repair_ms = 0
         self._loss_count = 0
         self._distrusted_until_ms = 0
 
@@ -188,7 +190,8 @@ class BackupReplica:
         self.has_damaged_copy = False
         for stored in listing:
             offset = state.get_included_size(known_sizes, stored.name)
-            if stored.size > offset and not backups.is_pack(stored.name) and await self._has_entry(stored, offset):
+            is_ignored = backups.is_pack(stored.name) or state.is_forgotten(known_sizes, stored.name)
+            if stored.size > offset and not is_ignored and await self._has_entry(stored, offset):
                 await self._report_branch(stored, is_diverged=False)
         self.copy = replace(self.copy, has_unrestored_changes=bool(self._foreign))
         if self.is_chosen:
@@ -206,7 +209,8 @@ class BackupReplica:
             is_open = self._writer.is_open(stored.name)
             if stored.size > size and is_open:
                 await self._reject_copy(stored)
-            if stored.size > size:  # Another copy of this shop has gone on here, and may have erased what it added.
+            # Another copy of this shop has gone on here, and may have erased what it added.
+            if stored.size > size and await self._has_entry(stored, size):
                 self._writer.discard(stored.name, is_urgent=False)
             is_checked = is_open or stored.size < size or index == sampled
             if is_checked and not await self._spot_check(stored.name, min(stored.size, size)):
@@ -233,7 +237,9 @@ class BackupReplica:
                     raise StoreError("another copy of this shop has written to it")
                 offset += len(data)
         self.has_damaged_copy = True
-        self._writer.discard(stored.name, is_urgent=False)
+        if self._env.monotonic_ms() >= self._next_repair_ms:  # or one store could have every pack sent again
+            self._next_repair_ms = self._env.monotonic_ms() + CHAIN_MS
+            self._writer.discard(stored.name, is_urgent=False)
         raise StoreRefusedError("its copy is damaged")
 
     async def _has_entry(self, stored: StoredLog, offset: int) -> bool:

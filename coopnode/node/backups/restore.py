@@ -275,7 +275,7 @@ class _SheetRestore:
     def _create_reader(self) -> BackupReader:
         path = Path(tempfile.mkdtemp(dir=self._scratch))
         downloader = LogDownloader(path, self._env, self._rendezvous.report_progress)
-        return BackupReader(downloader, self._seeds, self._options.before_ms)
+        return BackupReader(downloader, self._seeds, self._options.before_ms, self._options.branch)
 
     async def _read_own_storage(self, source: str, sheet_search: SheetSearch) -> list[BackupBranch]:
         """Read a file, directory or bucket. It may be old, so then ask the members whom it knows."""

@@ -13,7 +13,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.change_log import LOCAL_META_KEY
 
 MAX_KNOWN_GENERATIONS = 400
-"""A holder who returns with an older one causes a false alarm, never a loss."""
+"""More than a year of nightly restarts."""
 _WHOLE_LOG = 2**53
 
 
@@ -63,6 +63,11 @@ def get_included_size(sizes: Mapping[str, int], name: str) -> int:
     if is_old_generation(name) and any(other > name and is_old_generation(other) for other in sizes):
         return _WHOLE_LOG  # In release 0.3, a generation continues all that have smaller names.
     return sizes.get(name, 0)
+
+
+def is_forgotten(known_sizes: Mapping[str, int], name: str) -> bool:
+    """Return whether a generation is too old to tell if it is accounted for. A holder could raise alarms with those."""
+    return len(known_sizes) >= MAX_KNOWN_GENERATIONS and name < min(known_sizes)
 
 
 def _save(tx: Transaction, state: BackupState, sizes: Mapping[str, int]) -> None:

@@ -360,3 +360,9 @@ def test_backup_with_a_planted_constraint_is_refused(pair: InMemoryCoop) -> None
     pair.stop("anna")
     with pytest.raises(NodeError, match="tables have been altered"):
         restore_backup(pair, file)
+
+
+def test_schema_cannot_run_a_query(tmp_path: Path) -> None:
+    endless = "CREATE TABLE x AS WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT max(n) FROM c"
+    with pytest.raises(StorageError), snapshot.open_for_replay(tmp_path / "node.db") as changes:
+        changes.create_schema([endless])

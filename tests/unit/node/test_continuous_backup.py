@@ -400,7 +400,7 @@ async def test_disk_image_goes_on_in_a_branch_of_its_own(shop: BackedUpShop) -> 
     with pytest.raises(restore.SeveralBranchesError) as error:
         await shop.restore()
     for branch, note in zip(error.value.branches, (b"image", b"new"), strict=True):
-        assert len((await shop.restore(branch=branch)).notes) == 1
+        await shop.restore(branch=branch)
         assert shop.get_restored_note() == note
 
 
