@@ -122,16 +122,19 @@ def load_membership(tx: Transaction) -> CoopMembership | None:
 
 
 def replay_certificate(tx: Transaction, membership: CoopMembership, data: bytes) -> CoopMembership:
-    """Apply a stored certificate, and then the stored key changes that build on those which it records.
+    """Apply a stored certificate, and then `add_later_key_changes`. Raises ProtocolError."""
+    return add_later_key_changes(tx, membership, membership.apply_certificate(blocks.decode_certificate(data)))
+
+
+def add_later_key_changes(tx: Transaction, before: CoopMembership, after: CoopMembership) -> CoopMembership:
+    """Add the stored key changes that build on those which a certificate has just recorded.
 
     A key change that needs a vote counts only once it is recorded, and a later one may have signed the next block.
-    Raises ProtocolError.
     """
-    result = membership.apply_certificate(blocks.decode_certificate(data))
-    for member_id, member_identity in result.identities.items():
-        if member_identity is not membership.identities.get(member_id):
-            result = result.with_identities({**result.identities, **load_identities(tx, result, member_id)})
-    return result
+    for member_id, member_identity in after.identities.items():
+        if member_identity is not before.identities.get(member_id):
+            after = after.with_identities({**after.identities, **load_identities(tx, after, member_id)})
+    return after
 
 
 @contextmanager

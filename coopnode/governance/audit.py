@@ -93,7 +93,7 @@ def audit_chain(tx: Transaction, context: NodeContext) -> AuditReport:
             after = _verify_certificate(tx, membership, current, data, report)
             if after is None:
                 return report
-            current = after
+            current = core_membership.add_later_key_changes(tx, current, after)
     if current.roster.state_hash != membership.roster.state_hash:
         detail = "the chain leads to a different state than the one this node uses: restart the node"
         report.faults.append(AuditFault(current.roster.slot, "state_mismatch", detail))

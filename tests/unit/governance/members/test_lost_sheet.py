@@ -13,6 +13,7 @@ from coopnode.core import keystore, suspect_threads
 from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.core.context import open_context
 from coopnode.core.publisher import NUMBER_SERIES_KEY, PublisherPhase
+from coopnode.governance.audit import audit_chain
 from coopnode.governance.members.rpc_schemas import (
     GetKey,
     GetRecoverySheet,
@@ -381,9 +382,10 @@ def test_nodes_start_and_newcomers_join_after_a_further_key_change(
     net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, change: str
 ) -> None:
     found_coop(net, monkeypatch, 2)
-    new_key = ask_for_sheet(net)
+    new_key = ask_for_sheet(net, "bert")
     wait_days(net, 33)
-    net.run_operation("anna", rpc(RotateKey), recovery_key=new_key if change == "recovery" else None)
+    net.run_operation("bert", rpc(RotateKey), recovery_key=new_key if change == "recovery" else None)
+    net.connect("bert")
     advance_time(net, 3)
     net.create_member("finn")
     net.join("finn", net.create_invitation("bert"))
@@ -393,3 +395,4 @@ def test_nodes_start_and_newcomers_join_after_a_further_key_change(
     for name in ("anna", "bert", "finn"):
         net.stop(name)
         assert net.start(name).context.require_roster().slot == slot
+        assert net[name].context.database.read(audit_chain, net[name].context).faults == []

@@ -58,7 +58,7 @@ def make_liar(live_node: LiveNode, outcome: DialBackOutcome) -> None:
     async def lie(connection: PeerConnection, request: DialBackRequest) -> DialBackResponse:
         return DialBackResponse(request.request, outcome.value)
 
-    live_node.node.gossiper.dial_back.serve_request = lie  # type: ignore[method-assign]
+    live_node.node.gossiper.request_handlers[DialBackRequest] = lie
 
 
 async def check_url(live_node: LiveNode, url: str, member_count: int) -> list[DialBackOutcome]:
