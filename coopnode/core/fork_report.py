@@ -42,6 +42,10 @@ class ForkReport(Struct, omit_defaults=True):
     """The orders that share an order or invoice number, by that number."""
     changed_twice: list[str] = []
     """The orders on which both copies acted."""
+    voided_invoices: dict[str, str] = {}
+    """The numbers of the invoices that a merge voided, each with that of the other copy's invoice for the same goods."""
+    unrecorded_invoices: dict[str, str] = {}
+    """By number, the orders that could not accept an invoice or credit note that the other copy had issued."""
     doubtful_records: list[str] = []
     """The SKUs and other catalog keys that this copy changed unconnected, and that the other copy may have missed."""
 

@@ -117,8 +117,8 @@ def print_recovery_key(key: str, sheet: Path | None = None) -> None:
     output.print_line()
     output.print_line(f"    {key}")
     output.print_line()
-    output.print_line("Write it down and keep it somewhere safe. You need it if this node's keys are stolen:")
-    output.print_line("`coopnode key rotate --recovery` uses it to replace them.")
+    output.print_line("Write it down and keep it somewhere safe. Nothing else opens your backups.")
+    output.print_line("If this node's keys are stolen, `coopnode key rotate --recovery` uses it to replace them.")
     if sheet is None:
         output.print_line("Run `coopnode key recovery-sheet recovery.html` to create a printable recovery sheet.")
     else:

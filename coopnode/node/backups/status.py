@@ -169,6 +169,19 @@ def describe_conflicts(tx: Transaction) -> Iterator[Message]:
             "Both copies changed the orders {orders}. Check their history and the stock of their products.",
             orders=orders,
         )
+    for voided, other in report.voided_invoices.items():
+        yield Message(
+            "Both copies invoiced the same goods. {voided} was voided with a credit note, and {other} stands.",
+            voided=voided,
+            other=other,
+        )
+    for number, order_id in report.unrecorded_invoices.items():
+        yield Message(
+            "The other copy issued {number}, which no longer fits the order {order} and was not added. Get it from "
+            "that copy or the buyer, and correct your books.",
+            number=number,
+            order=_name_orders(tx, [order_id]),
+        )
     if report.doubtful_records:
         yield Message(
             "The other copy may have undone changes that you made here to {names}. Check their prices and stock.",

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 
+from coopnode.common.errors import InvalidInputError
 from coopnode.core import fork_report
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
@@ -16,11 +17,14 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import reducer
+from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.invoices import issuing, requirements
 from coopnode.sales.orders import handlers, numbering, reservations, sending
 from coopnode.sales.orders.loading import reduce_thread
+from coopnode.sales.payments.recording import load_sale
 from coopnode.storage import Transaction, order_rows
 
 _REPLAYED_PREFIX = "replayed_message/"
@@ -69,7 +73,9 @@ def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> b
             report.changed_twice = sorted({*report.changed_twice, thread_id.hex()})
         if get_party_member_id(theirs.buyer) != get_party_member_id(theirs.seller):
             return False  # The other member's copy decides, and they send it by themselves.
+        numbering.advance_counters(tx, theirs)  # for a credit note that the replay may issue
         _replay_events(mailbox, source.tx, thread_id, missing)
+        _report_missing_documents(mailbox, thread_id, theirs)
     if is_new:
         order_rows.copy_order_rows(tx, source.tx, thread_id)
     if get_party_member_id(theirs.seller) == mailbox.context.member_id:
@@ -144,10 +150,61 @@ def _replay_events(
         if order is None or stored is None or not handlers.should_resend(message):
             continue
         side = OrderSide.SELLER if message.author == order.seller else OrderSide.BUYER
+        if message.body["event"] == OrderEventKind.INVOICE and not _is_allowed(order, side, message.body):
+            order = _void_competing_invoices(mailbox, source, order, message)
         with suppress(ProtocolError):
             reducer.validate_event(order, side, message.body)
             private = messages.decode_private_part(message, stored.private)
             sending.send_event(mailbox, order, side, message.body, private or None)
+
+
+def _is_allowed(order: OrderState, side: OrderSide, body: EventBody) -> bool:
+    try:
+        reducer.validate_event(order, side, body)
+    except ProtocolError:
+        return False
+    return True
+
+
+def _void_competing_invoices(
+    mailbox: MessageBox, source: Transaction, order: OrderState, invoice: DirectMessage
+) -> OrderState:
+    """Void the invoices that only this copy issued if that makes room for *invoice*, and return the order.
+
+    The buyer holds two invoices for one supply, so the books need both, and a credit note for one of them.
+    """
+    if any(issued.number == invoice.body["number"] for issued in order.invoices):
+        return order
+    credit_notes, voided = [], order
+    try:
+        for issued in order.invoices:
+            is_open = issued.open_items or issued.open_shipping
+            if is_open and "collective" not in issued.body and source.messages.get(issued.message_id) is None:
+                fields = issuing.build_full_credit_note(order, issued.number)
+                draft = issuing.draft_invoice(mailbox, invoice.thread_id, order, OrderEventKind.CREDIT_NOTE, fields)
+                requirements.require_complete(draft.gaps)
+                body = draft.body | {"number": f"-{len(credit_notes)}"}  # The real numbers are drawn below.
+                voided = reducer.validate_event(voided, OrderSide.SELLER, body)
+                credit_notes.append(fields)
+        reducer.validate_event(voided, OrderSide.SELLER, invoice.body)
+    except (InvalidInputError, ProtocolError):
+        return order
+    for fields in credit_notes:
+        issuing.issue_invoice(mailbox, invoice.thread_id, order, OrderEventKind.CREDIT_NOTE, fields)
+        order = load_sale(mailbox, invoice.thread_id)
+        with fork_report.edit_report(mailbox.tx) as report:
+            report.voided_invoices[fields["invoice"]] = invoice.body["number"]
+    return order
+
+
+def _report_missing_documents(mailbox: MessageBox, thread_id: bytes, theirs: OrderState) -> None:
+    """Report the other copy's invoices and credit notes that the order did not accept."""
+    ours = load_sale(mailbox, thread_id)
+    totals = {issued.number: issued.total.total_minor for issued in (*ours.invoices, *ours.credit_notes)}
+    with fork_report.edit_report(mailbox.tx) as report:
+        for issued in (*theirs.invoices, *theirs.credit_notes):
+            if totals.get(issued.number) != issued.total.total_minor:
+                report.unrecorded_invoices[issued.number] = thread_id.hex()
 
 
 def _reduce_without(thread: MessageThread, left_out: Sequence[DirectMessage]) -> OrderState | None:

@@ -22,6 +22,8 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.sales.cart import checkout
 from coopnode.sales.guests import limits
 from coopnode.sales.guests.rpc_schemas import SetGuestLimits
+from coopnode.sales.invoices.operations import export_document
+from coopnode.sales.invoices.rpc_schemas import ExportOrderDocument
 from coopnode.sales.orders import buyer_automation, catalog_versions
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import CreateOrder, SubmitOrderAction
@@ -353,6 +355,41 @@ def test_order_changed_on_both_copies_keeps_both_changes(market: OrderEnvironmen
     assert [event["action"] for event in view["history"]][-2:] == ["comment", "invoice"]
     assert ([invoice["number"] for invoice in view["invoices"]], get_stock(market)["flour"]) == (["INV-27-00001"], 47)
     assert market.net["anna"].context.database.read(fork_report.load_report).changed_twice == [order]
+
+
+def invoice_on_lost_copy(market: OrderEnvironment) -> str:
+    """Boot an image that has an order, but not the invoice INV-27-00002 that was issued for it."""
+    order = sell(market, 3)
+    shutil.rmtree(market.net.path / "image")
+    market.net.back_up("anna", "image")
+    start(market, "anna")
+    act(market, order, "invoice", number="INV-27-00002")
+    boot_image(market)
+    return order
+
+
+def test_order_invoiced_by_both_copies_keeps_both_invoices_and_voids_one(market: OrderEnvironment) -> None:
+    order = invoice_on_lost_copy(market)
+    act(market, order, "invoice")
+    assert (merge(market, "lost").orders, merge(market, "lost").orders) == ([order], [])
+    view = market.view_order("anna", order)
+    assert [invoice["number"] for invoice in view["invoices"]] == ["INV-27-00001", "INV-27-00002"]
+    assert [note["number"] for note in view["credit_notes"]] == ["INV-27-00003"]
+    export = ExportOrderDocument(order, "invoice", "INV-27-00002", format="pdf")
+    context = market.net["anna"].context
+    assert context.database.read(export_document, context, export).content.startswith(b"%PDF")
+    report = context.database.read(fork_report.load_report)
+    assert (report.voided_invoices, report.unrecorded_invoices) == ({"INV-27-00001": "INV-27-00002"}, {})
+    conflicts = context.database.read(lambda tx: " ".join(map(str, status.describe_conflicts(tx))))
+    assert "INV-27-00001 was voided with a credit note, and INV-27-00002 stands." in conflicts
+
+
+def test_invoice_that_no_longer_fits_its_order_is_reported(market: OrderEnvironment) -> None:
+    order = invoice_on_lost_copy(market)
+    act(market, order, "cancel")
+    merge(market, "lost")
+    conflicts = market.net["anna"].context.database.read(lambda tx: " ".join(map(str, status.describe_conflicts(tx))))
+    assert f"The other copy issued INV-27-00002, which no longer fits the order 2027-00001 ({order[:8]})" in conflicts
 
 
 @pytest.mark.parametrize("is_old", [False, True])
