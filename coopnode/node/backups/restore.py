@@ -13,7 +13,7 @@ import re
 import shutil
 import tempfile
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import AsyncExitStack, aclosing, closing, contextmanager
+from contextlib import AsyncExitStack, closing, contextmanager
 from pathlib import Path
 
 from msgspec import Struct
@@ -40,7 +40,7 @@ from coopnode.node.backups.download import LogDownloader
 from coopnode.node.backups.models import BackupInfo
 from coopnode.node.backups.reader import BackupBranch, BackupReader, MissingBlobs
 from coopnode.node.backups.rendezvous import HolderRendezvous
-from coopnode.node.backups.search import SheetSearch
+from coopnode.node.backups.search import OwnerSearch, SheetSearch
 from coopnode.node.backups.stores import CHAIN_MS, MAX_SEARCHED_MEMBERS, StoreError, rank_holders
 from coopnode.node.recovery.destinations import pause_restored_destinations
 from coopnode.protocol import backups
@@ -168,7 +168,7 @@ def has_backup(source: str, recovery_key: str, env: Environment) -> bool:
         downloader = LogDownloader(scratch, env, lambda _: None)
         async with AsyncExitStack() as resources:
             sheet_search = SheetSearch(keystore.parse_recovery_key(recovery_key), 0, scratch, env, resources)
-            async for search in sheet_search.iter_results(source, None):
+            for search in await sheet_search.find_owners(source, None):
                 search.add_sources(downloader)
             for name in downloader.list_names():
                 if await downloader.has_entry(name, 0):
@@ -249,7 +249,7 @@ class _SheetRestore:
             if source.startswith(("/", ".")) or re.match("https?://[^/]*@", source):
                 branches = await self._read_own_storage(source, search)
             else:
-                branches = await self._read_from_members(source, search, resources)
+                branches = await self._read_from_members(source, search)
             branch = self._choose(branches)
             keys = self._recover_keys(branch)
             missing = await self._reader.complete(branch)
@@ -301,26 +301,32 @@ class _SheetRestore:
         search.report_silent(self._reader.downloader)
         return await self._reader.find_branches()
 
-    async def _read_from_members(
-        self, source: str, sheet_search: SheetSearch, resources: AsyncExitStack
-    ) -> list[BackupBranch]:
+    async def _read_from_members(self, source: str, sheet_search: SheetSearch) -> list[BackupBranch]:
         self._rendezvous.report_progress(Message("Asking the members for your backup."))
-        results = aclosing(sheet_search.iter_results(source, self._rendezvous))
-        async for search in await resources.enter_async_context(results):
-            self._reader = self._create_reader()
-            self._identity = search.identity
-            search.add_sources(self._reader.downloader)
-            if self._reader.downloader.list_names():
-                self._rendezvous.report_progress(Message("Reading the backup."))
-            branches = await self._reader.find_branches()
-            if branches and not search.answered >= search.awaited.keys():  # The backup itself knows where they were.
-                await search.ask_more(_read_addresses(branches[0]))
-                search.add_sources(self._reader.downloader)
-                branches = await self._reader.find_branches()
-            search.report_silent(self._reader.downloader)
-            if branches:
-                return branches
-        return []
+        found: list[BackupBranch] = []
+        for search in await sheet_search.find_owners(source, self._rendezvous):
+            reader = self._create_reader()
+            branches = await self._read_holders(search, reader)
+            if found and branches:
+                raise NodeError(
+                    "Several co-ops or members claim to be yours, so someone is lying, perhaps with your old disk. "
+                    "Nothing was changed. Ask a member whom you know for their address, or to export your backup."
+                )
+            if not found:
+                found, self._reader, self._identity = branches, reader, search.identity
+        return found
+
+    async def _read_holders(self, search: OwnerSearch, reader: BackupReader) -> list[BackupBranch]:
+        search.add_sources(reader.downloader)
+        if reader.downloader.list_names():
+            self._rendezvous.report_progress(Message("Reading the backup."))
+        branches = await reader.find_branches()
+        if branches and not search.answered >= search.awaited.keys():  # The backup itself knows where they were.
+            await search.ask_more(_read_addresses(branches[0]))
+            search.add_sources(reader.downloader)
+            branches = await reader.find_branches()
+        search.report_silent(reader.downloader)
+        return branches
 
     def _choose(self, branches: Sequence[BackupBranch]) -> BackupBranch:
         problems = self._reader.downloader.problems

@@ -7,8 +7,8 @@ import copy
 import hashlib
 import logging
 import tempfile
-from collections.abc import AsyncGenerator, Iterable, Iterator, Sequence
-from contextlib import AsyncExitStack, aclosing, closing, contextmanager, suppress
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import AsyncExitStack, closing, contextmanager, suppress
 from pathlib import Path
 
 from coopnode.common.config import NodeConfig
@@ -174,8 +174,8 @@ class SheetSearch:
         """By co-op ID and member ID, since anyone can dial us and claim a co-op of their own making."""
         self._mismatch: NodeError | None = None
 
-    async def iter_results(self, source: str, rendezvous: HolderRendezvous | None) -> AsyncGenerator[OwnerSearch]:
-        """Yield finished searches. Their stores can be read until the generator is closed.
+    async def find_owners(self, source: str, rendezvous: HolderRendezvous | None) -> list[OwnerSearch]:
+        """Return a finished search for each member who announces the recovery key. Several mean an impostor.
 
         *source* is an invitation or an address. If it is empty or no member answers there, it is taken to be our own,
         and the members are awaited at *rendezvous*. Raises NodeError if none comes, or if the recovery key is nobody's.
@@ -184,12 +184,9 @@ class SheetSearch:
         context = self._resources.enter_context(_open_visitor(self._scratch, self._env))
         self.addresses = await join.fetch_roster(context, source) if source else []
         if self.addresses:
-            for identity in _find_identities(context, self._seed):
-                yield await self._ask(context, identity, self.addresses, self.addresses[0].url)
-        elif rendezvous is not None:
-            async with aclosing(self._wait_for_holders(own_urls, rendezvous)) as results:
-                async for search in results:
-                    yield search
+            identities = _find_identities(context, self._seed)
+            return [await self._ask(context, one, self.addresses, self.addresses[0].url) for one in identities]
+        return [] if rendezvous is None else await self._wait_for_holders(own_urls, rendezvous)
 
     async def ask_known_members(
         self, coop_id: bytes, member_id: bytes, addresses: Sequence[PeerAddressRow], own_url: str
@@ -215,40 +212,29 @@ class SheetSearch:
         await search.ask(client, visitor.require_membership(), addresses)
         return search
 
-    async def _wait_for_holders(
-        self, own_urls: Sequence[str], rendezvous: HolderRendezvous
-    ) -> AsyncGenerator[OwnerSearch]:
-        """Yield each search once all members have answered, or else at the deadline."""
-        tasks: list[asyncio.Task[None]] = []
-        finished: list[OwnerSearch] = []
+    async def _wait_for_holders(self, own_urls: Sequence[str], rendezvous: HolderRendezvous) -> list[OwnerSearch]:
+        """Wait for the whole period. An earlier end would go to whoever dials first with a false roster."""
         own_url = own_urls[0] if own_urls else ""
-        async with rendezvous.listen(own_urls) as ports:
-            rendezvous.report_progress(
-                Message(
-                    "Waiting up to {seconds} seconds on port {ports} for members to connect to your old address.",
-                    seconds=WAIT_S,
-                    ports=", ".join(map(str, ports)),
-                )
+        ports = await self._resources.enter_async_context(rendezvous.listen(own_urls))
+        rendezvous.report_progress(
+            Message(
+                "Waiting {seconds} seconds on port {ports} for members to connect to your old address.",
+                seconds=WAIT_S,
+                ports=", ".join(map(str, ports)),
             )
-            deadline_ms = self._env.monotonic_ms() + WAIT_S * 1_000
-            is_overdue = False
-            try:
-                while not is_overdue:
-                    with suppress(TimeoutError):
-                        offer = await asyncio.wait_for(rendezvous.offers.get(), _POLL_INTERVAL_S)
-                        tasks.append(asyncio.create_task(self._follow_offer(offer, own_url, rendezvous)))
-                    is_overdue = self._env.monotonic_ms() >= deadline_ms
-                    for search in list(self._searches.values()):
-                        if search not in finished and (is_overdue or search.answered >= search.awaited.keys()):
-                            finished.append(search)
-                            yield search
-            finally:
-                await cancel_tasks(*tasks)
-        if not finished:
+        )
+        deadline_ms = self._env.monotonic_ms() + WAIT_S * 1_000
+        while self._env.monotonic_ms() < deadline_ms:
+            with suppress(TimeoutError):
+                offer = await asyncio.wait_for(rendezvous.offers.get(), _POLL_INTERVAL_S)
+                task = asyncio.create_task(self._follow_offer(offer, own_url, rendezvous))
+                self._resources.push_async_callback(cancel_tasks, task)
+        if not self._searches:
             raise self._mismatch or NodeError(
                 "No member's node answered there, and none connected to this machine. Nothing was changed. Try another "
                 "member's address, or ask a member to export your backup to a file."
             )
+        return list(self._searches.values())
 
     async def _follow_offer(self, offer: ChannelOffer, own_url: str, rendezvous: HolderRendezvous) -> None:
         """Ask a node that has dialed us, and keep its connection for reading until canceled."""

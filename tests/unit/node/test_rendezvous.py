@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import zipfile
 from pathlib import Path
+from typing import Any
 
 import aiohttp
 import pytest
@@ -14,13 +15,15 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.governance.members.rpc_schemas import CreateCoop
+from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
 from coopnode.node.backups import restore, search
 from coopnode.node.backups.rendezvous import HolderRendezvous
 from coopnode.node.backups.stores import MemberStore, StoreError
 from coopnode.p2p.peer_client import AnyListener, PeerClient, TunnelTarget
 from coopnode.protocol.backups import format_name
+from tests.support.members import create_data_dir
 from tests.support.network import LiveNode, wait_until
+from tests.support.rpc import rpc
 from tests.system.network import find_free_port
 from tests.unit.node import test_continuous_backup
 from tests.unit.node.test_continuous_backup import SHEET, BackedUpShop
@@ -36,29 +39,53 @@ async def keep_dialing(live: LiveNode, url: str) -> None:
     live.node.dial_now()
 
 
-def start_restore(shop: BackedUpShop, url: str, progress: list[Message]) -> asyncio.Future[restore.RestoreResult]:
-    rendezvous = HolderRendezvous(NodeConfig(port=0), progress.append)
-    return asyncio.ensure_future(
-        asyncio.to_thread(restore.restore_with_sheet, url, OPTIONS, shop.target, Environment(), rendezvous)
-    )
+class WaitingRestore:
+    """A restore at *url* whose wait for the members lasts until the test ends it."""
+
+    def __init__(self, shop: BackedUpShop, url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.progress: list[Message] = []
+        self._searches: set[search.HolderSearch] = set()
+        self._skipped_ms = 0
+        ask, clock = search.HolderSearch.ask, Environment().monotonic_ms
+
+        async def record_search(holder_search: search.HolderSearch, *args: Any) -> None:
+            self._searches.add(holder_search)
+            await ask(holder_search, *args)
+
+        monkeypatch.setattr(search.HolderSearch, "ask", record_search)
+        env = Environment(monotonic_ms=lambda: clock() + self._skipped_ms)
+        rendezvous = HolderRendezvous(NodeConfig(port=0), self.progress.append)
+        self.task = asyncio.ensure_future(
+            asyncio.to_thread(restore.restore_with_sheet, url, OPTIONS, shop.target, env, rendezvous)
+        )
+
+    async def wait_for_answers(self, count: int) -> None:
+        await wait_until(lambda: sum(len(found.answered) for found in list(self._searches)) >= count)
+
+    async def finish(self) -> restore.RestoreResult:
+        assert not self.task.done()
+        self._skipped_ms = search.WAIT_S * 1_000
+        return await self.task
 
 
-async def test_https_address_needs_no_certificate_and_another_coop_cannot_interfere(shop: BackedUpShop) -> None:
+async def test_https_address_needs_no_certificate_and_another_coop_cannot_interfere(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
     await shop.save(b"kept")
     await shop.cluster.stop("anna")
     stranger = await shop.cluster.start("dave")
     await stranger.node.execute(CreateCoop("South"))
     url = f"https://localhost:{find_free_port()}"
-    progress: list[Message] = []
-    restoring = start_restore(shop, url, progress)
-    await wait_until(lambda: progress)
+    restoring = WaitingRestore(shop, url, monkeypatch)
+    await wait_until(lambda: restoring.progress)
 
     await keep_dialing(stranger, url)
-    await wait_until(lambda: "does not know this recovery key" in str(progress[-1]))
+    await wait_until(lambda: "does not know this recovery key" in str(restoring.progress[-1]))
     for name in ("bert", "cora"):
         await keep_dialing(shop.cluster[name], url)
 
-    assert (await restoring).problems == []
+    await restoring.wait_for_answers(2)
+    assert (await restoring.finish()).problems == []
     assert shop.get_restored_note() == b"kept"
 
 
@@ -69,23 +96,41 @@ async def test_deadline_uses_the_copies_so_far_and_names_the_absent(
     url = shop.anna.node.url
     for name in ("anna", "cora"):
         await shop.cluster.stop(name)
-    progress: list[Message] = []
-    skipped_ms = 0
-    clock = Environment().monotonic_ms
-    env = Environment(monotonic_ms=lambda: clock() + skipped_ms)
-    searches: list[search.HolderSearch] = []
-    ask = search.HolderSearch.ask
-    monkeypatch.setattr(search.HolderSearch, "ask", lambda self, *args: searches.append(self) or ask(self, *args))  # type: ignore[func-returns-value]
-    rendezvous = HolderRendezvous(NodeConfig(port=0), progress.append)
-    restoring = asyncio.ensure_future(
-        asyncio.to_thread(restore.restore_with_sheet, url, OPTIONS, shop.target, env, rendezvous)
-    )
-    await wait_until(lambda: searches and searches[0].answered)
-    assert not restoring.done()
+    restoring = WaitingRestore(shop, url, monkeypatch)
+    await restoring.wait_for_answers(1)
 
-    skipped_ms = search.WAIT_S * 1_000
-    assert list(map(str, (await restoring).problems)) == ["Could not use the backup at cora: it does not answer."]
+    problems = (await restoring.finish()).problems
+    assert list(map(str, problems)) == ["Could not use the backup at cora: it does not answer."]
     assert shop.get_restored_note() == b"kept"
+
+
+async def test_false_coop_made_with_the_old_disk_cannot_win_by_dialing_first(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await shop.save(b"kept")
+    await shop.cluster.stop("anna")
+    create_data_dir(shop.cluster.path / "finder", "anna", port=0)  # the same name gives the same keys
+    false_shop = BackedUpShop(shop.cluster, await shop.cluster.start("finder"))
+    await false_shop.anna.run_operation(rpc(CreateCoop), name="North", charter="fast")
+    invited = await false_shop.anna.run_operation(rpc(CreateInvitation), endpoints=[false_shop.anna.node.url])
+    holder = await shop.cluster.join("mole", invited["invitation"])
+    async with asyncio.timeout(30):
+        while not any(file.is_relative_to(holder.data_dir.path) for file in false_shop.list_held()):
+            await false_shop.save(b"forged")
+            await asyncio.sleep(0.1)
+    await shop.cluster.stop("finder")
+    url = f"http://127.0.0.1:{find_free_port()}"
+    restoring = WaitingRestore(shop, url, monkeypatch)
+    await wait_until(lambda: any("Waiting" in str(line) for line in restoring.progress))
+
+    await keep_dialing(holder, url)
+    await restoring.wait_for_answers(1)
+    await keep_dialing(shop.cluster["bert"], url)
+    await restoring.wait_for_answers(2)
+
+    with pytest.raises(NodeError, match="Several co-ops or members claim to be yours"):
+        await restoring.finish()
+    assert not shop.target.exists()
 
 
 async def test_stranger_at_the_address_gets_no_backup_and_visitors_get_nothing(shop: BackedUpShop) -> None:
