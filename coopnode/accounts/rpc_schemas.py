@@ -64,7 +64,7 @@ class SetUser(RpcRequest[UserView], tag="user.set"):
 
 
 class RemoveUser(RpcRequest[UserView], tag="user.remove"):
-    """Remove a user. Their entries in the audit log stay."""
+    """Remove a user. Their entries in the audit log stay. If they may vote, open invitations are revoked."""
 
     permission = Permission.USERS_WRITE
     sensitive_action = Message("Removed a user")

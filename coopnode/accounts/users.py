@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import re
 
 from msgspec.structs import replace
@@ -12,9 +13,11 @@ from coopnode.common.permissions import Role
 from coopnode.common.unicode import normalize_unicode
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
+from coopnode.governance.members import founding
 from coopnode.storage import Transaction
 from coopnode.storage.tables.users import UserRow
 
+log = logging.getLogger(__name__)
 DEFAULT_OWNER_NAME = "owner"
 MAX_USERNAME_CHARS = 64
 LAST_USER_ID_META_KEY = "last_user_id"
@@ -128,7 +131,7 @@ def _add_user(tx: Transaction, _context: NodeContext, request: rpc_schemas.AddUs
     return build_user_view(tx, _create_user(tx, username, request.role, can_vote=request.can_vote))
 
 
-def _set_user(tx: Transaction, _context: NodeContext, request: rpc_schemas.SetUser) -> rpc_schemas.UserView:
+def _set_user(tx: Transaction, context: NodeContext, request: rpc_schemas.SetUser) -> rpc_schemas.UserView:
     user = require_user(tx, request.username)
     changed = replace(
         user,
@@ -141,16 +144,28 @@ def _set_user(tx: Transaction, _context: NodeContext, request: rpc_schemas.SetUs
     tx.users.update(changed)
     if changed.is_disabled:
         tx.sessions.delete_for_user(user.user_id)
+    if changed.is_disabled or not changed.can_vote:
+        _revoke_known_invitations(tx, context, user)
     return build_user_view(tx, changed)
 
 
-def _remove_user(tx: Transaction, _context: NodeContext, request: rpc_schemas.RemoveUser) -> rpc_schemas.UserView:
+def _remove_user(tx: Transaction, context: NodeContext, request: rpc_schemas.RemoveUser) -> rpc_schemas.UserView:
     user = require_user(tx, request.username)
     _require_other_owner(tx, user)
     view = build_user_view(tx, user)
     tx.sessions.delete_for_user(user.user_id)
     tx.users.delete(user.user_id)
+    _revoke_known_invitations(tx, context, user)
     return view
+
+
+def _revoke_known_invitations(tx: Transaction, context: NodeContext, user: UserRow) -> None:
+    """Revoke the invitations that *user* could read, with which they could join the co-op and vote again."""
+    if user.can_vote and not user.is_disabled:
+        try:
+            founding.revoke_open_invitations(tx, context)
+        except NodeError as error:  # Locking someone out must always work.
+            log.warning("The invitations that %s could read were not revoked: %s", user.username, error)
 
 
 def _reset_user(tx: Transaction, _context: NodeContext, request: rpc_schemas.ResetUser) -> rpc_schemas.UserView:

@@ -97,6 +97,13 @@ def revoke_invitation(
     raise NotFoundError(Message("There is no such invitation. It may have expired or been used up."))
 
 
+def revoke_open_invitations(tx: Transaction, context: NodeContext) -> None:
+    """Revoke all of this member's invitations. Raises NodeError if there are some and this node may not sign."""
+    for statement in _load_own_invitations(tx, context):
+        if not statement.fields.get("revoked"):
+            context.sign_statement(tx, statements.INVITATION, {**statement.fields, "revoked": True})
+
+
 def _load_own_invitations(tx: Transaction, context: NodeContext) -> list[statements.SignedStatement]:
     invitations, now_ms = tx.gossip_items.list_statements(statements.INVITATION.encode()), context.env.now_ms()
     return [item for item in invitations if item.member_id == context.member_id and item.fields["until_ms"] >= now_ms]

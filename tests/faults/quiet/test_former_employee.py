@@ -21,7 +21,7 @@ from aiohttp import web
 from click.testing import Result
 
 from coopnode.accounts import passwords
-from coopnode.accounts.rpc_schemas import AddUser
+from coopnode.accounts.rpc_schemas import AddUser, RemoveUser, SetUser
 from coopnode.common import config
 from coopnode.common.errors import NodeError
 from coopnode.common.permissions import Role
@@ -37,6 +37,7 @@ from coopnode.modules.feeds.service import get_scheduler
 from coopnode.node import registry
 from coopnode.node.backups.stores import rank_holders
 from coopnode.node.rpc_schemas import GetStatus
+from coopnode.p2p.join import join_coop
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod, PaymentMethodSettings
 from coopnode.storage import Transaction
@@ -253,6 +254,25 @@ async def test_buyer_reaches_only_what_the_owner_confirms(scene: Scene, recover:
     assert "DE89 3704 0044 0532 0130 00" in await scene.follow(order_path)
     assert scene.thief.requests == []
     assert config.load_config(scene.anna.data_dir.config).backup_directory == ""
+
+
+@pytest.mark.parametrize(
+    "dismissal",
+    [RemoveUser("ben"), SetUser("ben", is_disabled=True), SetUser("ben", can_vote=False)],
+    ids=["removed", "disabled", "no_vote"],
+)
+async def test_invitation_that_he_could_read_gives_him_no_vote(scene: Scene, dismissal: RpcRequest[Any]) -> None:
+    await scene.execute(AddUser("ben", Role.MANAGER, can_vote=True))
+    await scene.execute(AddUser("intern", Role.MANAGER))
+    code = (await scene.call("coop.invite", endpoints=[scene.anna.node.url])).invitation
+    await scene.execute(RemoveUser("intern"))
+    assert not any(entry.is_revoked for entry in (await scene.call("coop.invitations")).invitations)
+
+    await scene.execute(dismissal)
+
+    bens_node = await scene.cluster.start("ben")
+    with pytest.raises(NodeError, match="revoked"):
+        await join_coop(bens_node.context, code)
 
 
 async def test_honest_owner_answers_one_question(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
