@@ -43,7 +43,7 @@ class ForkReport(Struct, omit_defaults=True):
     changed_twice: list[str] = []
     """The orders on which both copies acted."""
     voided_invoices: dict[str, str] = {}
-    """The numbers of the invoices that a merge voided, each with that of the other copy's invoice for the same goods."""
+    """The numbers of the invoices that a merge voided, each with that of the other copy's invoice."""
     unrecorded_invoices: dict[str, str] = {}
     """By number, the orders that could not accept an invoice or credit note that the other copy had issued."""
     doubtful_records: list[str] = []
