@@ -10,6 +10,7 @@ whose tellers are gone. Model-checked in `reconvene.pml` and `partition.pml`. Se
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
+from itertools import filterfalse, islice
 
 import msgspec
 from msgspec import Struct
@@ -155,7 +156,8 @@ def can_call_unprompted(state: CoopState, is_silent: Callable[[bytes], bool]) ->
     A node cannot tell lost tellers from a partition, which a dishonest member who relays for the others can cause.
     Where that mistake could split a co-op that otherwise tolerates them, people have to decide.
     """
-    if sum(not is_silent(teller) for teller in state.tellers) >= quorum_size(len(state.tellers)):
+    quorum = quorum_size(len(state.tellers))
+    if len(list(islice(filterfalse(is_silent, state.tellers), quorum))) == quorum:  # The others need not be asked.
         return False
     rule = reconvene.get_rule(state)
     if not rule.is_partition_safe or max_faulty(rule.teller_count) > 0:

@@ -6,10 +6,11 @@ other copy's stock has already been merged with the catalog, so its sales are re
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.schemas import Json
 from coopnode.core import fork_report
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
@@ -17,7 +18,6 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import reducer
-from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
@@ -158,7 +158,7 @@ def _replay_events(
             sending.send_event(mailbox, order, side, message.body, private or None)
 
 
-def _is_allowed(order: OrderState, side: OrderSide, body: EventBody) -> bool:
+def _is_allowed(order: OrderState, side: OrderSide, body: Mapping[str, object]) -> bool:
     try:
         reducer.validate_event(order, side, body)
     except ProtocolError:
@@ -175,7 +175,8 @@ def _void_competing_invoices(
     """
     if any(issued.number == invoice.body["number"] for issued in order.invoices):
         return order
-    credit_notes, voided = [], order
+    credit_notes: list[Json] = []
+    voided = order
     try:
         for issued in order.invoices:
             is_open = issued.open_items or issued.open_shipping
