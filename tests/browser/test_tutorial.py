@@ -208,7 +208,7 @@ async def test_two_new_nodes_reach_an_invoiced_order_and_a_vote(browser: Browser
 
     site = links[0].partition("/setup")[0]
     await baker.open(f"{site}/admin/settings/backups")
-    await baker.fill({"Backup passphrase": "seven sacks of rye"})
+    await baker.fill({"Also make backup files": True})
     await baker.click("Save")
     await baker.click("Back up now")
     async with baker.page.expect_download():

@@ -239,7 +239,11 @@ def recover_keys(
     else:
         recovery_seed = context.env.random_bytes(32)
         lost_keys, seed = keystore.MemberKeys(b"", b"", ()), keystore.parse_recovery_key(request.recovery_key)
-        keys = keystore.recover_keys(lost_keys, identity, context.env.random_bytes, seed, recovery_seed)
+        # A search for a backup has shown the holders a key of the next era, and any of them could publish that.
+        searched_era = identity.current.era + 1
+        keys = keystore.recover_keys(
+            lost_keys, identity, context.env.random_bytes, seed, recovery_seed, last_era=searched_era
+        )
     context.consensus.suspend_voting(tx)  # the lost node may have signed blocks that are unknown here
     destinations.start_review(tx, context, context.env)  # The directory may be the one that a thief has used.
     keystore.save_keys(context.data_dir.keys, keys, passphrase, context.env.random_bytes)

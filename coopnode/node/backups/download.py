@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Coroutine, Iterable
 from functools import partial
 from pathlib import Path
@@ -58,6 +58,8 @@ class LogDownloader:
         self.sources: list[LogSource] = []
         self.problems: list[Message] = []
         """What the operator should know about the stores."""
+        self.signers = defaultdict[str, set[bytes]](set)
+        """The keys that have signed what was downloaded, by log."""
         self._env = env
         self._report_progress = report_progress
         self._last_entries: dict[str, BackupEntry] = {}
@@ -102,6 +104,7 @@ class LogDownloader:
                 break
             with self.directory.get_path(name).open("ab") as file:
                 file.writelines(entry.to_bytes() for entry in entries)
+            self.signers[name].update(entry.signer for entry in entries)
             self._last_entries[name] = entries[-1]
             self._count_bytes(entries[-1].next_position.offset - size)
             size = entries[-1].next_position.offset

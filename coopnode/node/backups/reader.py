@@ -5,13 +5,12 @@ from __future__ import annotations
 import shutil
 import tempfile
 import zlib
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
-
-from msgpack.exceptions import UnpackException
 
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message
@@ -20,17 +19,18 @@ from coopnode.node.backups import records
 from coopnode.node.backups.download import LogDownloader
 from coopnode.node.backups.records import BackupRecord, CommitRecord, FileRecord, GenerationRecord, SnapshotRecord
 from coopnode.node.backups.state import get_included_size
+from coopnode.node.backups.stores import get_signers
 from coopnode.protocol import backups
+from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.storage import RejectedValueError, StorageError, StorageUnavailableError, open_database
+from coopnode.storage import StorageError, StorageUnavailableError, open_database
 from coopnode.storage.change_log import ChangeLog, RowChange
 from coopnode.storage.database import IncompatibleSchemaError
 from coopnode.storage.image_store import OWN_DIRECTORY, get_image_path
 from coopnode.storage.snapshot import check_schema, open_for_replay
 from coopnode.storage.tables.orders import OrderFilter
 
-_UNREADABLE_ERRORS = (ValueError, KeyError, zlib.error, UnpackException, StorageError, RejectedValueError)
 _NO_KEYS = MemberKeys(b"", b"", ())
 
 
@@ -51,11 +51,15 @@ class BackupBranch:
     """The generations whose changes it includes, with its own, and up to which size."""
     packs: dict[str, int] = field(default_factory=dict)
     order_count: int = 0
+    generations: Sequence[str] = ()
+    """Those from which it was built."""
+    has_namesake: bool = False
+    """Whether another branch's name ends like this one's, as a thief can arrange."""
 
     @property
     def short_name(self) -> str:
         """What the operator calls it."""
-        return self.name.rpartition("-")[2]
+        return self.name if self.has_namesake else _get_suffix(self.name)
 
 
 class MissingBlobs(NamedTuple):
@@ -83,6 +87,8 @@ class BackupReader:
         self.before_ms = before_ms or 0
         self.empty_sizes: dict[str, int] = {}
         """Up to where generations end in an unfinished commit, which is nothing that a restore could miss."""
+        self.identity: MemberIdentity | None = None
+        """The owner's keys as the other members know them, if one has answered."""
         self._seeds = seeds
         self._branches: dict[str, BackupBranch] = {}
 
@@ -92,16 +98,28 @@ class BackupReader:
         Those that go no further than *known_sizes* are left out.
         """
         names = [name for name in sorted(self.downloader.list_names(), reverse=True) if not backups.is_pack(name)]
-        for name in [name for name in names if name.endswith(self._suffix)] or names:
+        for name in [name for name in names if f"-{name}".endswith(self._suffix)] or names:
             covered = [get_included_size(known_sizes or {}, name)]
             covered += (self._get_covered_size(branch, name) for branch in self._branches.values())
             if await self.downloader.has_entry(name, max(covered)) and (branch := await self._rebuild(name)):
                 self._branches[name] = branch
         branches = [branch for branch in self._branches.values() if not self._is_outdated_copy(branch)]
         leaves = [branch for branch in branches if not any(self._is_continued(branch, other) for other in branches)]
+        suffixes = Counter(map(_get_suffix, names))
+        for branch in branches:
+            branch.has_namesake = suffixes[_get_suffix(branch.name)] > 1
         return sorted(leaves or branches, key=lambda branch: branch.time_ms, reverse=True)
 
+    def is_authentic(self, branch: BackupBranch) -> bool:
+        """Return whether a branch bears the keys that its names give. In a file, any key can sign under any name."""
+        return all(self._has_known_signers(name) for name in branch.generations)
+
+    def _has_known_signers(self, name: str) -> bool:
+        return self.identity is None or self.downloader.signers[name] <= get_signers(self.identity, name)
+
     def _get_covered_size(self, branch: BackupBranch, name: str) -> int:
+        if not self.is_authentic(branch) and self.identity is not None and get_signers(self.identity, name):
+            return 0
         # A generation cannot include what arrived after its own end, whatever a thief has made it say.
         updated_ms = self.downloader.get_updated_ms(branch.name)
         size = get_included_size(branch.sizes, name)
@@ -129,15 +147,18 @@ class BackupReader:
             first, _ = next(self._iter_records(name, await self.downloader.download(name, 1)), (None, 0))
             bases = first.bases if isinstance(first, GenerationRecord) else {}
             size = await self.downloader.download(name)
+            branch.generations = [*bases, name]
+            if max(map(backups.get_era, branch.generations)) > backups.get_era(name):
+                raise ValueError("a revoked key builds on a later backup")
             if all([await self.downloader.download(base, needed) >= needed for base, needed in bases.items()]):
                 self._replay(branch, bases | {name: size})
             else:
                 self.note(Message("A newer part of the backup was left out, because what precedes it is missing."))
         except ProtocolError:
             self.note(Message("A part of the backup needs your previous recovery sheet too."))
-        except StorageUnavailableError:
+        except (OSError, StorageUnavailableError):
             raise
-        except _UNREADABLE_ERRORS:
+        except Exception:
             self.note(Message("The end of the backup is unreadable and was left out."))
         if name in branch.sizes and branch.keys.identity_log and self._inspect(branch):
             return branch
@@ -160,7 +181,9 @@ class BackupReader:
                         file, content = settings.popitem()
                         write_durably(branch.data_dir.path / file, content)
                     branch.time_ms = record.time_ms
-                    branch.sizes |= {**record.continues, name: end}
+                    era = backups.get_era(name)  # A revoked key cannot speak for what came after it.
+                    branch.sizes |= {old: at for old, at in record.continues.items() if backups.get_era(old) <= era}
+                    branch.sizes[name] = end
                     branch.packs |= record.packs
         if not self.before_ms and branch.name not in branch.sizes:
             self.empty_sizes[branch.name] = chain[branch.name]
@@ -175,6 +198,11 @@ class BackupReader:
             check_schema(branch.data_dir.database, self.downloader.directory.path / "empty.db")
         except IncompatibleSchemaError as error:
             self.note(Message("{reason}", reason=error))
+            return False
+        except StorageUnavailableError:
+            raise
+        except (StorageError, ValueError):
+            self.note(Message("The end of the backup is unreadable and was left out."))
             return False
         return True
 
@@ -214,6 +242,10 @@ class BackupReader:
         """Add to what the operator should know."""
         if problem not in self.downloader.problems:
             self.downloader.problems.append(problem)
+
+
+def _get_suffix(name: str) -> str:
+    return name.rpartition("-")[2]
 
 
 def _apply_record(branch: BackupBranch, record: BackupRecord, changes: ChangeLog, settings: dict[str, bytes]) -> None:

@@ -13,7 +13,7 @@ import zlib
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import IO
+from typing import IO, Annotated
 
 import msgpack
 import msgspec
@@ -23,6 +23,7 @@ from msgspec.structs import replace
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.keystore import MemberKeys
+from coopnode.node.backups.stores import LogName
 from coopnode.protocol import backups
 from coopnode.protocol.backups import BackupEntry, EntryKey, LogPosition
 from coopnode.protocol.errors import ProtocolError
@@ -33,12 +34,14 @@ SETTINGS_FILES = ("config.toml", "columns.json", "confirmed-layouts", "known-set
 PLAINTEXT_BYTES = 64 * 1_024
 MIN_FREE_BYTES = 100_000_000
 """Backups must not take the room that the shop needs to trade."""
+_LAST_TIME_MS = 250_000_000_000_000
+"""In the year 9892, which every time zone can still display."""
 
 
 class GenerationRecord(Struct, frozen=True, array_like=True, tag="generation"):
     """Begins a generation of the continuous backup. Release 0.3 stops here, and would otherwise miss the documents."""
 
-    bases: dict[str, int]
+    bases: dict[LogName, int]
     """The generations to apply first, in order, with their sizes in bytes. Empty if a snapshot follows."""
 
 
@@ -63,13 +66,13 @@ class FileRecord(Struct, frozen=True, array_like=True, tag="file"):
 class CommitRecord(Struct, frozen=True, array_like=True, tag="commit"):
     """Marks a consistent state."""
 
-    time_ms: int
+    time_ms: Annotated[int, msgspec.Meta(ge=0, le=_LAST_TIME_MS)]
     seq: int
     """The last change that it includes."""
     counters: dict[str, int]
-    continues: dict[str, int] = {}
+    continues: dict[LogName, int] = {}
     """The other generations whose changes it includes, and up to which size. Only what earlier commits do not say."""
-    packs: dict[str, int] = {}
+    packs: dict[LogName, int] = {}
     """Likewise, the packs that hold its images and documents."""
 
 

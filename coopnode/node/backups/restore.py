@@ -45,7 +45,6 @@ from coopnode.node.backups.stores import CHAIN_MS, MAX_SEARCHED_MEMBERS, StoreEr
 from coopnode.node.recovery.destinations import pause_restored_destinations
 from coopnode.protocol import backups
 from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
-from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from coopnode.storage import Transaction, open_database
 from coopnode.storage.change_log import ChangeLog
@@ -239,8 +238,6 @@ class _SheetRestore:
         if options.previous_key.strip():
             self._seeds.append(keystore.parse_recovery_key(options.previous_key))
         self._reader = self._create_reader()
-        self._identity: MemberIdentity | None = None
-        """As the other members know it, if one has answered."""
 
     async def run(self, source: str, staging: DataDirectory) -> RestoreResult:
         """Build the shop in *staging*."""
@@ -296,7 +293,7 @@ class _SheetRestore:
         if search is None:
             self._reader.note(Message("No member's node answered and accepted this key, so none was asked for more."))
             return branches
-        self._identity = search.identity
+        self._reader.identity = search.identity
         search.add_sources(self._reader.downloader)
         search.report_silent(self._reader.downloader)
         return await self._reader.find_branches()
@@ -313,10 +310,11 @@ class _SheetRestore:
                     "Nothing was changed. Ask a member whom you know for their address, or to export your backup."
                 )
             if not found:
-                found, self._reader, self._identity = branches, reader, search.identity
+                found, self._reader = branches, reader
         return found
 
     async def _read_holders(self, search: OwnerSearch, reader: BackupReader) -> list[BackupBranch]:
+        reader.identity = search.identity
         search.add_sources(reader.downloader)
         if reader.downloader.list_names():
             self._rendezvous.report_progress(Message("Reading the backup."))
@@ -340,21 +338,22 @@ class _SheetRestore:
                 problems=format_problems(problems),
             )
             raise NodeError(text, code="no_backup")
-        if not self._options.branch and self._identity is not None:
-            # Only the sheet begins an era, so its owner has already decided against the earlier ones. But in the
-            # owner's own storage, a thief can give a log any name.
-            eras = [min(backups.get_era(branch.name), self._identity.current.era) for branch in branches]
-            branches = [branch for branch, era in zip(branches, eras, strict=True) if era == max(eras)]
+        if not self._options.branch and self._reader.identity is not None:
+            # Only the sheet begins an era, so its owner has already decided against the earlier ones.
+            era = max((backups.get_era(one.name) for one in branches if self._reader.is_authentic(one)), default=0)
+            branches = [branch for branch in branches if backups.get_era(branch.name) >= era]
         return choose_branch(branches, self._options.branch)
 
     def _recover_keys(self, branch: BackupBranch) -> MemberKeys:
         """Return keys of a new era. Raises NodeError if the recovery key has been replaced."""
-        last_era = backups.get_era(branch.name)
-        if self._identity is None:  # No member has told us of earlier restores, but the names of the logs do.
+        last_era, known = backups.get_era(branch.name), self._reader.identity
+        if known is None:  # No member has told us of earlier restores, but the names of the logs do.
             eras = map(backups.get_era, self._reader.downloader.list_names())
             last_era = min(max(eras), last_era + MAX_SKIPPED_ERAS)
+        else:  # The search has shown the holders a key of the next era, and any of them could publish that.
+            last_era = min(max(last_era, known.current.era + 1), known.current.era + MAX_SKIPPED_ERAS)
         seed = self._seeds[0]
-        identity = self._identity or branch.keys.identity
+        identity = known or branch.keys.identity
         if identity.current.next_hash != keystore.hash_recovery_key(seed):
             raise NodeError(
                 "This key opens the backup, but no member's node has confirmed it as your current one. Try again when "

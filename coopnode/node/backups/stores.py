@@ -320,6 +320,12 @@ def rank_holders(tx: Transaction, state: CoopState, owner_id: bytes, limit: int)
     return dict(islice((entry for entry in addressed if entry[1]), limit))
 
 
+def get_signers(identity: MemberIdentity, name: str) -> set[bytes]:
+    """Return the member's keys that may sign the log with this name."""
+    epoch = backups.get_epoch(name)
+    return {entry.key for entry in identity.branches if entry.epoch == epoch}
+
+
 async def fetch_entries(
     store: BackupStore, stored: StoredLog, offset: int, identity: MemberIdentity | None, chunk_count: int = 2
 ) -> list[BackupEntry]:
@@ -339,8 +345,7 @@ async def fetch_entries(
         data += await store.read(stored.name, start, size)
         if offset + len(data) != start + size:
             raise StoreError("it has less than it has listed")
-    epoch = backups.get_epoch(stored.name)
-    signers = None if identity is None else {entry.key for entry in identity.branches if entry.epoch == epoch}
+    signers = None if identity is None else get_signers(identity, stored.name)
     entries: list[BackupEntry] = []
     try:
         while len(data) >= (length := LENGTH_BYTES + min(int.from_bytes(data[:LENGTH_BYTES]), MAX_ENTRY_BYTES)):

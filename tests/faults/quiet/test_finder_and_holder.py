@@ -10,18 +10,24 @@ from typing import Any
 
 import pytest
 
+from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
-from coopnode.core import fork_report
+from coopnode.core import fork_report, keystore
 from coopnode.core.context import NodeContext
-from coopnode.node.backups import holder, restore, state
+from coopnode.node.backups import holder, records, restore, state
+from coopnode.node.backups.records import BackupRecord
 from coopnode.node.backups.replica import BackupReplica
 from coopnode.node.backups.stores import HolderListing, LogDirectory, MemberStore, StoreError
 from coopnode.node.doctor.data_directory_checks import run_checks
+from coopnode.p2p import peer_client
 from coopnode.protocol import backups
-from coopnode.protocol.backups import MAX_NUMBER, format_name
+from coopnode.protocol.backups import MAX_NUMBER, LogPosition, format_name
+from coopnode.protocol.crypto.identity import MemberIdentity, resolve_identity
 from coopnode.sales.orders.rpc_schemas import CreateOrder, CustomerDetails
 from coopnode.sales.schemas import OrderItemInput
 from coopnode.storage import Transaction
+from coopnode.storage.change_log import ChangeLog, RowChange
+from coopnode.storage.engines import open_read_only
 from tests.unit.cli.runner import NodeCli
 from tests.unit.node import test_continuous_backup
 from tests.unit.node.test_continuous_backup import SHEET, BackedUpShop, configure
@@ -113,6 +119,91 @@ async def test_thiefs_branch_raises_an_alarm_and_hides_no_sale(
     assert (refusal.exit_code, len(branches)) == (1, 2), refusal.output
     assert (await run_cli(shop.target.path, *arguments, "--branch", branches[0], stdin=SHEET)).exit_code == 0
     assert (shop.get_restored_note(), shop.list_restored_orders()) == (b"own account", {first, later})
+
+
+def forge_generation(shop: BackedUpShop, store: Path, name: str, *extra: BackupRecord, **claims: Any) -> None:
+    """Write a snapshot of the "old disk" into *store*, signed with that disk's key."""
+    disk = DataDirectory(shop.cluster.path / "old disk")
+    keys, env = keystore.load_keys(disk.keys, None), Environment()
+    with open_read_only(disk.database) as tx, records.open_log(disk.path, LogPosition(name), keys, disk, env) as log:
+        changes = ChangeLog(tx.connection)
+        head = records.GenerationRecord({}), records.build_snapshot_record(changes, keys)
+        settings = records.iter_file_records(records.list_settings(disk))
+        commit = records.CommitRecord(env.now_ms(), 0, changes.get_counters(), **claims)
+        log.write_commit([*head, *changes.iter_rows(keys.identity.member_id), *settings, *extra, commit])
+    LogDirectory(store).append(name, 0, (disk.path / f"{name}.log").read_bytes(), env.now_ms())
+
+
+async def lose_old_disk(shop: BackedUpShop) -> Path:
+    """Leave a copy in "old disk", and return where bert keeps anna's backup."""
+    await shop.save(b"old")
+    await shop.cluster.stop("anna")
+    shutil.copytree(shop.anna.data_dir.path, shop.cluster.path / "old disk")
+    shop.anna = await shop.cluster.start("anna")
+    return holder.get_directory(shop.cluster["bert"].data_dir, shop.anna.context.member_id).path
+
+
+async def test_revoked_key_cannot_replace_the_later_backup(shop: BackedUpShop) -> None:
+    store = await lose_old_disk(shop)
+    sheet = await shop.rotate_key(SHEET)
+    await shop.save(b"new")
+    await shop.cluster.stop("anna")
+    sizes = {name: size for name, size in LogDirectory(store).get_sizes().items() if not backups.is_pack(name)}
+    forge_generation(shop, store, format_name(0, MAX_NUMBER, bytes(4)), continues=sizes)
+
+    await shop.restore(sheet=sheet, previous_key=SHEET)
+    assert shop.get_restored_note() == b"new"
+
+
+async def test_export_with_a_forged_name_hides_no_branch(shop: BackedUpShop) -> None:
+    store = await lose_old_disk(shop)
+    sheet = await shop.rotate_key(SHEET)
+    await shop.save(b"new")
+    await shop.cluster.stop("anna")
+    sizes = {name: size for name, size in LogDirectory(store).get_sizes().items() if not backups.is_pack(name)}
+    export = shop.cluster.path / "export" / store.name
+    forge_generation(shop, export, format_name(backups.get_epoch(max(sizes)), MAX_NUMBER, bytes(4)), continues=sizes)
+
+    with pytest.raises(restore.SeveralBranchesError) as raised:
+        await shop.restore(str(export), sheet, previous_key=SHEET)
+    assert raised.value.branches.keys() == {"00000000", max(sizes)[-8:]}
+
+
+async def test_thiefs_generations_cannot_keep_the_owner_from_their_own(shop: BackedUpShop) -> None:
+    store = await lose_old_disk(shop)
+    await shop.save(b"new")
+    await shop.cluster.stop("anna")
+    own, bystander = shop.list_held()[-1].stem, shop.cluster.path / "bystander.log"
+    bystander.touch()
+    forge_generation(shop, store, format_name(0, MAX_NUMBER, bytes.fromhex(own[-8:])))
+    forge_generation(shop, store, format_name(0, MAX_NUMBER, b"over"), RowChange("meta", ("x",), ("x", 2**63)))
+    forge_generation(shop, store, format_name(0, MAX_NUMBER, b"path"), packs={str(bystander.with_suffix("")): 0})
+
+    with pytest.raises(restore.SeveralBranchesError) as raised:
+        await shop.restore()
+    assert len(raised.value.branches) == 2
+    await shop.restore(branch=own)
+    assert (shop.get_restored_note(), bystander.exists()) == (b"new", True)
+
+
+async def test_key_shown_to_the_holders_cannot_override_the_restored_one(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await shop.save(b"kept")
+    await shop.cluster.stop("anna")
+    shown: list[MemberIdentity] = []
+    sign = peer_client.sign_dialer_proof
+
+    def record_proof(dialer: MemberIdentity, *arguments: bytes) -> bytes:
+        shown.append(dialer)
+        return sign(dialer, *arguments)
+
+    monkeypatch.setattr(peer_client, "sign_dialer_proof", record_proof)
+    await shop.restore()
+    restored = keystore.load_keys(shop.target.keys, None).identity
+    published = [statement for dialer in shown if dialer.member_id == restored.member_id for statement in dialer.log]
+    assert max(statement.era for statement in published) == 1
+    assert resolve_identity([*published, *restored.log], restored.member_id, None).current == restored.current
 
 
 async def test_thief_who_appends_to_the_owners_log_is_noticed_at_once(shop: BackedUpShop) -> None:

@@ -55,7 +55,6 @@ NOT_CALLED_BY_PAGES = {
     "SendTestNotification": "The email settings page calls the same function.",
     "SetProductPreference": "The shopping list page saves the preferences of a whole list at once.",
     "SetSalePrice": "The product editor saves sale prices with the product.",
-    "SnapshotDatabase": "One step of `coopnode backup`. The node itself creates the backups of the settings page.",
     "StartSync": "Diagnostics. Nodes sync by themselves, and /admin/health shows the result.",
     "StopNode": "A stopped node could not be started again from the browser.",
     "VerifyMinutes": "An audit that replays the whole chain and can take minutes.",

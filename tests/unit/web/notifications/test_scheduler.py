@@ -47,7 +47,7 @@ async def let_scheduler_run(node: RunningNode) -> None:
         await queue_due(*arguments)
         finished.add(arguments)
 
-    task_count = 6 if node.node.context.config.smtp_server else 3
+    task_count = 8 if node.node.context.config.smtp_server else 4
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(scheduler, "_queue_due", record_pass)
         await wait_until(lambda: len(finished) == task_count)
