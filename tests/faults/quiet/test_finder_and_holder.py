@@ -23,6 +23,7 @@ from coopnode.p2p import peer_client
 from coopnode.protocol import backups
 from coopnode.protocol.backups import MAX_NUMBER, LogPosition, format_name
 from coopnode.protocol.crypto.identity import MemberIdentity, resolve_identity
+from coopnode.protocol.p2p import tunnel
 from coopnode.sales.orders.rpc_schemas import CreateOrder, CustomerDetails
 from coopnode.sales.schemas import OrderItemInput
 from coopnode.storage import Transaction
@@ -192,7 +193,7 @@ async def test_key_shown_to_the_holders_cannot_override_the_restored_one(
     await shop.save(b"kept")
     await shop.cluster.stop("anna")
     shown: list[MemberIdentity] = []
-    sign = peer_client.sign_dialer_proof
+    sign = tunnel.sign_dialer_proof
 
     def record_proof(dialer: MemberIdentity, *arguments: bytes) -> bytes:
         shown.append(dialer)
