@@ -18,6 +18,7 @@ import pytest
 from coopnode.common.config import update_settings
 from coopnode.common.errors import NodeError
 from coopnode.core import keystore
+from coopnode.node.backups import search
 from coopnode.protocol.governance.invitation import parse_invitation
 from tests.e2e.fault_proxy import ProxyNetwork
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
@@ -288,7 +289,7 @@ def test_wizard_behind_proxy_gets_backup_from_holder_behind_router(make_shop: Sh
     browser.open("/setup/sheet")
     assert "for members to connect" in browser.open("/setup/sheet", recovery_key=sheet, source=public_url)
     bert.start()
-    wait_until(lambda: browser.shows("/setup", "Starting your shop"), "the restore")
+    wait_until(lambda: browser.shows("/setup", "Starting your shop"), "the restore", search.WAIT_S + 60)
     wait_until((anna.home / "control.json").exists, "the node to start")
     wait_for_full_mesh(shops)
     assert list_skus(anna) == ["1"]

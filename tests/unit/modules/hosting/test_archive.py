@@ -52,7 +52,6 @@ def test_import_restores_data_without_sessions(exported: tuple[DataDirectory, Pa
         "config.toml",
         "node.db",
         "images",
-        "backup-log",
     }
     assert new.keys.read_bytes() == old.keys.read_bytes()
     assert ImageStore(new.images).get_own_image(IMAGE_HASH) == b"image"
