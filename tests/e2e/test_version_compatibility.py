@@ -201,5 +201,10 @@ def test_backups_of_next_version_can_be_restored(future_source: Path, tmp_path: 
         restored = NodeCli(tmp_path / str(index))
         result = restored.invoke("restore", str(source), stdin=recovery_key)
         assert result.exit_code == 0, result.output
+        if index == 0:  # The older file names the store, which is not used until the owner has confirmed it.
+            restored.invoke("recover", "--keep", "all")
+            result = restored.invoke("recover", "--from", "backup", "--yes", stdin=recovery_key)
+            assert result.exit_code == 0, result.output
+        else:
+            assert "Fresh daily" in (restored.home / "config.toml").read_text()
         assert restored.invoke("order", "show", order).exit_code == 0, source
-        assert "Fresh daily" in (restored.home / "config.toml").read_text()
