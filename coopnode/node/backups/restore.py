@@ -340,7 +340,8 @@ class _SheetRestore:
             raise NodeError(text, code="no_backup")
         if not self._options.branch and self._reader.identity is not None:
             # Only the sheet begins an era, so its owner has already decided against the earlier ones.
-            era = max((backups.get_era(one.name) for one in branches if self._reader.is_authentic(one)), default=0)
+            authentic = filter(self._reader.is_authentic, branches)
+            era = max((backups.get_era(branch.name) for branch in authentic), default=0)
             branches = [branch for branch in branches if backups.get_era(branch.name) >= era]
         return choose_branch(branches, self._options.branch)
 

@@ -108,7 +108,7 @@ class HolderSearch:
     async def _ask_one(
         self, client: PeerClient, membership: CoopMembership, address: PeerAddressRow, depth: int
     ) -> None:
-        try:  # Whoever gave us the address may have lied about whose it is.
+        try:  # The source of the address may have lied about whose it is.
             holder_id = (await client.identify(address)).member_id
         except ForeignListenerError:  # A member whom our copy of the roster does not know yet may have a backup too.
             holder_id = b""
@@ -185,7 +185,8 @@ class SheetSearch:
         self.addresses = await join.fetch_roster(context, source) if source else []
         if self.addresses:
             identities = _find_identities(context, self._seed)
-            return [await self._ask(context, one, self.addresses, self.addresses[0].url) for one in identities]
+            url = self.addresses[0].url
+            return [await self._ask(context, identity, self.addresses, url) for identity in identities]
         return [] if rendezvous is None else await self._wait_for_holders(own_urls, rendezvous)
 
     async def ask_known_members(
@@ -213,7 +214,7 @@ class SheetSearch:
         return search
 
     async def _wait_for_holders(self, own_urls: Sequence[str], rendezvous: HolderRendezvous) -> list[OwnerSearch]:
-        """Wait for the whole period. An earlier end would go to whoever dials first with a false roster."""
+        """Wait for the whole period. Otherwise an impostor with a false roster could win by dialing first."""
         own_url = own_urls[0] if own_urls else ""
         ports = await self._resources.enter_async_context(rendezvous.listen(own_urls))
         rendezvous.report_progress(
@@ -274,7 +275,7 @@ class SheetSearch:
 
 
 async def _import_first_roster(context: NodeContext, coop_id: bytes, addresses: Sequence[PeerAddressRow]) -> bool:
-    """Download the public state from whoever answers first, and return whether anybody has."""
+    """Download the public state from the first node that answers, and return whether any has."""
 
     async def probe(address: PeerAddressRow) -> PeerAddressRow:
         target = TunnelTarget(address, coop_id, AnyListener.UNVERIFIED)
