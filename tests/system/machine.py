@@ -94,7 +94,7 @@ class Machine:
 
     def wait_until_started(self) -> None:
         self._clock.wait_for(lambda: self.has_started or not self.is_running, f"{self} to start", is_cheap=True)
-        assert self.is_running, f"{self} does not start"
+        assert self.is_running, f"{self} does not start: {self.log.read_text()[-2_000:]}"
 
     @property
     def has_started(self) -> bool:

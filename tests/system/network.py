@@ -35,11 +35,18 @@ def to_public(loopback_ip: str) -> str:
 
 
 def find_free_port() -> int:
-    """Return a port below those of outgoing connections, so that it stays free while its node is off."""
+    """Return a port below those of outgoing connections, so that it stays free while its node is off.
+
+    No test process gets the same port again while this one runs.
+    """
     while True:
+        port = 10_000 + secrets.randbelow(22_000)
         with socket.socket() as probe, suppress(OSError):
-            probe.bind((LOCALHOST, 10_000 + secrets.randbelow(22_000)))
-            return int(probe.getsockname()[1])
+            probe.bind((LOCALHOST, port))
+            with socket.socket(socket.AF_UNIX) as reservation:
+                reservation.bind(f"\0coopnode test port {port}")
+                reservation.detach()
+            return port
 
 
 @dataclass(frozen=True)

@@ -91,6 +91,16 @@ class BackedUpShop:
         )
         return rotated.recovery_key or ""
 
+    async def wait_for_holders(self) -> None:
+        """Wait until both holders are connected, and gossip has brought them Anna's key."""
+        own = self.anna.context.keys.identity
+
+        def knows_key(live: LiveNode) -> bool:
+            return live.context.require_membership().identities[own.member_id].current == own.current
+
+        await wait_until(lambda: all(map(knows_key, self.cluster.nodes.values())), "for the holders to learn the key")
+        await wait_until(lambda: len(self.anna.get_open_connections()) == 2, "for the holders to connect")
+
     def list_held(self, *, are_packs: bool = False) -> list[Path]:
         """Return the generations or the packs at all holders."""
         files = self.cluster.path.glob(f"*/backups/held/{self.anna.context.member_id.hex()}/*.log")
@@ -441,7 +451,7 @@ async def test_sale_that_a_restore_missed_is_kept_until_its_owner_decides(
     for file, data in complete.items():
         file.write_bytes(data)
     shop.anna = await shop.cluster.start(shop.target.path.name)
-    await wait_until(lambda: len(shop.anna.get_open_connections()) == 2, "for the holders to accept the new key")
+    await shop.wait_for_holders()
     await shop.save(b"restored")
     assert (len(shop.list_held()), [copy.problem for copy in shop.get_report().copies]) == (4, ["", ""])
     assert [accident.code for accident in (await shop.anna.node.execute(DiagnoseNode())).accidents] == ["outdated_copy"]
@@ -684,6 +694,7 @@ async def test_holder_that_has_just_gone_off_is_not_said_to_have_the_newest_back
 async def test_confirmed_orders_and_invoices_survive_the_disk(
     shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    await shop.wait_for_holders()
     await shop.back_up()
     tunnel = Mock(wraps=shop.anna.node.peer_client.request)
     monkeypatch.setattr(shop.anna.node.peer_client, "request", tunnel)
@@ -787,7 +798,7 @@ async def test_documents_that_a_restore_did_not_get_are_kept_and_added_later(sho
     file, data = packs.popitem()  # as if this holder had been off
     file.write_bytes(data)
     shop.anna = await shop.cluster.start(shop.target.path.name)
-    await wait_until(lambda: len(shop.anna.get_open_connections()) == 2, "for the holders to accept the new key")
+    await shop.wait_for_holders()
     for _ in range(3):
         await shop.back_up()
         shop.advance_clocks(13)
