@@ -34,13 +34,12 @@ from coopnode.protocol.treasury.statements import is_central_billing_enabled
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.customer_accounts import get_accounts
-from coopnode.sales.orders import offers
+from coopnode.sales.orders import notifications, offers
 from coopnode.sales.orders.buyer_automation import GUEST_SEAT
 from coopnode.sales.orders.offer_schemas import OfferItem, SellerOffer
 from coopnode.sales.payments import methods
 from coopnode.sales.payments.views import describe_payment_method
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow
 
 log = logging.getLogger(__name__)
 DEFAULT_VALID_DAYS = 30
@@ -142,8 +141,9 @@ def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     item, is_guest = parsing.resolve_item(room, get_text(form, "key"), OFFER), actor.party[-1] != MEMBER_SEAT
     if actor.party != room.buyer:
         raise InvalidInputError("Only the buyer can accept an offer.")
-    offer, (token, order) = decode_quote(item), find_checkout(tx, context, room.room_id, item)
-    if order is not None:
+    offer = decode_quote(item)
+    repeatable = find_checkout(tx, context, room.room_id, item)
+    if repeatable.order is not None:
         return []  # A double submission.
     if offer is None or has_lapsed(room, item) or offer.until_ms < actor.now_ms or is_taken(item) or room.outcome:
         raise InvalidInputError("This offer can no longer be accepted. Ask the seller for a new one.")
@@ -162,8 +162,11 @@ def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     elif is_guest and offer.delivery is not None:
         raise InvalidInputError("This offer needs a shipping address.")
     draft = checkout.SellerOrderDraft.from_offer(get_party_member_id(item.author), offer)
+    draft = replace(draft, thread_subject=repeatable.thread_subject)
     drafts = [draft if offer.payment else replace(draft, payment_method="monthly statement")]  # rules out any other
+    token = repeatable.access_token
     checkout.check_out(tx, context, token, drafts, customer, {}, seat=GUEST_SEAT if is_guest else MEMBER_SEAT)
+    notifications.save_access_token(tx, context, checkout.hash_access_token(token), token)
     return []
 
 
@@ -177,15 +180,14 @@ def is_taken(item: RoomItem) -> bool:
     return item.get("status", OrderStatus.CANCELED.value) not in VOID_STATUSES
 
 
-def find_checkout(tx: Transaction, context: NodeContext, room_id: bytes, item: RoomItem) -> tuple[str, OrderRow | None]:
-    """Return the access token with which this node orders an offer, and the order unless there is no valid one."""
+def find_checkout(tx: Transaction, context: NodeContext, room_id: bytes, item: RoomItem) -> checkout.RepeatableCheckout:
+    """Return the checkout with which this node orders an offer. It has an order only if there is a valid one."""
     for attempt in count():
-        purpose = f"order {attempt} of offer {item.key.hex()} in {room_id.hex()}"
-        token = keystore.derive_secret(context.keys, purpose)[:28]
-        rows = tx.orders.list_by_cart(checkout.hash_access_token(token))
-        if not rows or rows[0].status not in VOID_STATUSES:
+        key = keystore.derive_secret(context.keys, f"order {attempt} of offer {item.key.hex()} in {room_id.hex()}")[:28]
+        repeatable = checkout.find_repeatable_checkout(tx, context, get_party_member_id(item.author), key)
+        if repeatable.order is None or repeatable.order.status not in VOID_STATUSES:
             break
-    return token, rows[0] if rows else None
+    return repeatable
 
 
 def withdraw_lapsed_offers(tx: Transaction, room: service.LoadedRoom) -> None:

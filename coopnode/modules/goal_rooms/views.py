@@ -279,8 +279,9 @@ class _RoomSerializer:
                 continue
             number, status, path = item.get("number", ""), item.get("status") if offers.is_taken(item) else "", ""
             if self._viewer == self._room.buyer:
-                token, order = offers.find_checkout(self._tx, self._context, self._room.room_id, item)
-                if order is not None:
+                found = offers.find_checkout(self._tx, self._context, self._room.room_id, item)
+                if (order := found.order) is not None:
+                    token = found.access_token
                     number, status = order.number, order.status
                     path = f"/order/{token}" if self._viewer[-1] else f"/admin/orders/{order.thread_id.hex()}"
             total, currency, fee_minor = offer.compute_total(), offer.currency, offer.shipping_fee_minor

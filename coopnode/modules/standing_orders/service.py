@@ -41,7 +41,6 @@ from coopnode.sales.orders.buyer_automation import MEMBER_SEAT
 from coopnode.storage import StorageError, Transaction
 from coopnode.storage.tables.jobs import JobRow
 
-_ACCESS_TOKEN_CHARS = 28
 MAX_STANDING_ORDERS_PER_RUN = 100
 
 
@@ -169,18 +168,14 @@ def _check_owner(tx: Transaction, context: NodeContext, standing: StandingOrder)
         raise NodeError("This site does not accept guest orders. Try another member's site.")
 
 
-def _derive(context: NodeContext, standing: StandingOrder, label: str) -> str:
-    return keystore.derive_secret(
-        context.keys, f"standing order {standing.standing_id.hex()} {standing.next_date} {label}"
-    )
-
-
 def _get_thread_subject(context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft) -> bytes:
     """Return what identifies one seller's order for the next date, even if the standing order was edited."""
     rank = [
         other for other in standing.drafts if (other.seller, bool(other.stops)) == (draft.seller, bool(draft.stops))
     ].index(draft)
-    return bytes.fromhex(_derive(context, standing, f"{draft.seller.hex()} {bool(draft.stops)} {rank}"))
+    occasion = f"standing order {standing.standing_id.hex()} {standing.next_date}"
+    label = f"{occasion} {draft.seller.hex()} {bool(draft.stops)} {rank}"
+    return bytes.fromhex(keystore.derive_secret(context.keys, label))
 
 
 def _was_sent(tx: Transaction, context: NodeContext, standing: StandingOrder) -> bool:
@@ -209,7 +204,8 @@ def _prepare_draft(
 
 def _order(tx: Transaction, context: NodeContext, standing: StandingOrder, *, was_sent: bool) -> None:
     """Check out for the next date. With *was_sent*, this only files the returned orders in the account again."""
-    token, owner = _derive(context, standing, "token")[:_ACCESS_TOKEN_CHARS], standing.owner
+    token = checkout.generate_access_token(context.env)  # not derived, or an old disk would open later orders
+    owner = standing.owner
     if any(_may_be_forgotten(tx, context, standing, draft) for draft in standing.drafts):
         models.queue_notice(tx, context, standing, NoticeKind.UNCONFIRMED)
     drafts = tuple(_prepare_draft(tx, context, standing, draft) for draft in standing.drafts)

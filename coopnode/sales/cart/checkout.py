@@ -12,8 +12,10 @@ from base64 import urlsafe_b64encode
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from itertools import count
 from typing import Any
 
+from msgspec import Struct
 from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
@@ -25,7 +27,8 @@ from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity
-from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.messaging.messages import make_thread_id
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart import guest_retention
 from coopnode.sales.cart.models import StorefrontReferral
@@ -101,6 +104,38 @@ class CheckoutOrderView(OrderView, kw_only=True):
     """Whether the quote names other legal texts than the buyer was shown."""
 
 
+class RepeatableCheckout(Struct, frozen=True):
+    """A checkout with one seller that this node may be asked for more than once."""
+
+    access_token: str
+    thread_subject: bytes
+    """For its `SellerOrderDraft`."""
+    order: OrderRow | None
+    """The buyer's side of the order, if it exists already."""
+
+
+def find_repeatable_checkout(tx: Transaction, context: NodeContext, seller: bytes, key: str) -> RepeatableCheckout:
+    """Return the checkout for a secret *key* from `keystore.derive_secret`. Save a new one's token after `check_out`.
+
+    The key decides the order's ID, but not its token, because an old disk can derive the same key.
+    """
+    for number in count(1):
+        subject = _derive_thread_subject(key, seller, number)
+        thread_id = make_thread_id(ORDER_MESSAGE_KIND, context.member_id, seller, subject)
+        order = tx.orders.get(thread_id, GUEST_SIDE) or tx.orders.get(thread_id, OrderSide.BUYER)
+        if order is not None and order.cart_id is not None:
+            # Release 0.3 used the key as the token, and did not always save it.
+            token = order_notifications.get_access_token(tx, context, order.cart_id) or key
+            return RepeatableCheckout(token, subject, order)
+        if not tx.messages.is_thread_deleted(thread_id):
+            break
+    return RepeatableCheckout(generate_access_token(context.env), subject, None)
+
+
+def _derive_thread_subject(secret: str, seller: bytes, number: int) -> bytes:
+    return hmac.digest(secret.encode(), b"%b%d" % (seller, number), "sha256")
+
+
 def generate_access_token(env: Environment) -> str:
     """Return a random 28-character access token."""
     return urlsafe_b64encode(env.random_bytes(ACCESS_TOKEN_BYTES)).decode()
@@ -173,7 +208,7 @@ def check_out(
             payment_method=draft.payment_method,
             # IDs that follow from the token make a checkout that is sent again after a restore the same orders.
             thread_subject=draft.thread_subject
-            or hmac.digest(access_token.encode(), b"%b%d" % (draft.seller, counts[draft.seller]), "sha256"),
+            or _derive_thread_subject(access_token, draft.seller, counts[draft.seller]),
             company_seed=company_seed,
         )
     if seat == buyer_automation.GUEST_SEAT and customer.get("email") and context.config.smtp_server:

@@ -7,6 +7,7 @@ as for any other. It is exempt from the limits and the expiry that guard against
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
 import msgspec
 
@@ -58,34 +59,38 @@ from coopnode.storage.tables.orders import GUEST_SIDE
 def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) -> OrderView:
     """Place and accept an order. Raises NodeError, and then orders nothing, unless it can be supplied as entered."""
     mailbox, key = MessageBox(tx, context), request.idempotency_key or context.env.random_bytes(16).hex()
-    access_token = keystore.derive_secret(context.keys, f"staff order {key}")[:32]
+    secret = keystore.derive_secret(context.keys, f"staff order {key}")[:32]
+    repeatable = checkout.find_repeatable_checkout(tx, context, context.member_id, secret)
+    if repeatable.order is not None:
+        return operations.load_order_view(mailbox, repeatable.order.thread_id, OrderSide.SELLER)
+    access_token = repeatable.access_token
     customer = msgspec.to_builtins(request.customer)
     fields = {"entered_by_seller": True, "language": context.config.language}
     for name in customer.keys() & {"shipping_address", "billing_address"}:
         customer[name].setdefault(
             "country", SellerTerms(tx, context, context.member_id).get_profile().get("country", "")
         )
-    is_new = checkout.check_out(tx, context, access_token, [_build_draft(tx, context, request)], customer, fields)
+    draft = replace(_build_draft(tx, context, request), thread_subject=repeatable.thread_subject)
+    checkout.check_out(tx, context, access_token, [draft], customer, fields)
     thread_id = checkout.list_checkout_orders(tx, access_token)[0].thread_id
 
     def send(kind: OrderEventKind, **data: object) -> None:
         operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, kind, data)
 
-    if is_new:
-        # Kept even without an email address, for the link to the order if one is added later.
-        notifications.save_access_token(tx, context, checkout.hash_access_token(access_token), access_token)
-        _place_order(mailbox, thread_id, request)
-        order = operations.load_order(mailbox, thread_id)
-        if order.status is OrderStatus.REJECTED:
-            raise InvalidInputError("{reason}", reason=descriptions.get_event_text(order.history[-1]))
-        if not order.number:
-            send(OrderEventKind.ACCEPT)
-        if request.is_paid and order.total.total_minor:
-            send(OrderEventKind.CONFIRM_PAYMENT)
-        if request.is_handed_over:
-            send(OrderEventKind.SHIPMENT, status=events.ShipmentStatus.DELIVERED.value)
-        if request.is_paid and request.is_handed_over:
-            send(OrderEventKind.COMPLETE)
+    # Kept even without an email address, for the link to the order if one is added later.
+    notifications.save_access_token(tx, context, checkout.hash_access_token(access_token), access_token)
+    _place_order(mailbox, thread_id, request)
+    order = operations.load_order(mailbox, thread_id)
+    if order.status is OrderStatus.REJECTED:
+        raise InvalidInputError("{reason}", reason=descriptions.get_event_text(order.history[-1]))
+    if not order.number:
+        send(OrderEventKind.ACCEPT)
+    if request.is_paid and order.total.total_minor:
+        send(OrderEventKind.CONFIRM_PAYMENT)
+    if request.is_handed_over:
+        send(OrderEventKind.SHIPMENT, status=events.ShipmentStatus.DELIVERED.value)
+    if request.is_paid and request.is_handed_over:
+        send(OrderEventKind.COMPLETE)
     return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
