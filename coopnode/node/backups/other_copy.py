@@ -211,7 +211,14 @@ def dismiss_other_copy(tx: Transaction, context: NodeContext, request: DismissOt
     fork_report.clear_report(tx)
 
 
+async def dismiss_on_node(node: NodeRuntime, request: DismissOtherCopy) -> None:
+    """Run the operation on a running node. A thief who was just shut out may have a branch that is not reported yet."""
+    if (await node.read(fork_report.load_report)).is_shut_out:
+        await node.continuous_backup.compare_now()
+    await node.transact(request)
+
+
 OPERATIONS = (
     mutation(MergeOtherCopy, merge_unpacked, on_node=merge_on_node),
-    mutation(DismissOtherCopy, dismiss_other_copy),
+    mutation(DismissOtherCopy, dismiss_other_copy, on_node=dismiss_on_node),
 )

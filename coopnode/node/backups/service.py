@@ -118,6 +118,19 @@ class ContinuousBackup:
             await asyncio.wait([self._start_sync(replica) for replica in idle_replicas], timeout=MAX_WAIT_S)
         await self._save_progress()
 
+    async def compare_now(self) -> None:
+        """Look for other branches at all stores that answer within MAX_WAIT_S."""
+
+        async def compare(replica: BackupReplica) -> None:
+            if replica.task is not None:
+                await asyncio.wait([replica.task])
+            replica.next_check_ms = 0
+            await asyncio.wait([self._start_sync(replica)])
+
+        with suppress(TimeoutError):
+            async with asyncio.timeout(MAX_WAIT_S):
+                await asyncio.gather(*map(compare, self._candidates))
+
     # Confirming orders
 
     async def protect_changes(self) -> None:
