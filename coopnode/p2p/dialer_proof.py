@@ -39,10 +39,8 @@ class ChannelBoundRequest(aiohttp.ClientRequest):
 
 def identify_dialer(membership: CoopMembership, authorization: str, handshake_hash: bytes) -> bytes | None:
     """Return the ID whose latest key an Authorization header proves, or None. The caller checks the roster."""
-    if len(authorization) > _MAX_PROOF_CHARS:
-        return None
     try:
-        proof = tunnel.decode_listener_proof(base64.b64decode(authorization.removeprefix(AUTH_SCHEME), validate=True))
+        proof = tunnel.decode_listener_proof(_decode_header(authorization))
         known = membership.get_identity(proof.member_id)
         log = () if known is None else known.log
         recorded_id = get_recorded_identity_id(membership.roster, proof.member_id)
@@ -50,3 +48,18 @@ def identify_dialer(membership: CoopMembership, authorization: str, handshake_ha
     except (ProtocolError, ValueError):
         return None
     return proof.member_id
+
+
+def identify_sheet_owner(membership: CoopMembership, authorization: str, handshake_hash: bytes) -> bytes | None:
+    """Like `identify_dialer`, for a proof made with a member's recovery key."""
+    try:
+        proof = _decode_header(authorization)
+        return tunnel.verify_recovery_proof(proof, membership.coop_id, handshake_hash, membership.identities)
+    except (ProtocolError, ValueError):
+        return None
+
+
+def _decode_header(authorization: str) -> bytes:
+    if len(authorization) > _MAX_PROOF_CHARS:
+        raise ValueError("the proof is too long")
+    return base64.b64decode(authorization.removeprefix(AUTH_SCHEME), validate=True)

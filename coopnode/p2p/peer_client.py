@@ -192,9 +192,7 @@ class PeerClient:
         if session.closed:
             raise PeerUnreachableError("this node is shutting down")
         token = _open_tunnel.set(partial(self._open_tunnel, target))
-        keys = self._context.keys
-        sign = partial(sign_dialer_proof, keys.identity, keys.signing_seed, target.coop_id)
-        sign_for_channel.set(sign if path.startswith(MEMBERS_ONLY_PATHS) else None)
+        sign_for_channel.set(partial(self.sign_proof, target) if path.startswith(MEMBERS_ONLY_PATHS) else None)
         try:
             with _translate_errors():
                 async with session.request(
@@ -208,6 +206,11 @@ class PeerClient:
                     return TunnelResponse(response.status, await read_limited_body(response, max_bytes))
         finally:
             _open_tunnel.reset(token)
+
+    def sign_proof(self, target: TunnelTarget, handshake_hash: bytes) -> bytes:
+        """Return the proof of who we are, for a members-only request on the channel with *handshake_hash*."""
+        keys = self._context.keys
+        return sign_dialer_proof(keys.identity, keys.signing_seed, target.coop_id, handshake_hash)
 
     async def identify(self, address: PeerAddressRow) -> ListenerProof:
         """Return the proof of the member who answers at *address*. Raises ForeignListenerError or PeerRequestError."""

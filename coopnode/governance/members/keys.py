@@ -239,7 +239,7 @@ def recover_keys(
     else:
         recovery_seed = context.env.random_bytes(32)
         lost_keys, seed = keystore.MemberKeys(b"", b"", ()), keystore.parse_recovery_key(request.recovery_key)
-        # A search for a backup has shown the holders a key of the next era, and any of them could publish that.
+        # A search for a backup shows holders with release 0.3 a key of the next era, and they could publish that.
         searched_era = identity.current.era + 1
         keys = keystore.recover_keys(
             lost_keys, identity, context.env.random_bytes, seed, recovery_seed, last_era=searched_era

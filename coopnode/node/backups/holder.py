@@ -28,7 +28,7 @@ from coopnode.p2p.connection import PeerConnection
 from coopnode.protocol.backups import NAME_PATTERN, get_era
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.governance import statements
-from coopnode.protocol.limits import MAX_ENDPOINTS
+from coopnode.protocol.limits import MAX_ENDPOINTS, MAX_IDENTITY_STATEMENTS
 from coopnode.protocol.p2p.backup_messages import AppendOutcome, BackupRequest, BackupResponse
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
@@ -73,12 +73,21 @@ def find_held(tx: Transaction, context: NodeContext, request: ExportHeldBackup) 
 
 def build_listing(tx: Transaction, context: NodeContext, owner_id: bytes, before_ms: int) -> HolderListing:
     """Return what this node holds for a member, and who else may."""
-    ranked = rank_holders(tx, context.require_membership().roster, owner_id, MAX_SEARCHED_MEMBERS)
+    membership = context.require_membership()
+    ranked = rank_holders(tx, membership.roster, owner_id, MAX_SEARCHED_MEMBERS)
     members = [
         (member_id, [address.url for address in addresses[:MAX_ENDPOINTS]]) for member_id, addresses in ranked.items()
     ]
     logs = get_directory(context.data_dir, owner_id).list_logs(before_ms)
-    return HolderListing(logs, members, HOLDER_VERSION, takes_backups=not context.is_tenant)
+    owner = membership.identities[owner_id]
+    key_changes = dict.fromkeys(statement.signed.to_bytes() for statement in (*owner.log, *owner.branches))
+    return HolderListing(
+        logs,
+        members,
+        HOLDER_VERSION,
+        takes_backups=not context.is_tenant,
+        identity_log=list(key_changes)[:MAX_IDENTITY_STATEMENTS],
+    )
 
 
 def append(context: NodeContext, owner_id: bytes, name: str, offset: int, data: bytes) -> AppendOutcome:

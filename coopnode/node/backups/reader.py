@@ -50,6 +50,7 @@ class BackupBranch:
     sizes: dict[str, int] = field(default_factory=dict)
     """The generations whose changes it includes, with its own, and up to which size."""
     packs: dict[str, int] = field(default_factory=dict)
+    member_id: bytes = b""
     order_count: int = 0
     generations: Sequence[str] = ()
     """Those from which it was built."""
@@ -160,7 +161,7 @@ class BackupReader:
             raise
         except Exception:
             self.note(Message("The end of the backup is unreadable and was left out."))
-        if name in branch.sizes and branch.keys.identity_log and self._inspect(branch):
+        if name in branch.sizes and self._inspect(branch):
             return branch
         shutil.rmtree(branch.data_dir.path)
         return None
@@ -191,8 +192,9 @@ class BackupReader:
             branch.sizes[branch.name] = chain[branch.name]
 
     def _inspect(self, branch: BackupBranch) -> bool:
-        """Set the branch's `order_count`, and return whether this release can use its database."""
+        """Set the branch's `member_id` and `order_count`, and return whether this release can use it."""
         try:
+            branch.member_id = branch.keys.identity.member_id
             with closing(open_database(branch.data_dir.database)) as database:
                 branch.order_count = database.read(lambda tx: tx.orders.count(OrderFilter(OrderSide.SELLER)))
             check_schema(branch.data_dir.database, self.downloader.directory.path / "empty.db")
@@ -201,7 +203,7 @@ class BackupReader:
             return False
         except StorageUnavailableError:
             raise
-        except (StorageError, ValueError):
+        except (StorageError, ProtocolError, ValueError):
             self.note(Message("The end of the backup is unreadable and was left out."))
             return False
         return True

@@ -40,7 +40,7 @@ from coopnode.node.backups.download import LogDownloader
 from coopnode.node.backups.models import BackupInfo
 from coopnode.node.backups.reader import BackupBranch, BackupReader, MissingBlobs
 from coopnode.node.backups.rendezvous import HolderRendezvous
-from coopnode.node.backups.search import OwnerSearch, SheetSearch
+from coopnode.node.backups.search import HolderSearch, SheetSearch
 from coopnode.node.backups.stores import CHAIN_MS, MAX_SEARCHED_MEMBERS, StoreError, rank_holders
 from coopnode.node.recovery.destinations import pause_restored_destinations
 from coopnode.protocol import backups
@@ -280,7 +280,7 @@ class _SheetRestore:
         branches = await self._reader.find_branches()
         if not branches:
             return []
-        member_id = branches[0].keys.identity.member_id
+        member_id = branches[0].member_id
         with closing(open_database(branches[0].data_dir.database)) as database:
             coop_id = database.read(lambda tx: tx.meta.get("coop_id"))
         addresses = _read_addresses(branches[0])
@@ -313,7 +313,7 @@ class _SheetRestore:
                 found, self._reader = branches, reader
         return found
 
-    async def _read_holders(self, search: OwnerSearch, reader: BackupReader) -> list[BackupBranch]:
+    async def _read_holders(self, search: HolderSearch, reader: BackupReader) -> list[BackupBranch]:
         reader.identity = search.identity
         search.add_sources(reader.downloader)
         if reader.downloader.list_names():
@@ -321,6 +321,7 @@ class _SheetRestore:
         branches = await reader.find_branches()
         if branches and not search.answered >= search.awaited.keys():  # The backup itself knows where they were.
             await search.ask_more(_read_addresses(branches[0]))
+            reader.identity = search.identity
             search.add_sources(reader.downloader)
             branches = await reader.find_branches()
         search.report_silent(reader.downloader)
@@ -351,7 +352,7 @@ class _SheetRestore:
         if known is None:  # No member has told us of earlier restores, but the names of the logs do.
             eras = map(backups.get_era, self._reader.downloader.list_names())
             last_era = min(max(eras), last_era + MAX_SKIPPED_ERAS)
-        else:  # The search has shown the holders a key of the next era, and any of them could publish that.
+        else:  # A holder with release 0.3 may have been shown a key of the next era, and could publish that.
             last_era = min(max(last_era, known.current.era + 1), known.current.era + MAX_SKIPPED_ERAS)
         seed = self._seeds[0]
         identity = known or branch.keys.identity
@@ -368,7 +369,7 @@ class _SheetRestore:
 
 def _read_addresses(branch: BackupBranch) -> list[PeerAddressRow]:
     with closing(open_database(branch.data_dir.database)) as database:
-        return database.read(list_holder_addresses, branch.keys.identity.member_id)
+        return database.read(list_holder_addresses, branch.member_id)
 
 
 @contextmanager

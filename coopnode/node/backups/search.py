@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import copy
-import hashlib
 import logging
 import tempfile
 from collections.abc import Iterable, Iterator, Sequence
@@ -19,11 +17,20 @@ from coopnode.common.i18n import Message
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.keystore import MemberKeys
-from coopnode.core.local_coop_state import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership, get_recorded_identity_id
 from coopnode.core.supervision import cancel_tasks
 from coopnode.node.backups.download import LogDownloader, LogSource
 from coopnode.node.backups.rendezvous import ChannelOffer, HolderRendezvous
-from coopnode.node.backups.stores import CHUNK_BYTES, MAX_CANDIDATES, MemberStore, StoredLog, StoreError, rank_members
+from coopnode.node.backups.stores import (
+    CHUNK_BYTES,
+    MAX_CANDIDATES,
+    HolderListing,
+    KeyRefusedError,
+    MemberStore,
+    StoredLog,
+    StoreError,
+    rank_members,
+)
 from coopnode.p2p import join
 from coopnode.p2p.dialer import MAX_BACKOFF_MS
 from coopnode.p2p.peer_client import (
@@ -34,10 +41,15 @@ from coopnode.p2p.peer_client import (
     PeerRequestError,
     TunnelTarget,
 )
-from coopnode.protocol.crypto.identity import MemberIdentity
-from coopnode.protocol.crypto.keys import derive_public_key
+from coopnode.protocol.crypto.identity import (
+    IdentityStatement,
+    MemberIdentity,
+    decode_identity_statement,
+    resolve_identity,
+)
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_ENDPOINTS
+from coopnode.protocol.p2p import tunnel
 from coopnode.storage import open_database
 from coopnode.storage.tables.peers import PeerAddressRow
 
@@ -54,7 +66,7 @@ class HolderSearch:
     """Finds out what the members hold. Only our own keys vouch for what they send.
 
     Args:
-        identity: The owner of the backup.
+        identity: The owner of the backup. The search adds the key changes that the members know.
         before_ms: Unless it is 0, what arrived later is left out.
     """
 
@@ -95,6 +107,12 @@ class HolderSearch:
             if member_id not in self.answered:
                 downloader.report(name, self._failures.get(member_id, "it does not answer"))
 
+    def add_key_changes(self, membership: CoopMembership, statements: Iterable[IdentityStatement]) -> None:
+        """Extend `identity`, since the member who supplied the roster may be behind, or may hide the later keys."""
+        member_id = self.identity.member_id
+        known = (*self.identity.log, *self.identity.branches, *statements)
+        self.identity = resolve_identity(known, member_id, get_recorded_identity_id(membership.roster, member_id))
+
     async def _ask_all(
         self, client: PeerClient, membership: CoopMembership, addresses: Iterable[PeerAddressRow], depth: int
     ) -> None:
@@ -121,13 +139,16 @@ class HolderSearch:
         if holder_id and holder_id != self.identity.member_id:
             self.awaited[holder_id] = name
         try:
-            listing = await store.fetch_listing(self._before_ms)
+            listing = await self._fetch_listing(client, store, holder_id)
         except StoreError as error:
             self._failures[holder_id] = error
             return
         if holder_id and holder_id in self.answered:
             return
         self.answered.add(holder_id)
+        if holder_id:
+            with suppress(ProtocolError):
+                self.add_key_changes(membership, map(decode_identity_statement, listing.identity_log))
         self._listings.append((store, listing.logs, holder_id))
         if depth:
             named = (
@@ -137,21 +158,43 @@ class HolderSearch:
             )
             await self._ask_all(client, membership, named, depth - 1)
 
+    async def _fetch_listing(self, client: PeerClient, store: MemberStore, holder_id: bytes) -> HolderListing:
+        try:
+            return await store.fetch_listing(self._before_ms)
+        except KeyRefusedError:
+            if not (isinstance(client, SheetClient) and client.allow_old_holder(holder_id)):
+                raise
+        return await store.fetch_listing(self._before_ms)
 
-class OwnerSearch(HolderSearch):
-    """A search with nothing but the recovery key *seed*, on behalf of one member who announces that key."""
 
-    def __init__(self, identity: MemberIdentity, seed: bytes, before_ms: int, env: Environment) -> None:
-        super().__init__(identity, before_ms)
+class SheetClient(PeerClient):
+    """Reads the backup of the member *identity* with nothing but the recovery key *seed*."""
+
+    def __init__(self, visitor: NodeContext, own_url: str, identity: MemberIdentity, seed: bytes) -> None:
+        super().__init__(visitor, own_url)
+        self._identity = identity
         self._seed = seed
-        self._env = env
-
-    def create_client(self, visitor: NodeContext, own_url: str) -> PeerClient:
-        """Return a client that proves new keys to the holders. Other searches may share *visitor*."""
-        context = copy.copy(visitor)
         no_keys = MemberKeys(b"", b"", ())
-        context.keys = keystore.recover_keys(no_keys, self.identity, self._env.random_bytes, self._seed, None)
-        return PeerClient(context, own_url)
+        self._temporary_keys = keystore.recover_keys(no_keys, identity, visitor.env.random_bytes, seed, None)
+        self._old_holders: set[bytes] = set()
+
+    def allow_old_holder(self, holder_id: bytes) -> bool:
+        """Speak to a member as release 0.3 expects, and return True, unless that is an avoidable risk.
+
+        It accepts only a key change, with which any holder could shut out a shop that is still running. A holder can
+        pretend to be old, so the co-op's rules decide. See protocol/spec/backups.md section 5.
+        """
+        if not holder_id or self._context.require_roster().rules_version > 1:
+            return False
+        self._old_holders.add(holder_id)
+        return True
+
+    def sign_proof(self, target: TunnelTarget, handshake_hash: bytes) -> bytes:
+        """See `PeerClient`."""
+        if target.listener in self._old_holders:
+            keys = self._temporary_keys
+            return tunnel.sign_dialer_proof(keys.identity, keys.signing_seed, target.coop_id, handshake_hash)
+        return tunnel.sign_recovery_proof(self._identity.member_id, self._seed, target.coop_id, handshake_hash)
 
 
 class SheetSearch:
@@ -170,11 +213,11 @@ class SheetSearch:
         self._scratch = scratch
         self._env = env
         self._resources = resources
-        self._searches: dict[tuple[bytes, bytes], OwnerSearch] = {}
+        self._searches: dict[tuple[bytes, bytes], HolderSearch] = {}
         """By co-op ID and member ID, since anyone can dial us and claim a co-op of their own making."""
         self._mismatch: NodeError | None = None
 
-    async def find_owners(self, source: str, rendezvous: HolderRendezvous | None) -> list[OwnerSearch]:
+    async def find_owners(self, source: str, rendezvous: HolderRendezvous | None) -> list[HolderSearch]:
         """Return a finished search for each member who announces the recovery key. Several mean an impostor.
 
         *source* is an invitation or an address. If it is empty or no member answers there, it is taken to be our own,
@@ -191,7 +234,7 @@ class SheetSearch:
 
     async def ask_known_members(
         self, coop_id: bytes, member_id: bytes, addresses: Sequence[PeerAddressRow], own_url: str
-    ) -> OwnerSearch | None:
+    ) -> HolderSearch | None:
         """Search at the *addresses* from an old database. Return None if nobody there knows this recovery key.
 
         The shop's *own_url* decides which kinds of address may be dialed.
@@ -207,13 +250,13 @@ class SheetSearch:
 
     async def _ask(
         self, visitor: NodeContext, identity: MemberIdentity, addresses: Sequence[PeerAddressRow], own_url: str
-    ) -> OwnerSearch:
-        search = OwnerSearch(identity, self._seed, self._before_ms, self._env)
-        client = await self._resources.enter_async_context(search.create_client(visitor, own_url))
+    ) -> HolderSearch:
+        search = HolderSearch(identity, self._before_ms)
+        client = await self._resources.enter_async_context(SheetClient(visitor, own_url, identity, self._seed))
         await search.ask(client, visitor.require_membership(), addresses)
         return search
 
-    async def _wait_for_holders(self, own_urls: Sequence[str], rendezvous: HolderRendezvous) -> list[OwnerSearch]:
+    async def _wait_for_holders(self, own_urls: Sequence[str], rendezvous: HolderRendezvous) -> list[HolderSearch]:
         """Wait for the whole period. Otherwise an impostor with a false roster could win by dialing first."""
         own_url = own_urls[0] if own_urls else ""
         ports = await self._resources.enter_async_context(rendezvous.listen(own_urls))
@@ -257,18 +300,17 @@ class SheetSearch:
             membership = context.require_membership()
             for identity in identities:
                 search = self._get_search(membership, identity)
-                client = await resources.enter_async_context(search.create_client(context, own_url))
+                client = await resources.enter_async_context(SheetClient(context, own_url, identity, self._seed))
                 rendezvous.report_progress(Message("{name} has connected.", name=_get_name(membership, holder_id)))
                 await search.ask(client, membership, [offer.address])
             await asyncio.Future()
 
-    def _get_search(self, membership: CoopMembership, identity: MemberIdentity) -> OwnerSearch:
+    def _get_search(self, membership: CoopMembership, identity: MemberIdentity) -> HolderSearch:
         key = membership.coop_id, identity.member_id
         if key not in self._searches:
-            self._searches[key] = OwnerSearch(identity, self._seed, self._before_ms, self._env)
+            self._searches[key] = HolderSearch(identity, self._before_ms)
         search = self._searches[key]
-        if identity.current.epoch > search.identity.current.epoch:  # The first to connect may have been behind.
-            search.identity = identity
+        search.add_key_changes(membership, identity.branches)
         for member_id in set(membership.roster.current) - {identity.member_id}:
             search.awaited[member_id] = _get_name(membership, member_id)
         return search
@@ -313,7 +355,7 @@ def _open_visitor(scratch: Path, env: Environment, own_url: str = "") -> Iterato
 def _find_identities(context: NodeContext, recovery_seed: bytes) -> list[MemberIdentity]:
     """Return the members who announce this recovery key. There are several only if one has copied its hash."""
     membership = context.require_membership()
-    key_hash = hashlib.sha256(derive_public_key(recovery_seed)).digest()
+    key_hash = keystore.hash_recovery_key(recovery_seed)
     identities = (membership.identities[member_id] for member_id in membership.roster.current)
     if matches := [identity for identity in identities if identity.current.next_hash == key_hash]:
         return matches

@@ -29,6 +29,7 @@ from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.limits import MAX_IDENTITY_STATEMENTS
 from coopnode.protocol.p2p.backup_messages import MAX_APPEND_BYTES, AppendOutcome, BackupRequest, BackupResponse
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow
@@ -64,6 +65,10 @@ class StoreRefusedError(StoreError):
     """A store has no room or has returned wrong data, so that waiting for it is pointless."""
 
 
+class KeyRefusedError(StoreError):
+    """A holder does not accept our proof of who we are."""
+
+
 class StoredLog(Struct, frozen=True, array_like=True):
     """A log as its store describes it."""
 
@@ -86,6 +91,8 @@ class HolderListing(Struct, frozen=True, array_like=True):
     version: int = 1
     takes_backups: bool = True
     """False for a hosted member."""
+    identity_log: Annotated[list[bytes], msgspec.Meta(max_length=MAX_IDENTITY_STATEMENTS)] = []
+    """The requester's key changes, without which a restore cannot tell who may have signed the logs."""
 
 
 class BackupStore(Protocol):
@@ -301,7 +308,7 @@ def _check_status(status: int) -> None:
     if status == APPEND_STATUSES[AppendOutcome.FULL]:
         raise StoreRefusedError("it has no room for this backup")
     if status == 403:
-        raise StoreError("it does not accept this key")
+        raise KeyRefusedError("it does not accept this key")
     if status == 404:
         raise StoreError("it lacks a backup that it has listed")
     if status != 200:

@@ -12,7 +12,7 @@ from coopnode.common.errors import NodeError
 from coopnode.node.backups import holder
 from coopnode.node.backups.stores import APPEND_STATUSES, CHUNK_BYTES
 from coopnode.node.runtime import NodeRuntime
-from coopnode.p2p.dialer_proof import identify_dialer
+from coopnode.p2p.dialer_proof import identify_dialer, identify_sheet_owner
 from coopnode.p2p.peer_client import BACKUPS_PATH, MSGPACK_CONTENT_TYPE
 from coopnode.p2p.tunnel_transport import HANDSHAKE_HASH_INFO
 from coopnode.protocol.backups import NAME_PATTERN
@@ -28,6 +28,8 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         membership, handshake_hash = context.require_membership(), request.get_extra_info(HANDSHAKE_HASH_INFO, b"")
         proof = request.headers.get(hdrs.AUTHORIZATION, "")
         member_id = identify_dialer(membership, proof, handshake_hash)
+        if member_id is None and request.method == hdrs.METH_GET:
+            member_id = identify_sheet_owner(membership, proof, handshake_hash)
         if member_id is None or not membership.roster.is_member(member_id):
             raise NodeError(
                 "Only members of the co-op may read this.", status=403, code=RejectionReason.NOT_MEMBER.value

@@ -64,7 +64,7 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
     "proofs": ("catalog.md 2.6, 2.7", "Merkle proofs and record bundles", catalog.build_proof_vectors),
     "heads": ("catalog.md 3", "heads and their precedence", catalog.build_head_vectors),
     "channel": ("transport.md 1", "the encrypted channel", channel.build_channel_vectors),
-    "tunnel": ("transport.md 2", "the listener's proof in an HTTP tunnel", tunnel.build_tunnel_vectors),
+    "tunnel": ("transport.md 2", "the proofs in an HTTP tunnel", tunnel.build_tunnel_vectors),
     "backups": ("backups.md 2, 3", "the entries and keys of a backup", backups.build_backup_vectors),
     "dial_back": ("transport.md 3", "dial-back proofs", wire.build_dial_back_vectors),
     "wire_messages": ("gossip.md 3.1", "wire messages", wire.build_wire_message_vectors),

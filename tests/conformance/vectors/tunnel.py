@@ -1,7 +1,8 @@
-"""Vectors for the listener's proof in an HTTP tunnel."""
+"""Vectors for the proofs in an HTTP tunnel."""
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Sequence
 
 from coopnode.protocol.encoding import encode
@@ -14,6 +15,7 @@ from tests.conformance.vectors.builders import (
     make_identity,
     make_key_change,
     make_member_id,
+    make_public_key,
     make_vector,
     sign_object,
     to_hex_list,
@@ -30,7 +32,46 @@ def make_proof(
     return encode([member_id, list(log), sign_object(context, signer, [member_id, channel], coop)[:64]])
 
 
+def make_recovery_proof(
+    signer: str, *, context: str = "tunnel-recovery", coop: bytes = COOP, channel: bytes = HANDSHAKE_HASH
+) -> bytes:
+    """Return a claim that the key named `signer` is Anna's recovery key."""
+    member_id = make_member_id("anna")
+    return encode([member_id, make_public_key(signer), sign_object(context, signer, [member_id, channel], coop)[:64]])
+
+
 def build_tunnel_vectors() -> list[Vector]:
+    return [*_build_listener_vectors(), *_build_recovery_vectors()]
+
+
+def _build_recovery_vectors() -> list[Vector]:
+    first = make_identity("anna")
+    rotated = make_key_change("anna", first, "anna rotation 1")
+    next_hash = hashlib.sha256(make_public_key("anna paper 2")).digest()
+    replaced = make_key_change("anna", first, "anna paper", next=next_hash)
+    valid = make_recovery_proof("anna paper")
+    vectors = []
+
+    def add(name: str, what: str, data: bytes, expect: str = "ok", known: Sequence[bytes] = (first,)) -> None:
+        inputs = {"coop": COOP.hex(), "handshake_hash": HANDSHAKE_HASH.hex(), "log": to_hex_list(known)}
+        vectors.append(make_vector(f"recovery: {name}", what, "recovery_proof", expect, data=data.hex(), **inputs))
+
+    add("current sheet", "the log announces the key", valid)
+    add("after a rotation", "a rotation keeps the recovery key", valid, known=[first, rotated])
+    add("replaced sheet", "only the latest recovery key counts", valid, "bad_signature", [first, replaced])
+    add("unknown member", "the holder knows only another", valid, "unknown_author", [make_identity("bert")])
+    for name, what, data in (
+        ("signing key", "a disk does not hold the recovery key", make_recovery_proof("anna key 0")),
+        ("other channel", "forwarded by a holder", make_recovery_proof("anna paper", channel=bytes(32))),
+        ("other co-op", "the same member elsewhere", make_recovery_proof("anna paper", coop=flip_bit(COOP))),
+        ("other context", "signed as a dialer proof", make_recovery_proof("anna paper", context="tunnel-dialer")),
+    ):
+        add(name, what, data, "bad_signature")
+    add("dialer proof", "it has a log in place of the key", make_proof([first], "anna key 0"), "wrong_shape")
+    return vectors
+
+
+def _build_listener_vectors() -> list[Vector]:
     first = make_identity("anna")
     rotated = make_key_change("anna", first, "anna rotation 1")
     recovered = make_key_change("anna", first, "anna after losing all keys")

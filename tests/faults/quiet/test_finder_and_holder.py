@@ -12,23 +12,31 @@ import pytest
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
+from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.core import fork_report, keystore
+from coopnode.core.consensus.state_proofs import build_roster_proof
 from coopnode.core.context import NodeContext
 from coopnode.node.backups import holder, records, restore, state
 from coopnode.node.backups.records import BackupRecord
 from coopnode.node.backups.replica import BackupReplica
+from coopnode.node.backups.search import SheetClient
 from coopnode.node.backups.stores import HolderListing, LogDirectory, MemberStore, StoreError
 from coopnode.node.doctor.data_directory_checks import run_checks
-from coopnode.p2p import peer_client
+from coopnode.node.rpc_schemas import DismissOtherCopy
+from coopnode.p2p.peer_client import BACKUPS_PATH, BLOCKS_PATH, TunnelTarget
 from coopnode.protocol import backups
 from coopnode.protocol.backups import MAX_NUMBER, LogPosition, format_name
-from coopnode.protocol.crypto.identity import MemberIdentity, resolve_identity
+from coopnode.protocol.crypto.identity import IdentityStatement, resolve_identity
+from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.p2p import tunnel
+from coopnode.sales.cart import checkout
 from coopnode.sales.orders.rpc_schemas import CreateOrder, CustomerDetails
 from coopnode.sales.schemas import OrderItemInput
 from coopnode.storage import Transaction
 from coopnode.storage.change_log import ChangeLog, RowChange
 from coopnode.storage.engines import open_read_only
+from coopnode.storage.tables.peers import PeerAddressRow
+from coopnode.web.api import chain_and_joining, peer_backups
 from tests.unit.cli.runner import NodeCli
 from tests.unit.node import test_continuous_backup
 from tests.unit.node.test_continuous_backup import SHEET, BackedUpShop, configure
@@ -122,6 +130,16 @@ async def test_thiefs_branch_raises_an_alarm_and_hides_no_sale(
     assert (shop.get_restored_note(), shop.list_restored_orders()) == (b"own account", {first, later})
 
 
+async def test_dismissed_thief_raises_no_second_alarm(shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch) -> None:
+    await shop.save(b"old")
+    await write_branch_as_thief(shop, monkeypatch, "none")
+    await shop.rotate_key(SHEET)
+    await shop.anna.node.write(partial(fork_report.record_other_copy, is_shut_out=True))
+    await shop.anna.node.execute(DismissOtherCopy())
+    await shop.save(b"new")
+    assert not shop.anna.context.database.read(fork_report.load_report).has_other_copy
+
+
 def forge_generation(shop: BackedUpShop, store: Path, name: str, *extra: BackupRecord, **claims: Any) -> None:
     """Write a snapshot of the "old disk" into *store*, signed with that disk's key."""
     disk = DataDirectory(shop.cluster.path / "old disk")
@@ -187,24 +205,80 @@ async def test_thiefs_generations_cannot_keep_the_owner_from_their_own(shop: Bac
     assert (shop.get_restored_note(), bystander.exists()) == (b"new", True)
 
 
-async def test_key_shown_to_the_holders_cannot_override_the_restored_one(
+def pose_as_old_holders(monkeypatch: pytest.MonkeyPatch) -> list[IdentityStatement]:
+    """Make all holders refuse the recovery proof. Return the list of the key changes that they are then shown."""
+    shown: list[IdentityStatement] = []
+    decode = tunnel.decode_listener_proof
+
+    def record(data: bytes) -> tunnel.ListenerProof:
+        proof = decode(data)
+        shown.extend(proof.log)
+        return proof
+
+    monkeypatch.setattr(tunnel, "decode_listener_proof", record)
+    monkeypatch.setattr(peer_backups, "identify_sheet_owner", lambda *_: None)
+    return shown
+
+
+async def test_trial_restore_gives_no_holder_a_way_to_shut_the_shop_out(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await shop.save(b"kept")
+    shown = pose_as_old_holders(monkeypatch)
+    with pytest.raises(NodeError, match="does not accept this key"):
+        await shop.restore()
+    await shop.save(b"still running")
+    assert {statement.era for statement in shown} == {0}
+
+
+async def test_key_shown_to_holders_with_release_0_3_cannot_override_the_restored_one(
     shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await shop.save(b"kept")
     await shop.cluster.stop("anna")
-    shown: list[MemberIdentity] = []
-    sign = tunnel.sign_dialer_proof
-
-    def record_proof(dialer: MemberIdentity, *arguments: bytes) -> bytes:
-        shown.append(dialer)
-        return sign(dialer, *arguments)
-
-    monkeypatch.setattr(peer_client, "sign_dialer_proof", record_proof)
+    shown = pose_as_old_holders(monkeypatch)
+    monkeypatch.setattr(CoopState, "rules_version", property(lambda _: 1))
     await shop.restore()
     restored = keystore.load_keys(shop.target.keys, None).identity
-    published = [statement for dialer in shown if dialer.member_id == restored.member_id for statement in dialer.log]
-    assert max(statement.era for statement in published) == 1
-    assert resolve_identity([*published, *restored.log], restored.member_id, None).current == restored.current
+    assert (shop.get_restored_note(), max(statement.era for statement in shown)) == (b"kept", 1)
+    assert resolve_identity([*shown, *restored.log], restored.member_id, None).current == restored.current
+
+
+@pytest.mark.parametrize("path", [BACKUPS_PATH, f"{BACKUPS_PATH}/{format_name(0, MAX_NUMBER, b'name')}?offset=0"])
+async def test_recovery_proof_only_reads(shop: BackedUpShop, path: str) -> None:
+    context, bert = shop.anna.context, shop.cluster["bert"]
+    address = PeerAddressRow(bert.node.url, None, "invitation", 0)
+    target = TunnelTarget(address, context.require_membership().coop_id, bert.context.member_id)
+    async with SheetClient(context, bert.node.url, context.keys.identity, keystore.parse_recovery_key(SHEET)) as client:
+        request = partial(client.request, target, max_bytes=10_000, timeout_s=20)
+        responses = [
+            await request(f"{BACKUPS_PATH}?before=0"),
+            await request(path, b"\x90"),
+            await request(BLOCKS_PATH),
+        ]
+    assert [response.status for response in responses] == [200, 403, 403]
+
+
+async def test_member_with_an_old_roster_cannot_make_newer_backups_look_forged(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    bert = shop.cluster["bert"].context
+    old_roster = bert.database.read(build_roster_proof, bert.require_membership())
+    await shop.save(b"old key")
+    await shop.rotate_key(None)
+    await shop.save(b"new key")
+    monkeypatch.setattr(chain_and_joining, "build_roster_proof", lambda *_: old_roster)
+    assert ((await shop.restore()).problems, shop.get_restored_note()) == ([], b"new key")
+
+
+async def test_old_disk_cannot_derive_the_link_to_a_later_order(shop: BackedUpShop) -> None:
+    await shop.sell()
+    request = CreateOrder([OrderItemInput(sku="flour", quantity=1)], idempotency_key="till 17")
+    order = await shop.anna.node.execute(request)
+    assert (await shop.anna.node.execute(request)).id == order.id
+    derived = keystore.derive_secret(shop.anna.context.keys, "staff order till 17")[:32]
+    with pytest.raises(NotFoundError):
+        await shop.anna.node.read(checkout.list_checkout_orders, derived)
 
 
 async def test_thief_who_appends_to_the_owners_log_is_noticed_at_once(shop: BackedUpShop) -> None:

@@ -11,10 +11,11 @@ from coopnode.protocol.p2p.tunnel import (
     decode_listener_proof,
     sign_dialer_proof,
     sign_listener_proof,
+    sign_recovery_proof,
     verify_listener_proof,
 )
 from tests.conformance.vectors.builders import COOP, make_identity, make_seed
-from tests.conformance.vectors.tunnel import HANDSHAKE_HASH, make_proof
+from tests.conformance.vectors.tunnel import HANDSHAKE_HASH, make_proof, make_recovery_proof
 
 FIRST_STATEMENT = make_identity("anna")
 ANNA = resolve_identity([decode_identity_statement(FIRST_STATEMENT)])
@@ -23,6 +24,11 @@ PROOF = sign_listener_proof(ANNA, make_seed("anna key 0"), COOP, HANDSHAKE_HASH)
 
 def test_proof_has_the_bytes_of_the_test_vector() -> None:
     assert make_proof([FIRST_STATEMENT], "anna key 0") == PROOF
+
+
+def test_recovery_proof_has_the_bytes_of_the_test_vector() -> None:
+    proof = sign_recovery_proof(ANNA.member_id, make_seed("anna paper"), COOP, HANDSHAKE_HASH)
+    assert proof == make_recovery_proof("anna paper")
 
 
 def test_proof_is_valid_only_in_its_own_channel() -> None:
