@@ -144,6 +144,8 @@ def _set_user(tx: Transaction, context: NodeContext, request: rpc_schemas.SetUse
     tx.users.update(changed)
     if changed.is_disabled:
         tx.sessions.delete_for_user(user.user_id)
+    if changed.is_disabled or changed.role != Role.OWNER:
+        _revoke_issued_links(tx, user)
     if changed.is_disabled or not changed.can_vote:
         _revoke_known_invitations(tx, context, user)
     return build_user_view(tx, changed)
@@ -155,8 +157,15 @@ def _remove_user(tx: Transaction, context: NodeContext, request: rpc_schemas.Rem
     view = build_user_view(tx, user)
     tx.sessions.delete_for_user(user.user_id)
     tx.users.delete(user.user_id)
+    _revoke_issued_links(tx, user)
     _revoke_known_invitations(tx, context, user)
     return view
+
+
+def _revoke_issued_links(tx: Transaction, user: UserRow) -> None:
+    """Revoke all unused login links if *user* could have made one for another account, and kept it."""
+    if user.role == Role.OWNER and not user.is_disabled:
+        tx.sessions.delete_login_links()
 
 
 def _revoke_known_invitations(tx: Transaction, context: NodeContext, user: UserRow) -> None:
@@ -168,12 +177,14 @@ def _revoke_known_invitations(tx: Transaction, context: NodeContext, user: UserR
             log.warning("The invitations that %s could read were not revoked: %s", user.username, error)
 
 
-def _reset_user(tx: Transaction, _context: NodeContext, request: rpc_schemas.ResetUser) -> rpc_schemas.UserView:
+def _reset_user(tx: Transaction, context: NodeContext, request: rpc_schemas.ResetUser) -> rpc_schemas.UserView:
     user = replace(require_user(tx, request.username), password_hash="", totp_secret=b"", recovery_codes="")
     tx.users.update(user)
     for passkey in tx.users.list_passkeys(user.user_id):
         tx.users.delete_passkey(user.user_id, passkey.credential_id)
     tx.sessions.delete_for_user(user.user_id)
+    _revoke_issued_links(tx, user)
+    _revoke_known_invitations(tx, context, user)
     return build_user_view(tx, user)
 
 

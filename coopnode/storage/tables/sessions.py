@@ -52,6 +52,10 @@ class SessionTable(Table):
     def delete_all(self) -> None:
         """Delete all sessions and login links."""
         self._execute("DELETE FROM sessions")
+        self.delete_login_links()
+
+    def delete_login_links(self) -> None:
+        """Delete all login links."""
         self._execute("DELETE FROM login_links")
 
     def delete_expired(self, created_before_ms: int, seen_before_ms: int, now_ms: int) -> None:

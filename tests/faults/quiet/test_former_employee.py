@@ -21,7 +21,7 @@ from aiohttp import web
 from click.testing import Result
 
 from coopnode.accounts import passwords
-from coopnode.accounts.rpc_schemas import AddUser, RemoveUser, SetUser
+from coopnode.accounts.rpc_schemas import AddUser, RemoveUser, ResetUser, SetUser
 from coopnode.common import config
 from coopnode.common.errors import NodeError
 from coopnode.common.permissions import Role
@@ -258,8 +258,8 @@ async def test_buyer_reaches_only_what_the_owner_confirms(scene: Scene, recover:
 
 @pytest.mark.parametrize(
     "dismissal",
-    [RemoveUser("ben"), SetUser("ben", is_disabled=True), SetUser("ben", can_vote=False)],
-    ids=["removed", "disabled", "no_vote"],
+    [RemoveUser("ben"), SetUser("ben", is_disabled=True), SetUser("ben", can_vote=False), ResetUser("ben")],
+    ids=["removed", "disabled", "no_vote", "reset"],
 )
 async def test_invitation_that_he_could_read_gives_him_no_vote(scene: Scene, dismissal: RpcRequest[Any]) -> None:
     await scene.execute(AddUser("ben", Role.MANAGER, can_vote=True))
@@ -273,6 +273,24 @@ async def test_invitation_that_he_could_read_gives_him_no_vote(scene: Scene, dis
     bens_node = await scene.cluster.start("ben")
     with pytest.raises(NodeError, match="revoked"):
         await join_coop(bens_node.context, code)
+
+
+@pytest.mark.parametrize(
+    "dismissal",
+    [RemoveUser("ben"), SetUser("ben", is_disabled=True), SetUser("ben", role=Role.MANAGER), ResetUser("ben")],
+    ids=["removed", "disabled", "demoted", "reset"],
+)
+async def test_link_that_he_made_for_another_owner_ends_with_him(scene: Scene, dismissal: RpcRequest[Any]) -> None:
+    def count_links(tx: Transaction) -> int:
+        return len(tx.connection.execute("SELECT * FROM login_links").fetchall())
+
+    await scene.create_link()
+    await scene.add_user("ben")
+    await scene.execute(AddUser("intern", Role.MANAGER))
+    await scene.execute(RemoveUser("intern"))
+    assert await scene.anna.node.read(count_links) == 1
+    await scene.execute(dismissal)
+    assert await scene.anna.node.read(count_links) == 0
 
 
 async def test_honest_owner_answers_one_question(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
