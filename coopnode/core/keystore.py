@@ -105,15 +105,15 @@ def rotate_keys(
     recovery_seed: bytes | None = None,
     next_seed: bytes | None = None,
 ) -> MemberKeys:
-    """Return the member's keys with a new signing key, valid from *epoch* (the major version number) onward.
+    """Return the member's keys with new signing and rotation keys, valid from *epoch* (the major version number).
 
-    The change is signed with the rotation key. If *recovery_seed* is given, it signs instead, and the rotation key is
-    replaced too. With *next_seed*, so are the recovery key and every secret that `derive_secret` returns.
+    The change is signed with the rotation key. If *recovery_seed* is given, it signs instead. With *next_seed*, the
+    recovery key and every secret that `derive_secret` returns are replaced too.
     """
     last = current.identity.current
     new_signing = random_bytes(32)
     signer_seed = current.rotation_seed if recovery_seed is None else recovery_seed
-    rotation_seed = current.rotation_seed if recovery_seed is None else random_bytes(32)
+    rotation_seed = random_bytes(32)  # or an old disk could replace the new key in turn
     body = identity.encode_identity_body(
         seq=last.seq + 1,
         prev=last.statement_id,

@@ -55,8 +55,9 @@ def key() -> None:
 def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None) -> None:
     """Switch to a new signing key.
 
-    If this node's keys were stolen, use --recovery to replace the rotation key as well. A recovery key works only once,
-    so you get a new one. The command then succeeds only once another member has accepted the new key.
+    If this node's keys were stolen, use --recovery, which overrides whatever the thief has done with them. A recovery
+    key works only once, so you get a new one. The command then succeeds only once another member has accepted the new
+    key.
     """
     replacement = replace_key(state, recovery=recovery, sheet=sheet)
     if replacement.has_failed:

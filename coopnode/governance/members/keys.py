@@ -24,7 +24,7 @@ _WORKING_STATES = ("valid", "unconfirmed")
 
 
 def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.RotateKey) -> rpc_schemas.RotatedKey:
-    """Rotate the signing key. With the recovery key, also replace the rotation and recovery keys."""
+    """Replace the signing and rotation keys. With the recovery key, also replace that."""
     seed = None if request.recovery_key is None else keystore.parse_recovery_key(request.recovery_key)
     next_seed = None if seed is None else context.env.random_bytes(32)
     passphrase = _check_passphrase(context, request.passphrase)
