@@ -122,7 +122,9 @@ class BackupReplica:
         while self.is_chosen and (log := self._find_missing_log(self._writer.plan)):
             name, size = log
             offset = self._sizes.get(name, 0)
-            data = await self._read_local(name, offset, min(CHUNK_BYTES, size - offset))
+            data = b""
+            with suppress(FileNotFoundError):
+                data = await self._read_local(name, offset, min(CHUNK_BYTES, size - offset))
             if not data:
                 self._writer.discard(name, is_urgent=True)
                 raise StoreError("this node has lost its own copy of the backup, and begins a new one")
@@ -133,10 +135,8 @@ class BackupReplica:
 
     async def _read_local(self, name: str, offset: int, size: int) -> bytes:
         read = partial(self._writer.directory.read, name, offset, size)
-        with suppress(FileNotFoundError):
-            # A small part is in the page cache or costs one seek, which is less than a change of threads.
-            return read() if size <= MAX_APPEND_BYTES else await asyncio.to_thread(read)
-        return b""
+        # A small part is in the page cache or costs one seek, which is less than a change of threads.
+        return read() if size <= MAX_APPEND_BYTES else await asyncio.to_thread(read)
 
     def _find_missing_log(self, plan: BackupPlan) -> tuple[str, int] | None:
         """Return the name and full size of the log to send next, and note how far the store has caught up."""
@@ -205,16 +205,19 @@ class BackupReplica:
         """Compare samples of the logs that may have changed, and of one other. Raises StoreError."""
         sampled = self._env.random_int(0, max(len(logs) - 1, 0))
         for index, stored in enumerate(logs):
-            size = needed[stored.name]
-            is_open = self._writer.is_open(stored.name)
-            if stored.size > size and is_open:
-                await self._reject_copy(stored)
-            # Another copy of this shop has gone on here, and may have erased what it added.
-            if stored.size > size and await self._has_entry(stored, size):
-                self._writer.discard(stored.name, is_urgent=False)
-            is_checked = is_open or stored.size < size or index == sampled
-            if is_checked and not await self._spot_check(stored.name, min(stored.size, size)):
-                await self._reject_copy(stored)
+            with suppress(FileNotFoundError):  # A new chain has replaced it while the store was answering.
+                await self._check_copy(stored, needed[stored.name], is_sampled=index == sampled)
+
+    async def _check_copy(self, stored: StoredLog, size: int, *, is_sampled: bool) -> None:
+        is_open = self._writer.is_open(stored.name)
+        if stored.size > size and is_open:
+            await self._reject_copy(stored)
+        # Another copy of this shop has gone on here, and may have erased what it added.
+        if stored.size > size and await self._has_entry(stored, size):
+            self._writer.discard(stored.name, is_urgent=False)
+        is_checked = is_open or stored.size < size or is_sampled
+        if is_checked and not await self._spot_check(stored.name, min(stored.size, size)):
+            await self._reject_copy(stored)
 
     async def _spot_check(self, name: str, size: int) -> bool:
         length = min(SPOT_CHECK_BYTES, size)
