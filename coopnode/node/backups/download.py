@@ -85,10 +85,6 @@ class LogDownloader:
         """Return the logs that any store claims to have."""
         return {name for source in self.sources for name in source.logs}
 
-    def get_updated_ms(self, name: str) -> int:
-        """Return when a store last received a part of a log, or 0."""
-        return max((source.logs[name].updated_ms for source in self.sources if name in source.logs), default=0)
-
     async def has_entry(self, name: str, offset: int) -> bool:
         """Return whether a store can show an entry at *offset*."""
         return bool(await self._fetch(name, offset, lambda _: None, MAX_WASTED_MS))

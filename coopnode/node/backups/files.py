@@ -85,11 +85,15 @@ def write_single_copy(
             snapshot.create_snapshot(tx, database)
             tx = resources.enter_context(open_read_only(database))
         changes = ChangeLog(tx.connection)
+        saved = state.load_state(tx)
+        commit = CommitRecord(
+            info.created_at_ms, 0, changes.get_counters(), saved.known_sizes, continued_proofs=saved.proofs
+        )
         contents = chain[BackupRecord](
             [records.build_snapshot_record(changes, keys, is_single_copy=True)],
             changes.iter_rows(keys.identity.member_id),
             records.iter_file_records([*records.list_settings(data_dir), *records.list_images(data_dir)]),
-            [CommitRecord(info.created_at_ms, 0, changes.get_counters(), state.load_state(tx).known_sizes)],
+            [commit],
         )
         with records.open_log(directory.path, backups.LogPosition(name), keys, data_dir, env) as log:
             log.write_commit(contents)

@@ -105,7 +105,9 @@ async def _rebuild_branch(context: NodeContext, request: MergeOtherCopy) -> list
             branches = await reader.find_branches()
         else:
             await resources.enter_async_context(own_backup.connect_stores(reader, context))
-            branches = await reader.find_branches(context.database.read(state.load_state).known_sizes)
+            # A branch that was dismissed can still be asked for by name.
+            known_sizes = {} if request.branch else context.database.read(state.load_state).known_sizes
+            branches = await reader.find_branches(known_sizes)
         if not branches:
             raise NodeError(
                 "No backup of another copy was found, and nothing was changed. {problems} Check the recovery key, or "
@@ -195,8 +197,9 @@ def _merge_catalog(tx: Transaction, context: NodeContext, source: Transaction, h
 
 def _update_report(tx: Transaction, context: NodeContext, source: Transaction) -> None:
     """Stop reporting another copy if *source* is that copy, rather than an old backup."""
-    sizes = state.load_state(source).known_sizes
-    state.account_for_generations(tx, sizes)  # a holder may not have shown them yet
+    saved = state.load_state(source)
+    sizes = saved.known_sizes
+    state.account_for_generations(tx, sizes, saved.proofs)  # a holder may not have shown them yet
     # The continuous backup is some seconds behind the catalog.
     covered_ms = max((head.version.rev // 1_000 + MINUTE_MS for head in _list_heads(source, context)), default=0)
     with fork_report.edit_report(tx) as report:
@@ -207,7 +210,7 @@ def _update_report(tx: Transaction, context: NodeContext, source: Transaction) -
 
 def dismiss_other_copy(tx: Transaction, context: NodeContext, request: DismissOtherCopy) -> None:
     """Stop reporting another copy and its conflicts, and let the holders delete its branch of the backup."""
-    state.account_for_generations(tx, fork_report.load_report(tx).newer_backups)
+    state.account_for_generations(tx, fork_report.load_report(tx).newer_backups, {})
     fork_report.clear_report(tx)
 
 

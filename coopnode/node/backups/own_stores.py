@@ -142,9 +142,7 @@ class S3Store:
             while sizes.get(end):  # up to a missing object, which is then sent again
                 end += sizes[end]
             retired_ms = self._retired_ms.get(name, 0)
-            logs.append(
-                StoredLog(name, end, min(times_ms[name]), retired_ms=retired_ms, updated_ms=max(times_ms[name]))
-            )
+            logs.append(StoredLog(name, end, min(times_ms[name]), retired_ms=retired_ms))
         return logs
 
     def _delete(self, prefix: str) -> None:

@@ -7,7 +7,7 @@ import tempfile
 import zlib
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
@@ -15,7 +15,7 @@ from typing import NamedTuple
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message
 from coopnode.core.keystore import MemberKeys
-from coopnode.node.backups import records
+from coopnode.node.backups import commit_proofs, records
 from coopnode.node.backups.download import LogDownloader
 from coopnode.node.backups.records import BackupRecord, CommitRecord, FileRecord, GenerationRecord, SnapshotRecord
 from coopnode.node.backups.state import get_included_size
@@ -49,6 +49,8 @@ class BackupBranch:
     """The time of that commit."""
     sizes: dict[str, int] = field(default_factory=dict)
     """The generations whose changes it includes, with its own, and up to which size."""
+    proofs: dict[str, bytes] = field(default_factory=dict)
+    """What it has to show for those claims; see `commit_proofs`."""
     packs: dict[str, int] = field(default_factory=dict)
     member_id: bytes = b""
     order_count: int = 0
@@ -92,6 +94,8 @@ class BackupReader:
         """The owner's keys as the other members know them, if one has answered."""
         self._seeds = seeds
         self._branches: dict[str, BackupBranch] = {}
+        self._last_proofs: dict[tuple[str, int], bytes] = {}
+        """By the name of a generation and its downloaded size."""
 
     async def find_branches(self, known_sizes: Mapping[str, int] | None = None) -> list[BackupBranch]:
         """Rebuild the generations that no other continues, and return them newest first. Raises OSError.
@@ -101,7 +105,7 @@ class BackupReader:
         names = [name for name in sorted(self.downloader.list_names(), reverse=True) if not backups.is_pack(name)]
         for name in [name for name in names if f"-{name}".endswith(self._suffix)] or names:
             covered = [get_included_size(known_sizes or {}, name)]
-            covered += (self._get_covered_size(branch, name) for branch in self._branches.values())
+            covered += [await self._check_claim(branch, name) for branch in self._branches.values()]
             if await self.downloader.has_entry(name, max(covered)) and (branch := await self._rebuild(name)):
                 self._branches[name] = branch
         branches = [branch for branch in self._branches.values() if not self._is_outdated_copy(branch)]
@@ -118,25 +122,43 @@ class BackupReader:
     def _has_known_signers(self, name: str) -> bool:
         return self.identity is None or self.downloader.signers[name] <= get_signers(self.identity, name)
 
-    def _get_covered_size(self, branch: BackupBranch, name: str) -> int:
+    async def _check_claim(self, branch: BackupBranch, name: str) -> int:
+        """Return how much of a generation a branch includes, or 0 if the stores have a commit that it cannot prove."""
+        size = self._get_claimed_size(branch, name)
+        if not size or _is_believed(branch, name):
+            return size
+        proof = branch.proofs.get(name)
+        return size if proof and commit_proofs.implies(proof, await self._fetch_last_proof(name)) else 0
+
+    def _get_claimed_size(self, branch: BackupBranch, name: str) -> int:
         if not self.is_authentic(branch) and self.identity is not None and get_signers(self.identity, name):
             return 0
-        # A generation cannot include what arrived after its own end, whatever a thief has made it say.
-        updated_ms = self.downloader.get_updated_ms(branch.name)
-        size = get_included_size(branch.sizes, name)
-        claimed = (source.logs[name].size for source in self.downloader.sources if name in source.logs)
-        is_doubtful = size > max(claimed, default=0) and 0 < updated_ms < self.downloader.get_updated_ms(name)
-        return 0 if is_doubtful and not backups.is_old_generation(name) else size
+        return get_included_size(branch.sizes, name)
+
+    async def _fetch_last_proof(self, name: str) -> bytes:
+        """Return the proof of a generation's last readable commit, or nothing."""
+        size = await self.downloader.download(name)
+        if (name, size) not in self._last_proofs:
+            proof = b""
+            with suppress(ProtocolError, ValueError, RecursionError, zlib.error):
+                for record, _ in self._iter_records(name, size):
+                    if isinstance(record, CommitRecord):
+                        proof = record.proof
+            self._last_proofs[name, size] = proof
+        return self._last_proofs[name, size]
 
     def _is_continued(self, branch: BackupBranch, other: BackupBranch) -> bool:
-        return other is not branch and self._get_covered_size(other, branch.name) >= branch.sizes[branch.name]
+        is_claimed = self._get_claimed_size(other, branch.name) >= branch.sizes[branch.name]
+        return other is not branch and is_claimed and _has_proof(other, branch, branch.name)
 
     def _is_outdated_copy(self, branch: BackupBranch) -> bool:
         """Return whether a branch is a backup file, and the shop that made it has backed up more since."""
+        latest = max(branch.proofs.keys() - {branch.name}, default=branch.name)
 
         def descends(other: BackupBranch) -> bool:
             names = (name for name in branch.sizes if name >= min(other.sizes) and name != branch.name)
-            return all(other.sizes.get(name, 0) >= branch.sizes[name] for name in names)
+            is_claimed = all(other.sizes.get(name, 0) >= branch.sizes[name] for name in names)
+            return is_claimed and _has_proof(other, branch, latest)
 
         later = (other for other in self._branches.values() if other.time_ms > branch.time_ms)
         return branch.is_single_copy and any(map(descends, later))
@@ -185,6 +207,8 @@ class BackupReader:
                     era = backups.get_era(name)  # A revoked key cannot speak for what came after it.
                     branch.sizes |= {old: at for old, at in record.continues.items() if backups.get_era(old) <= era}
                     branch.sizes[name] = end
+                    if name == branch.name:  # Anyone can name another generation as their base.
+                        branch.proofs |= record.continued_proofs | {name: record.proof}
                     branch.packs |= record.packs
         if not self.before_ms and branch.name not in branch.sizes:
             self.empty_sizes[branch.name] = chain[branch.name]
@@ -210,6 +234,11 @@ class BackupReader:
 
     async def complete(self, branch: BackupBranch) -> MissingBlobs | None:
         """Add a branch's images and documents, and return what is missing. Raises OSError or StorageError."""
+        # What it only claims to include stays reported as another branch, so that the holders keep it.
+        for name in (branch.sizes.keys() & self.downloader.list_names()) - {branch.name}:
+            if not await self._check_claim(branch, name):
+                del branch.sizes[name]
+                branch.proofs.pop(name, None)
         has_all_packs = True
         with open_for_replay(branch.data_dir.database) as changes:
             references = changes.list_references()
@@ -244,6 +273,18 @@ class BackupReader:
         """Add to what the operator should know."""
         if problem not in self.downloader.problems:
             self.downloader.problems.append(problem)
+
+
+def _is_believed(branch: BackupBranch, name: str) -> bool:
+    """Return whether a branch needs no proof for a generation. Only the sheet begins an era, and 0.3 had no proofs."""
+    is_later_era = backups.get_era(name) < backups.get_era(branch.name)
+    return name == branch.name or is_later_era or backups.is_old_generation(name)
+
+
+def _has_proof(branch: BackupBranch, earlier: BackupBranch, name: str) -> bool:
+    """Return whether *branch* has had as much of a generation as *earlier*."""
+    proof = branch.proofs.get(name, b"")
+    return _is_believed(branch, name) or commit_proofs.implies(proof, earlier.proofs.get(name, b""))
 
 
 def _get_suffix(name: str) -> str:

@@ -23,6 +23,7 @@ from msgspec.structs import replace
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.keystore import MemberKeys
+from coopnode.node.backups import commit_proofs
 from coopnode.node.backups.stores import LogName
 from coopnode.protocol import backups
 from coopnode.protocol.backups import BackupEntry, EntryKey, LogPosition
@@ -74,6 +75,10 @@ class CommitRecord(Struct, frozen=True, array_like=True, tag="commit"):
     """The other generations whose changes it includes, and up to which size. Only what earlier commits do not say."""
     packs: dict[LogName, int] = {}
     """Likewise, the packs that hold its images and documents."""
+    proof: bytes = b""
+    """Its own proof; see `commit_proofs`."""
+    continued_proofs: dict[LogName, bytes] = {}
+    """For those in `continues`, the proof of the last commit that it includes. A dismissed branch has none."""
 
 
 BackupRecord = GenerationRecord | SnapshotRecord | FileRecord | RowChange | CommitRecord
@@ -171,6 +176,7 @@ def iter_records(entries: Iterable[BackupEntry], seeds: Sequence[bytes]) -> Iter
     key = EntryKey(bytes(32))
     decompressor = zlib.decompressobj()
     unpacker = msgpack.Unpacker(max_buffer_size=2**30)
+    proof = b""
     for entry in entries:
         key = _unwrap_with_any(entry, seeds) if entry.wrapped_key else key.derive_next()
         unpacker.feed(decompressor.decompress(backups.decrypt_entry(entry, key)))
@@ -178,7 +184,12 @@ def iter_records(entries: Iterable[BackupEntry], seeds: Sequence[bytes]) -> Iter
             decompressor = zlib.decompressobj()
         end = entry.next_position.offset
         for value in unpacker:
-            yield msgspec.convert(value, BackupRecord), end
+            record = msgspec.convert(value, BackupRecord)
+            if isinstance(record, CommitRecord):
+                if proof and not commit_proofs.is_next(record.proof, proof):
+                    raise ValueError("another copy of the shop has appended this commit")
+                proof = record.proof
+            yield record, end
 
 
 def _unwrap_with_any(entry: BackupEntry, seeds: Sequence[bytes]) -> EntryKey:

@@ -218,7 +218,7 @@ def account_for_branch(
         with fork_report.edit_report(tx) as report:
             report.newer_backups = report.newer_backups | {branch.name: sizes.pop(branch.name)}
             report.missing_documents = [*report.missing_documents, *(key.hex() for key in missing.message_ids)]
-    state.account_for_generations(tx, sizes)
+    state.account_for_generations(tx, sizes, branch.proofs)
 
 
 def format_problems(problems: Iterable[Message]) -> str:

@@ -1,4 +1,4 @@
-"""What the database knows about its continuous backup. None of it is secret."""
+"""What the database knows about its continuous backup. None of it opens any part of the backup."""
 
 from __future__ import annotations
 
@@ -40,6 +40,8 @@ class BackupState(Struct, frozen=True):
     known_sizes: dict[str, int] = {}
     """How much of each generation this database includes, or has given up. Anything more is another branch."""
     chain: BackupChain | None = None
+    proofs: dict[str, bytes] = {}
+    """For each generation, the proof of the last commit that this database includes; see `commit_proofs`."""
 
 
 def load_state(tx: Transaction) -> BackupState:
@@ -48,14 +50,16 @@ def load_state(tx: Transaction) -> BackupState:
     return BackupState() if data is None else msgspec.msgpack.decode(data, type=BackupState)
 
 
-def save_chain(tx: Transaction, chain: BackupChain | None, sizes: Mapping[str, int]) -> None:
+def save_chain(
+    tx: Transaction, chain: BackupChain | None, sizes: Mapping[str, int], proofs: Mapping[str, bytes]
+) -> None:
     """Store the chain that is being extended, and account for generations up to *sizes*."""
-    _save(tx, replace(load_state(tx), chain=chain), sizes)
+    _save(tx, replace(load_state(tx), chain=chain), sizes, proofs)
 
 
-def account_for_generations(tx: Transaction, sizes: Mapping[str, int]) -> None:
-    """Record that the database includes these generations up to *sizes*, or that their owner does without them."""
-    _save(tx, load_state(tx), sizes)
+def account_for_generations(tx: Transaction, sizes: Mapping[str, int], proofs: Mapping[str, bytes]) -> None:
+    """Record that the database includes these generations up to *sizes* or, without *proofs*, does without them."""
+    _save(tx, load_state(tx), sizes, proofs)
 
 
 def get_included_size(sizes: Mapping[str, int], name: str) -> int:
@@ -70,9 +74,11 @@ def is_forgotten(known_sizes: Mapping[str, int], name: str) -> bool:
     return len(known_sizes) >= MAX_KNOWN_GENERATIONS and name < min(known_sizes)
 
 
-def _save(tx: Transaction, state: BackupState, sizes: Mapping[str, int]) -> None:
+def _save(tx: Transaction, state: BackupState, sizes: Mapping[str, int], proofs: Mapping[str, bytes]) -> None:
     grown = {name: size for name, size in sizes.items() if size > state.known_sizes.get(name, 0)}
     known_sizes = dict(sorted((state.known_sizes | grown).items())[-MAX_KNOWN_GENERATIONS:])
     for name, size in ({} if state.chain is None else state.chain.generations).items():
         known_sizes.setdefault(name, size)  # however many greater names were dismissed
-    tx.meta.set(LOCAL_META_KEY, msgspec.msgpack.encode(replace(state, known_sizes=known_sizes)))
+    latest = {name: max(state.proofs.get(name, b""), proofs.get(name, b"")) for name in known_sizes}
+    state = replace(state, known_sizes=known_sizes, proofs={name: proof for name, proof in latest.items() if proof})
+    tx.meta.set(LOCAL_META_KEY, msgspec.msgpack.encode(state))

@@ -10,7 +10,7 @@ import struct
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
-from itertools import islice
+from itertools import chain, islice
 from pathlib import Path
 from typing import Annotated, Protocol
 
@@ -28,7 +28,7 @@ from coopnode.protocol.backups import LENGTH_BYTES, MAX_ENTRY_BYTES, NAME_PATTER
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.state import ASSOCIATE, CoopState
 from coopnode.protocol.limits import MAX_IDENTITY_STATEMENTS
 from coopnode.protocol.p2p.backup_messages import MAX_APPEND_BYTES, AppendOutcome, BackupRequest, BackupResponse
 from coopnode.storage import Transaction
@@ -79,8 +79,6 @@ class StoredLog(Struct, frozen=True, array_like=True):
     """Only release 0.3 reads this."""
     retired_ms: int = 0
     """When the retention period began; 0 if it has not."""
-    updated_ms: int = 0
-    """When its last bytes arrived; 0 if the store does not say."""
 
 
 class HolderListing(Struct, frozen=True, array_like=True):
@@ -147,9 +145,11 @@ class LogDirectory:
         for file in sorted(self.path.glob("*.json")):
             with suppress(msgspec.DecodeError, FileNotFoundError):
                 stored = msgspec.json.decode(file.read_bytes(), type=StoredLog)
-                updated_ms, size = _find_last_receipt(file.with_suffix(".times"), before_ms)
-                size = size if before_ms else file.with_suffix(".log").stat().st_size
-                logs.append(replace(stored, size=size, updated_ms=updated_ms))
+                if before_ms:
+                    size = _find_size_before(file.with_suffix(".times"), before_ms)
+                else:
+                    size = file.with_suffix(".log").stat().st_size
+                logs.append(replace(stored, size=size))
         return logs
 
     def read(self, name: str, offset: int, size: int) -> bytes:
@@ -222,15 +222,14 @@ class LogDirectory:
         write_durably(self.path / f"{stored.name}.json", msgspec.json.encode(stored))
 
 
-def _find_last_receipt(path: Path, before_ms: int) -> tuple[int, int]:
-    """Return the time of a log's last append, before *before_ms* unless that is 0, and the size after it."""
-    with suppress(FileNotFoundError), path.open("rb") as file:
-        count = os.fstat(file.fileno()).st_size // _RECEIPT.size
-        first = 0 if before_ms else max(count - 1, 0)
-        data = os.pread(file.fileno(), (count - first) * _RECEIPT.size, first * _RECEIPT.size)
-        receipts = (receipt for receipt in _RECEIPT.iter_unpack(data) if not 0 < before_ms <= receipt[0])
-        return max(receipts, key=lambda receipt: receipt[1], default=(0, 0))
-    return 0, 0
+def _find_size_before(path: Path, before_ms: int) -> int:
+    """Return how much of a log had arrived before a time, according to its receipts in *path*."""
+    try:
+        data = path.read_bytes()
+    except FileNotFoundError:
+        return 0
+    receipts = _RECEIPT.iter_unpack(data[: len(data) - len(data) % _RECEIPT.size])
+    return max((size for time_ms, size in receipts if time_ms < before_ms), default=0)
 
 
 class MemberStore:
@@ -316,8 +315,22 @@ def _check_status(status: int) -> None:
 
 
 def rank_members(state: CoopState, owner_id: bytes) -> list[bytes]:
-    """Return the other members in an order that is random but the same on every node."""
-    return sorted(set(state.current) - {owner_id}, key=lambda member_id: hashlib.sha256(owner_id + member_id).digest())
+    """Return the other members in an order that is the same on every node. See protocol/spec/backups.md §4.
+
+    A random order spreads the load, but a newcomer can choose an ID that comes first in it. So every other place goes
+    to the members who were there before.
+    """
+    owner_since_ms = state.members[owner_id].since_ms if owner_id in state.members else 0
+
+    def get_seniority(member_id: bytes) -> tuple[bool, int]:
+        member = state.members[member_id]
+        return member.status == ASSOCIATE, max(member.since_ms, owner_since_ms)
+
+    shuffled = sorted(
+        set(state.current) - {owner_id}, key=lambda member_id: hashlib.sha256(owner_id + member_id).digest()
+    )
+    pairs = zip(sorted(shuffled, key=get_seniority), shuffled, strict=True)
+    return list(dict.fromkeys(chain.from_iterable(pairs)))
 
 
 def rank_holders(tx: Transaction, state: CoopState, owner_id: bytes, limit: int) -> dict[bytes, list[PeerAddressRow]]:

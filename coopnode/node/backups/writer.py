@@ -21,6 +21,7 @@ from coopnode.common.data_dir import fsync_path, mkdir_durably
 from coopnode.core.host import NodeHost
 from coopnode.core.keystore import MemberKeys
 from coopnode.node.backups import records, state
+from coopnode.node.backups.commit_proofs import MAX_COMMITS, VALUE_BYTES, ProofChain
 from coopnode.node.backups.packs import PackWriter, select_stale_packs
 from coopnode.node.backups.records import BackupRecord, CommitRecord, GenerationRecord, LogWriter
 from coopnode.node.backups.state import BackupChain, BackupState
@@ -49,6 +50,16 @@ class OpenChain(Struct, frozen=True):
     """Changes with the settings and the set of images."""
     continues: dict[str, int] = {}
     """What this run's commits have said so far."""
+    proof_chain: ProofChain | None = None
+    commit_count: int = 0
+    """In this run's generation."""
+
+    @property
+    def proofs(self) -> dict[str, bytes]:
+        """The proof of the latest commit in this run's generation, under its name."""
+        if self.position is None or self.proof_chain is None:
+            return {}
+        return {self.position.log: self.proof_chain.get_proof(self.commit_count - 1)}
 
     @property
     def logs(self) -> dict[str, int]:
@@ -149,11 +160,12 @@ class BackupWriter:
 
     def _disable(self, tx: Transaction) -> None:
         ChangeLog(tx.connection).disable()
-        state.save_chain(tx, None, {})
+        state.save_chain(tx, None, {}, {})
 
     def _save(self, tx: Transaction, update: _Update) -> None:
         sizes = {name: size for entry in update.chains for name, size in entry.chain.generations.items()}
-        state.save_chain(tx, update.chains[-1].chain, sizes)
+        proofs = {name: proof for entry in update.chains for name, proof in entry.proofs.items()}
+        state.save_chain(tx, update.chains[-1].chain, sizes, proofs)
         blobs = BackupBlobTable(tx.connection)
         blobs.delete_packs(update.dropped_packs)
         blobs.add(update.blobs)
@@ -172,7 +184,8 @@ class BackupWriter:
                 if self._can_extend(entry.chain, changes, keys):
                     rows = changes.iter_changes(self._context.member_id, entry.chain.seq)
                     extended.append(self._write_commit(changes, keys, entry, rows, packs, saved))
-                    saved = replace(saved, known_sizes=saved.known_sizes | extended[-1].chain.generations)
+                    known_sizes = saved.known_sizes | extended[-1].chain.generations
+                    saved = replace(saved, known_sizes=known_sizes, proofs=saved.proofs | extended[-1].proofs)
         return _Update(extended, packs.position if extended else None, list(packs.added.values()))
 
     def _resume(self, tx: Transaction, chain: BackupChain | None) -> list[OpenChain]:
@@ -228,6 +241,8 @@ class BackupWriter:
         saved: BackupState,
     ) -> OpenChain:
         """Append *rows* and the changed files to a chain, unless there is nothing to say."""
+        if entry.commit_count == MAX_COMMITS:
+            entry = OpenChain(entry.chain, entry.packs)  # It goes on in a new generation, as after a restart.
         position = entry.position or LogPosition(self._name_generation(keys, saved.chain))
         seq = changes.get_last_seq()
         files_hash = self._hash_files()
@@ -235,6 +250,7 @@ class BackupWriter:
         if (seq, files_hash, continues) == (entry.chain.seq, entry.files_hash, entry.continues):
             return entry
         pack_sizes = dict(entry.packs)
+        proof_chain = entry.proof_chain or ProofChain(self._context.env.random_bytes(VALUE_BYTES))
 
         def store(blob_hash: bytes, load: Callable[[], bytes], *, is_document: bool) -> None:
             blob = packs.store(blob_hash, load, is_document=is_document)
@@ -257,19 +273,22 @@ class BackupWriter:
                 for path in records.list_images(self._context.data_dir):
                     with suppress(FileNotFoundError):  # unused, and deleted meanwhile
                         store(bytes.fromhex(path.name), path.read_bytes, is_document=False)
+            grown = dict(continues.items() - entry.continues.items())
             yield CommitRecord(
                 self._context.get_confirmed_time_ms(),
                 seq,
                 changes.get_counters(),
-                dict(continues.items() - entry.continues.items()),
+                grown,
                 dict(pack_sizes.items() - entry.packs.items()) if entry.position else pack_sizes,
+                proof_chain.get_proof(entry.commit_count),
+                {name: saved.proofs[name] for name in grown.keys() & saved.proofs.keys()},
             )
 
         with self._open(keys, position) as log:
             log.write_commit(iter_records())
         generations = entry.chain.generations | {position.log: log.position.offset}
         chain = replace(entry.chain, generations=generations, seq=seq)
-        return OpenChain(chain, pack_sizes, log.position, files_hash, continues)
+        return OpenChain(chain, pack_sizes, log.position, files_hash, continues, proof_chain, entry.commit_count + 1)
 
     def _name_generation(self, keys: MemberKeys, latest: BackupChain | None) -> str:
         number = backups.PACK_NUMBER if latest is None else max(map(backups.get_number, latest.generations))

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 import shutil
 from functools import partial
+from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
@@ -20,14 +23,15 @@ from coopnode.node.backups import holder, records, restore, state
 from coopnode.node.backups.records import BackupRecord
 from coopnode.node.backups.replica import BackupReplica
 from coopnode.node.backups.search import SheetClient
-from coopnode.node.backups.stores import HolderListing, LogDirectory, MemberStore, StoreError
+from coopnode.node.backups.stores import HolderListing, LogDirectory, MemberStore, StoreError, rank_members
 from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.node.rpc_schemas import DismissOtherCopy
 from coopnode.p2p.peer_client import BACKUPS_PATH, BLOCKS_PATH, TunnelTarget
 from coopnode.protocol import backups
 from coopnode.protocol.backups import MAX_NUMBER, LogPosition, format_name
 from coopnode.protocol.crypto.identity import IdentityStatement, resolve_identity
-from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, CoopState
+from coopnode.protocol.limits import EPOCHS_PER_ERA
 from coopnode.protocol.p2p import tunnel
 from coopnode.sales.cart import checkout
 from coopnode.sales.orders.rpc_schemas import CreateOrder, CustomerDetails
@@ -37,6 +41,7 @@ from coopnode.storage.change_log import ChangeLog, RowChange
 from coopnode.storage.engines import open_read_only
 from coopnode.storage.tables.peers import PeerAddressRow
 from coopnode.web.api import chain_and_joining, peer_backups
+from tests.support.backups import write_file
 from tests.unit.cli.runner import NodeCli
 from tests.unit.node import test_continuous_backup
 from tests.unit.node.test_continuous_backup import SHEET, BackedUpShop, configure
@@ -100,7 +105,7 @@ async def write_branch_as_thief(shop: BackedUpShop, monkeypatch: pytest.MonkeyPa
         patch.setattr(BackupReplica, "_check", only_list)
         await thief.node.write(lambda tx: tx.meta.set("note", b"thief's account"))
         if trick == "claims to continue":
-            await thief.node.write(state.account_for_generations, dict.fromkeys(names, 2**40))
+            await thief.node.write(state.account_for_generations, dict.fromkeys(names, 2**40), {})
         await thief.node.continuous_backup.run_round()
         for name in ("bert", "cora"):
             holder.retire(shop.cluster[name].context, thief.context.member_id, names)
@@ -160,6 +165,81 @@ async def lose_old_disk(shop: BackedUpShop) -> Path:
     shutil.copytree(shop.anna.data_dir.path, shop.cluster.path / "old disk")
     shop.anna = await shop.cluster.start("anna")
     return holder.get_directory(shop.cluster["bert"].data_dir, shop.anna.context.member_id).path
+
+
+@pytest.mark.parametrize("trick", ["dismisses", "claims more", "builds on it", "appends to it"])
+async def test_old_disk_cannot_hide_what_a_dead_shop_has_sold_since(shop: BackedUpShop, trick: str) -> None:
+    store = await lose_old_disk(shop)
+    order = await shop.sell()
+    await shop.back_up()
+    await shop.cluster.stop("anna")
+    sizes = {name: size for name, size in LogDirectory(store).get_sizes().items() if not backups.is_pack(name)}
+    own = max(sizes)
+    with open_read_only(DataDirectory(shop.cluster.path / "old disk").database) as tx:
+        stolen = state.load_state(tx).proofs
+    proofs = dict.fromkeys(sizes, b"\xff" * 18) | stolen
+    change = records.FileRecord(shop.target.layouts.name, b"thief")
+    commit = records.CommitRecord(Environment().now_ms(), 0, {}, sizes, {}, stolen[min(sizes)], proofs)
+    name = format_name(0, MAX_NUMBER - 1, b"evil")
+    if trick == "dismisses":
+        forge_generation(shop, store, name, continues=sizes, continued_proofs=stolen)
+    elif trick == "claims more":
+        forge_generation(shop, store, name, continues=dict.fromkeys(sizes, 2**40), continued_proofs=proofs)
+    elif trick == "builds on it":
+        bases = records.GenerationRecord(dict(sorted(sizes.items())))
+        append_as_thief(shop, store, LogPosition(name), bases, change, commit)
+    else:
+        *_, last = LogDirectory(store).iter_entries(own, sizes[own])
+        append_as_thief(shop, store, last.next_position, change, commit)
+
+    if trick != "appends to it":
+        with pytest.raises(restore.SeveralBranchesError):
+            await shop.restore()
+        await shop.restore(branch=name[-8:])
+        with open_read_only(shop.target.database) as tx:
+            assert own not in state.load_state(tx).known_sizes, "the wrong choice leaves the true branch reported"
+    await shop.restore(branch="" if trick == "appends to it" else own[-8:])
+    assert (shop.list_restored_orders(), shop.target.layouts.exists()) == ({order}, False)
+
+
+def append_as_thief(shop: BackedUpShop, store: Path, position: LogPosition, *contents: BackupRecord) -> None:
+    """Write a commit into *store* with the key of the "old disk"."""
+    disk = DataDirectory(shop.cluster.path / "old disk")
+    with records.open_log(disk.path, position, keystore.load_keys(disk.keys, None), disk, Environment()) as log:
+        log.write_commit(contents)
+    data = (disk.path / f"{position.log}.log").read_bytes()[position.offset :]
+    LogDirectory(store).append(position.log, position.offset, data, Environment().now_ms())
+
+
+async def test_old_disk_cannot_hide_the_owners_later_file(shop: BackedUpShop) -> None:
+    store = await lose_old_disk(shop)
+    await shop.save(b"new")
+    file = write_file(shop.anna.context, shop.cluster.path)
+    await shop.cluster.stop("anna")
+    sizes = LogDirectory(store).get_sizes()
+    for path in shop.list_held():  # The thief has had them retired, and two weeks have passed.
+        path.unlink()
+    forge_generation(shop, store, format_name(0, MAX_NUMBER - 1, b"evil"), continues=sizes)
+    with pytest.raises(restore.SeveralBranchesError):
+        await shop.restore(str(file))
+
+
+async def test_old_disk_cannot_replace_a_rotated_key(shop: BackedUpShop) -> None:
+    stolen = shop.anna.context.keys
+    await shop.rotate_key(None)
+    log = shop.anna.context.keys.identity_log
+    with pytest.raises(NodeError, match="no longer valid"):
+        keystore.rotate_keys(replace(stolen, identity_log=log), EPOCHS_PER_ERA - 1, Environment().random_bytes)
+
+
+@pytest.mark.parametrize("status", [ASSOCIATE, ACTIVE])
+async def test_newcomers_with_chosen_ids_cannot_displace_the_holders(shop: BackedUpShop, status: str) -> None:
+    roster, anna_id = shop.anna.context.require_roster(), shop.anna.context.member_id
+    holders = set(roster.current) - {anna_id}
+    ids = sorted((number.to_bytes(20) for number in range(20_000)), key=lambda key: sha256(anna_id + key).digest())
+    newcomer = dataclasses.replace(roster.members[anna_id], status=status, since_ms=roster.time_ms + 1)
+    roster = roster.with_members(dataclasses.replace(newcomer, member_id=member_id) for member_id in ids[:50])
+    assert holders <= set(rank_members(roster, anna_id)[:3])
 
 
 async def test_revoked_key_cannot_replace_the_later_backup(shop: BackedUpShop) -> None:

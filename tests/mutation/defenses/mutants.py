@@ -2015,6 +2015,69 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "self.sources = []\n        if not may_retry:",
             "unit/node/test_continuous_backup.py::test_one_good_holder_is_enough_and_none_is_believed",
         ),
+        (
+            " and self._wasted_ms[source.party] < allowance_ms",
+            "",
+            "faults/quiet/test_finder_and_holder.py::test_holder_who_lies_is_named_and_costs_little_time",
+        ),
+    ),
+    *_in_file(
+        "coopnode/node/backups/search.py",
+        (
+            " or self._context.require_roster().rules_version > 1",
+            "",
+            "faults/quiet/test_finder_and_holder.py::test_trial_restore_gives_no_holder_a_way_to_shut_the_shop_out",
+        ),
+        (
+            "map(decode_identity_statement, listing.identity_log)",
+            "()",
+            "faults/quiet/test_finder_and_holder.py::test_member_with_an_old_roster_cannot_make_newer_backups_look_forged",
+        ),
+    ),
+    *_in_file(
+        "coopnode/node/backups/commit_proofs.py",
+        (
+            "    if not earlier:",
+            "    if True:",
+            "faults/quiet/test_finder_and_holder.py::test_old_disk_cannot_hide_what_a_dead_shop_has_sold_since",
+        ),
+        (
+            "_get_number(proof) == _get_number(previous) + 1 and implies(proof, previous)",
+            "True",
+            "faults/quiet/test_finder_and_holder.py::test_old_disk_cannot_hide_what_a_dead_shop_has_sold_since",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/keystore.py",
+        (
+            "rotation_seed = random_bytes(32)  #",
+            "rotation_seed = current.rotation_seed  #",
+            "faults/quiet/test_finder_and_holder.py::test_old_disk_cannot_replace_a_rotated_key",
+        ),
+    ),
+    *_in_file(
+        "coopnode/node/backups/stores.py",
+        (
+            "sorted(shuffled, key=get_seniority)",
+            "shuffled",
+            "faults/quiet/test_finder_and_holder.py::test_newcomers_with_chosen_ids_cannot_displace_the_holders",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/api/peer_backups.py",
+        (
+            " and request.method == hdrs.METH_GET",
+            "",
+            "faults/quiet/test_finder_and_holder.py::test_recovery_proof_only_reads",
+        ),
+    ),
+    *_in_file(
+        "coopnode/sales/cart/checkout.py",
+        (
+            "RepeatableCheckout(generate_access_token(context.env),",
+            "RepeatableCheckout(key,",
+            "faults/quiet/test_finder_and_holder.py::test_old_disk_cannot_derive_the_link_to_a_later_order",
+        ),
     ),
     *_in_file(
         "coopnode/modules/partners/client.py",

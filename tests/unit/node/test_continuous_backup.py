@@ -519,19 +519,20 @@ async def put_back_old_image(shop: BackedUpShop, rotation: str) -> tuple[LiveNod
     return image, sheet
 
 
-@pytest.mark.parametrize(
-    ("rotation", "uses_sheet"), [("plain", True), ("plain", False), ("recovery", True), ("none", True)]
-)
+@pytest.mark.parametrize("rotation", ["plain", "recovery", "none"])
 async def test_new_keys_on_an_old_image_leave_a_warning_until_its_lost_orders_are_added(
-    shop: BackedUpShop, rotation: str, *, uses_sheet: bool
+    shop: BackedUpShop, rotation: str
 ) -> None:
     image, sheet = await put_back_old_image(shop, rotation)
-    await image.node.execute(RotateKey(sheet if uses_sheet else None))
+    if rotation != "none":
+        with pytest.raises(NodeError, match="--recovery"):
+            await image.node.execute(RotateKey())
+    await image.node.execute(RotateKey(sheet))
     await wait_until(lambda: image.context.database.read(key_acceptance.is_accepted, image.context))
     await image.node.continuous_backup.run_round()
     (accident,) = (await image.node.execute(DiagnoseNode())).accidents
     assert accident.code == "outdated_copy"
-    assert ("previous recovery sheet" in str(accident.advice)) == uses_sheet
+    assert "previous recovery sheet" in str(accident.advice)
     assert "outdated_copy" in [alert.code for alert in await image.node.read(get_alerts, image.context)]
     assert len((await image.node.execute(MergeOtherCopy(secret=sheet))).orders) == 2
     assert (await image.node.execute(ListInventory())).listings[0].quantity == "6"
@@ -895,6 +896,41 @@ async def test_five_years_of_twenty_invoices_a_day_fit_the_default_quota(shop: B
     kept_per_order = (pack_bytes + 3 * (snapshot_bytes - empty_bytes)) / 5
     total_bytes = 5 * 365 * 20 * kept_per_order + 28 * 20 * (ended_bytes - empty_bytes) / 5
     assert 1e9 < total_bytes < shop.anna.context.config.backup_quota_mb * 1e6
+
+
+async def test_log_that_is_replaced_during_a_slow_comparison_raises_no_alarm(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await shop.save(b"old")
+    writer = shop.anna.node.continuous_backup._writer
+    read = MemberStore.read
+
+    async def read_late(store: MemberStore, name: str, offset: int, size: int) -> bytes:
+        writer.directory.get_path(name).unlink(missing_ok=True)
+        return await read(store, name, offset, size)
+
+    monkeypatch.setattr(MemberStore, "read", read_late)
+    await shop.back_up()
+    assert not shop.anna.context.database.read(fork_report.load_report).has_other_copy
+
+
+async def test_long_run_goes_on_in_a_new_generation(shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("coopnode.node.backups.writer.MAX_COMMITS", 2)
+    for number in range(5):
+        await shop.save(b"%d" % number)
+    assert len(shop.list_held()) == 2 * 3
+    assert ((await shop.restore()).problems, shop.get_restored_note()) == ([], b"4")
+
+
+async def test_restore_needs_no_choice_if_the_holders_lack_the_end_of_the_previous_chain(shop: BackedUpShop) -> None:
+    await shop.save(b"first")
+    sizes = {file: file.stat().st_size for file in shop.list_held()}
+    await shop.save(b"second")
+    shop.advance_clocks(14)
+    await shop.save(b"third")
+    for file, size in sizes.items():
+        os.truncate(file, size)
+    assert ((await shop.restore()).notes, shop.get_restored_note()) == ([], b"third")
 
 
 def test_generation_of_the_previous_release_includes_those_before_it() -> None:
