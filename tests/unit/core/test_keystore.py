@@ -185,15 +185,15 @@ def test_malformed_recovery_key_gives_clear_error(typed: str) -> None:
 # Key rotation
 
 
-def test_rotation_replaces_signing_key_and_keeps_recovery_key() -> None:
+def test_rotation_replaces_both_keys_and_keeps_recovery_key() -> None:
     first, recovery_key = make_keys()
     second = keystore.rotate_keys(first, 4, seeded_random_bytes("second"))
-    assert second.rotation_seed == first.rotation_seed
+    assert second.rotation_seed != first.rotation_seed
     assert second.signing_seed != first.signing_seed
     assert second.identity.get_key_for_epoch(3) == keys.derive_public_key(first.signing_seed)
     assert second.identity.get_key_for_epoch(4) == keys.derive_public_key(second.signing_seed)
     third = keystore.rotate_keys(second, 5, seeded_random_bytes("third"), recovery_key)
-    assert third.rotation_seed != first.rotation_seed
+    assert third.rotation_seed != second.rotation_seed
     assert third.identity.member_id == first.identity.member_id
     assert third.identity.current.key == keys.derive_public_key(third.signing_seed)
 

@@ -12,7 +12,7 @@ import pytest
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.core import high_water_mark, keystore
+from coopnode.core import fork_report, high_water_mark, keystore
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.node.backups import files, records, restore
@@ -311,8 +311,7 @@ def test_old_file_keeps_newer_keys(pair: InMemoryCoop) -> None:
     assert pair["bert"].get_titles(anna) == {"1": "Bread", "2": "Rolls"}
 
 
-def test_old_file_with_old_signing_key_recovers_by_rotation(pair: InMemoryCoop) -> None:
-    """The newer keys are lost with the machine, but the rotation key is unchanged and still valid."""
+def test_old_file_with_old_signing_key_recovers_only_with_the_sheet(pair: InMemoryCoop) -> None:
     file = create_old_backup(pair)
     pair.run_operation("anna", rpc(RotateKey))
     pair.publish_listings("anna", {"2": "Rolls"})
@@ -322,10 +321,14 @@ def test_old_file_with_old_signing_key_recovers_by_rotation(pair: InMemoryCoop) 
     anna = pair.start("anna")
     pair.connect("anna")
     assert anna.phase is PublisherPhase.HALTED
-    pair.run_operation("anna", rpc(RotateKey))
+    with pytest.raises(NodeError, match="keys are no longer valid"):
+        pair.run_operation("anna", rpc(RotateKey))
+    pair.run_operation("anna", rpc(RotateKey), recovery_key=get_sheet("anna"))
     pair.connect("anna")
     pair.publish_listings("anna", {"3": "Cake"})
-    assert pair["bert"].get_titles(anna) == anna.get_titles() == {"1": "Bread", "2": "Rolls", "3": "Cake"}
+    assert pair["bert"].get_titles(anna) == anna.get_titles() == {"1": "Bread", "3": "Cake"}
+    # The rolls may be a thief's, so they wait for `recover`.
+    assert anna.context.database.read(fork_report.load_report).is_shut_out
 
 
 def test_old_file_from_before_recovery_needs_new_recovery_key(pair: InMemoryCoop) -> None:
