@@ -35,6 +35,8 @@ T = TypeVar("T")
 INTERVAL_S = 10.0
 MAX_WAIT_S = 3.0
 """How long a round waits for the stores. A slow one goes on by itself and delays no other."""
+MAX_COMPARISON_S = 30.0
+"""How long an operator waits for them."""
 MAX_CONFIRMATION_S = 1.0
 """How long an order or an invoice waits for a copy off this machine."""
 NEXT_STORE_DELAY_S = 0.25
@@ -119,7 +121,7 @@ class ContinuousBackup:
         await self._save_progress()
 
     async def compare_now(self) -> None:
-        """Look for other branches at all stores that answer within MAX_WAIT_S."""
+        """Look for other branches at all stores that answer within MAX_COMPARISON_S."""
 
         async def compare(replica: BackupReplica) -> None:
             if replica.task is not None:
@@ -128,7 +130,7 @@ class ContinuousBackup:
             await asyncio.wait([self._start_sync(replica)])
 
         with suppress(TimeoutError):
-            async with asyncio.timeout(MAX_WAIT_S):
+            async with asyncio.timeout(MAX_COMPARISON_S):
                 await asyncio.gather(*map(compare, self._candidates))
 
     # Confirming orders
