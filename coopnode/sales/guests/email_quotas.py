@@ -73,10 +73,16 @@ class EmailQuotaError(NodeError):
 
 
 def hash_address(context: NodeContext, address: str) -> str:
-    """Return the key of a normalized address. Case, dots and a "+" suffix do not make it a different one."""
+    """Return the key of a normalized address. Case and a "+" suffix do not make it a different one."""
     name, _, host = address.casefold().rpartition("@")
-    mailbox = name.partition("+")[0].replace(".", "")
+    mailbox = name.partition("+")[0]
     return keystore.derive_secret(context.keys, f"email address {mailbox}@{host}")[: 2 * KEY_BYTES]
+
+
+def _hash_recipient(context: NodeContext, address: str) -> str:
+    """Return the key for quotas, which also ignores dots. A block must not: at many hosts, that is another person."""
+    name, _, host = address.rpartition("@")
+    return hash_address(context, f"{name.replace('.', '')}@{host}")
 
 
 def identify_client(context: NodeContext) -> str:
@@ -102,11 +108,11 @@ def reserve(tx: Transaction, context: NodeContext, purpose: EmailPurpose, addres
             time=now_ms + quota.window_ms,
         )
         raise EmailQuotaError(message, status=429, code="too_many_emails").for_field("email")
-    address_key = hash_address(context, address)
+    address_key = _hash_recipient(context, address)
     purposes = _UNRELATED_TO_ORDERS if purpose in _UNRELATED_TO_ORDERS else (purpose,)
     parties = parties or (Party(sender, NAMED),)  # For a recipient, this machine is a sender like any other.
     has_room = _has_room(tx, quota.recipient, purposes, parties, now_ms - DAY_MS, address_key)
-    if not has_room or table.is_blocked(address_key, now_ms):
+    if not has_room or table.is_blocked(hash_address(context, address), now_ms):
         return False
     table.add_reservation(purpose, address_key, sender, now_ms)
     return True
@@ -141,13 +147,13 @@ def try_reserve(
 
 def claim(tx: Transaction, context: NodeContext, purpose: EmailPurpose, address: str, sender: str, job_id: int) -> bool:
     """Return whether a job may send its email now, using up a reservation. Its retries use the same one."""
-    use = partial(tx.email_subscriptions.use_reservation, purpose, hash_address(context, address), job_id)
+    use = partial(tx.email_subscriptions.use_reservation, purpose, _hash_recipient(context, address), job_id)
     return use() or (try_reserve(tx, context, purpose, address, sender) and use())
 
 
 def reserve_repeat(tx: Transaction, context: NodeContext, address: str, content: str) -> bool:
     """Count an email to an account's address. Returns False if it has had the same *content* too often this hour."""
-    table, address_key, now_ms = tx.email_subscriptions, hash_address(context, address), context.env.now_ms()
+    table, address_key, now_ms = tx.email_subscriptions, _hash_recipient(context, address), context.env.now_ms()
     content_key = keystore.derive_secret(context.keys, f"email content {address} {content}")[: 2 * KEY_BYTES]
     if table.count_reservations([_REPEAT], [content_key], now_ms - HOUR_MS, address_key)[1] >= MAX_REPEATS_PER_HOUR:
         return False

@@ -23,6 +23,7 @@ from coopnode.node.notifications.scheduler import get_due_reminders
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.protocol.crypto.discount_codes import derive_code_key
 from coopnode.sales.discounts.rpc_schemas import ListDiscountCodes, SetDiscountCode
+from coopnode.sales.guests import email_consent
 from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from tests.support.jobs import run_due_jobs
@@ -244,6 +245,18 @@ async def test_orders_in_a_buyers_name_do_not_hold_back_their_confirmation(
     unwanted = await count_emails()
     await check_out(shop, BUYER, email="gil@example.org")
     assert await count_emails() == unwanted + 1
+
+
+async def test_blocking_a_lookalike_address_stops_no_mail_to_the_buyer(shop: RunningNode, smtp: FakeSmtpServer) -> None:
+    async def order(email: str) -> int:
+        await check_out(shop, BUYER, email=email)
+        await run_due_jobs(shop.node.jobs)
+        return [received["To"] for received in smtp.received].count(email)
+
+    context = shop.node.context
+    subscription = email_consent.identify_subscription(context, b"", "g.ilbert@example.org")
+    await shop.node.write(email_consent.unsubscribe, context, subscription)
+    assert [await order("g.ilbert@example.org"), await order("gil.bert@example.org")] == [0, 1]
 
 
 # Logins
