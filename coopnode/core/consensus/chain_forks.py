@@ -23,7 +23,7 @@ from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import blocks, statements
 from coopnode.protocol.governance.blocks import FinalityCertificate
-from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.state import ASSOCIATE, NEWCOMER, CoopState
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from coopnode.storage import Transaction
 
@@ -90,7 +90,7 @@ class _BranchRank(Struct, frozen=True):
 def _rank(
     chain: Sequence[FinalityCertificate], other_ids: set[bytes], shared_slot: int, roster: CoopState
 ) -> _BranchRank:
-    """Rank what only *chain* has. Signers count only if they are on our *roster*, since a forger can invent members."""
+    """Rank what only *chain* has. Signers count only if our *roster* gave them a vote, since a forger can add some."""
     branch = [
         certificate
         for certificate in chain
@@ -98,7 +98,9 @@ def _rank(
     ]
     signers = {vote.member_id for certificate in branch for vote in (*certificate.finals, *certificate.calls)}
     first = next(block for certificate in branch for block in certificate.blocks if block.block_id not in other_ids)
-    return _BranchRank(sum(signer in roster.members for signer in signers), first.time_ms, first.block_id)
+    entries = (roster.members[signer] for signer in signers if signer in roster.members)
+    signer_count = sum(entry.status not in (ASSOCIATE, NEWCOMER) for entry in entries)
+    return _BranchRank(signer_count, first.time_ms, first.block_id)
 
 
 def _get_block_ids(chain: Sequence[FinalityCertificate]) -> set[bytes]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 import shutil
 import time
 from collections.abc import AsyncIterator
@@ -22,6 +23,8 @@ from coopnode.governance.rpc_schemas import CastBallot, CreateProposal
 from coopnode.node.liveness.report import get_report
 from coopnode.node.recovery.rpc_schemas import DiagnoseNode
 from coopnode.protocol.errors import RejectionReason
+from coopnode.protocol.governance import blocks
+from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, NEWCOMER
 from coopnode.protocol.governance.statements import BALLOT, decode_statement
 from tests.support.members import corrupt_signature
 from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
@@ -202,3 +205,10 @@ async def test_only_a_valid_chain_with_a_past_date_is_a_fork(cluster: LiveCluste
     assert find_fork(chain[: -len(fork.replacement)], now_ms) is None
     assert find_fork([*chain[:-1], corrupt_signature(chain[-1])], now_ms) is None
     assert find_fork(chain, now_ms - 3_600_000) is None
+
+    # A forger can make tellers of members who have no vote in the true minutes.
+    roster = anna.context.require_roster()
+    certificates = [*map(blocks.decode_certificate, chain)]
+    for status, count in ((ACTIVE, 1), (ASSOCIATE, 0), (NEWCOMER, 0)):
+        changed = roster.with_members(dataclasses.replace(entry, status=status) for entry in roster.members.values())
+        assert min(chain_forks._rank(certificates, set(), 0, changed).signer_count, 1) == count
