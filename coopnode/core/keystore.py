@@ -64,6 +64,8 @@ class MemberKeys(Struct, frozen=True):
     """The X25519 public key to which backups are encrypted. Only the recovery key yields its private half."""
     sheet_hash: bytes = b""
     """SHA-256 of the recovery key behind `backup_key`, if that may differ from the one that the identity announces."""
+    previous_backup_key: bytes = b""
+    """`backup_key` as it was before a new recovery key was requested."""
 
     @property
     def identity(self) -> MemberIdentity:
@@ -74,6 +76,13 @@ class MemberKeys(Struct, frozen=True):
     def is_sheet_pending(self) -> bool:
         """Whether the operator has asked for a new recovery key, and it has not taken effect."""
         return bool(self.sheet_hash) and all(entry.next_hash != self.sheet_hash for entry in self.identity.log)
+
+    @property
+    def backup_recipients(self) -> tuple[bytes, ...]:
+        """The keys to encrypt backups for. A request can fail, so the old sheet works until the new one does."""
+        if self.is_sheet_pending and self.previous_backup_key:
+            return self.backup_key, self.previous_backup_key
+        return (self.backup_key,)
 
     @property
     def is_sheet_outdated(self) -> bool:
@@ -183,8 +192,13 @@ def hash_recovery_key(recovery_seed: bytes) -> bytes:
 
 
 def request_sheet(current: MemberKeys, recovery_seed: bytes) -> MemberKeys:
-    """Return the same keys with a pending new recovery key, for which backups are encrypted from now on."""
-    return replace(current, sheet_hash=hash_recovery_key(recovery_seed), backup_key=_derive_backup_key(recovery_seed))
+    """Return the same keys with a pending new recovery key, which opens the backups from now on too."""
+    return replace(
+        current,
+        sheet_hash=hash_recovery_key(recovery_seed),
+        backup_key=_derive_backup_key(recovery_seed),
+        previous_backup_key=current.backup_recipients[-1],
+    )
 
 
 def sign_sheet_change(member_keys: MemberKeys) -> bytes:
@@ -293,6 +307,7 @@ def save_keys(path: Path, member_keys: MemberKeys, passphrase: str | None, rando
             "vault": [_encode_base64(seed) for seed in member_keys.vault_seeds],
             "backup": _encode_base64(member_keys.backup_key),
             "sheet": _encode_base64(member_keys.sheet_hash),
+            "previous_backup": _encode_base64(member_keys.previous_backup_key),
         }
     ).encode()
     if passphrase is None:
@@ -366,6 +381,7 @@ def load_keys(path: Path, passphrase: str | None) -> MemberKeys:
             tuple(map(_decode_base64, value["vault"])),
             _decode_base64(value["backup"]),
             _decode_base64(value.get("sheet", "")),  # absent before release 0.4
+            _decode_base64(value.get("previous_backup", "")),
         )
         current_key = member_keys.identity.current.key
         matches = (

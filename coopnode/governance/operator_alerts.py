@@ -313,8 +313,8 @@ def get_sheet_alert(tx: Transaction, context: NodeContext) -> OperatorAlert | No
     if not sheet_replacement.can_propose(state, context.member_id):
         text = _("A member who has a vote must propose your new recovery sheet: see `coopnode key show`.")
         return OperatorAlert(text, code="sheet_needs_proposer")
-    text = _("Your new recovery sheet has not passed, so ask again with `coopnode recover --lost-sheet`.")
-    return OperatorAlert(text, code="sheet_refused")
+    progress = _("Your new recovery sheet has not passed, so ask again with `coopnode recover --lost-sheet`")
+    return OperatorAlert(_add_theft_advice(progress), code="sheet_refused")
 
 
 def _build_pending_sheet_alert(proposal: SignedStatement, state: CoopState) -> OperatorAlert:
@@ -329,9 +329,12 @@ def _build_pending_sheet_alert(proposal: SignedStatement, state: CoopState) -> O
     else:
         time = format_datetime(poll.enact_at_ms or poll.closes_at_ms + poll.rule.timelock_ms)
         progress = _("Your new recovery sheet takes effect on {time} if the vote passes", time=time)
-    # Someone with access to this machine may have asked for it.
-    text = _("{progress}; if you did not ask for it, run `coopnode key rotate --recovery`.", progress=progress)
-    return OperatorAlert(text, proposal.statement_id.hex(), "sheet_pending")
+    return OperatorAlert(_add_theft_advice(progress), proposal.statement_id.hex(), "sheet_pending")
+
+
+def _add_theft_advice(progress: str) -> str:
+    """Someone with access to this machine may have asked for the sheet, and could read the backups with it."""
+    return _("{progress}; if you did not ask for it, run `coopnode key rotate --recovery`.", progress=progress)
 
 
 def _iter_takeover_proposals(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:

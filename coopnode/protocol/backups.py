@@ -6,6 +6,7 @@ See protocol/spec/backups.md.
 from __future__ import annotations
 
 import hmac
+from contextlib import suppress
 
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
@@ -25,6 +26,8 @@ PACK_NUMBER = 10_000_000
 MAX_NUMBER = 99_999_999
 LENGTH_BYTES = 4
 NONCE_BYTES = 12
+MAX_RECIPIENTS = 2
+"""The current recovery key, and one that is about to replace it."""
 MAX_PLAINTEXT_BYTES = 256 * 1_024
 _MAX_BODY_BYTES = MAX_PLAINTEXT_BYTES + 1_024
 MAX_ENTRY_BYTES = _MAX_BODY_BYTES + keys.SIGNATURE_BYTES
@@ -34,7 +37,7 @@ _FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("offset", validation.integer(0, 2**53)),
     ("previous", validation.binary(32)),
     ("signer", validation.binary(32)),
-    ("wrapped key", validation.blob(0, encryption.WRAPPED_BYTES)),
+    ("wrapped key", validation.blob(0, MAX_RECIPIENTS * encryption.WRAPPED_BYTES)),
     ("nonce", validation.binary(NONCE_BYTES)),
     ("ciphertext", validation.blob(encryption.TAG_BYTES, MAX_PLAINTEXT_BYTES + encryption.TAG_BYTES)),
 )
@@ -117,15 +120,20 @@ def is_old_generation(name: str) -> bool:
     return get_number(name) < PACK_NUMBER
 
 
-def wrap_commit_key(log: str, secret: bytes, backup_key: bytes) -> EntryKey:
+def wrap_commit_key(log: str, secret: bytes, *backup_keys: bytes) -> EntryKey:
     """Return the key of a commit's first entry. *secret* is 32 random bytes, and must not be stored."""
-    return EntryKey(secret, encryption.wrap_key(secret, backup_key, _build_info(log)))
+    return EntryKey(secret, b"".join(encryption.wrap_key(secret, key, _build_info(log)) for key in backup_keys))
 
 
 def unwrap_commit_key(entry: BackupEntry, recovery_seed: bytes) -> EntryKey:
     """Return the key of an entry that begins a commit. Raises ProtocolError (decryption_failed)."""
     private_key = encryption.derive_backup_secret(recovery_seed)
-    return EntryKey(encryption.unwrap_key(entry.wrapped_key, private_key, _build_info(entry.position.log)))
+    info = _build_info(entry.position.log)
+    first = entry.wrapped_key[: encryption.WRAPPED_BYTES]
+    if second := entry.wrapped_key[encryption.WRAPPED_BYTES :]:
+        with suppress(ProtocolError):
+            return EntryKey(encryption.unwrap_key(second, private_key, info))
+    return EntryKey(encryption.unwrap_key(first, private_key, info))
 
 
 def encrypt_entry(

@@ -128,7 +128,7 @@ class LogWriter:
     def write_commit(self, records: Iterable[BackupRecord]) -> None:
         """Append one commit. Raises OSError."""
         log = self.position.log
-        key = backups.wrap_commit_key(log, self._env.random_bytes(32), self._keys.backup_key)
+        key = backups.wrap_commit_key(log, self._env.random_bytes(32), *self._keys.backup_recipients)
         # Images and documents are compressed already.
         for plaintext in _compress(records, level=0 if backups.is_pack(log) else 1):
             is_large = self.position.number > self._first_number

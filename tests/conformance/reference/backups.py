@@ -31,10 +31,19 @@ ENTRY = tuple_of(
     integer(0, 2**53),
     binary(32),
     binary(32),
-    binary(0, 80),
+    binary(0, 160),
     binary(12),
     binary(16, 262160),
 )
+
+
+def unseal_either(wrapped: bytes, private: bytes, info: bytes) -> bytes:
+    try:
+        return unseal(wrapped[:80], private, info)
+    except (InvalidTag, RejectionError):
+        if len(wrapped) <= 80:
+            raise
+        return unseal(wrapped[80:], private, info)
 
 
 def op_backup_read(inputs: VectorInput) -> VectorOutput:
@@ -48,7 +57,7 @@ def op_backup_read(inputs: VectorInput) -> VectorOutput:
         require(row[:5] == [name, number, offset, previous, signer], "not_successor")
         try:
             if row[5]:
-                key = unseal(row[5], private, b"coopnode/backup/v1\0" + name.encode())
+                key = unseal_either(row[5], private, b"coopnode/backup/v1\0" + name.encode())
             else:
                 key = hmac.digest(key, b"next", "sha256")
             plaintexts.append(ChaCha20Poly1305(key).decrypt(row[6], row[7], None).hex())

@@ -13,10 +13,10 @@ def build_backup_vectors() -> list[Vector]:
     seed = make_bytes("recovery", 32)
     name = backups.format_name(0, backups.PACK_NUMBER + 1, b"name")
 
-    def wrap(label: str) -> EntryKey:
+    def wrap(label: str, sheet: bytes = seed) -> EntryKey:
         """The reference wraps the key, because only it takes a fixed ephemeral key."""
         secret = make_bytes(label, 32)
-        public = hpke.derive_public_key(derive_backup_secret(seed))
+        public = hpke.derive_public_key(derive_backup_secret(sheet))
         info = b"coopnode/backup/v1\0" + name.encode()
         return EntryKey(secret, hpke.seal(secret, public, info, make_bytes(f"ephemeral {label}", 32)))
 
@@ -31,6 +31,9 @@ def build_backup_vectors() -> list[Vector]:
     entries = [first, second, third]
     same_key, _ = encrypt(after_first, "order", EntryKey(key.secret))
     other_signer, _ = encrypt(after_first, "order", wrap("order"), "other signer")
+    new_seed = make_bytes("new recovery", 32)
+    for_both = EntryKey(key.secret, wrap("snapshot", new_seed).wrapped + key.wrapped)
+    pending, _ = encrypt(LogPosition(name), "snapshot", for_both)
     return [
         make_vector(title, text, "backup_read", expect, entries=[data.hex() for data in log], recovery_seed=sheet.hex())
         for title, text, expect, log, sheet in (
@@ -42,5 +45,8 @@ def build_backup_vectors() -> list[Vector]:
             ("an entry twice", "breaks the chain", "not_successor", [first, second, second], seed),
             ("another signer", "breaks the chain", "not_successor", [first, other_signer], seed),
             ("a forged entry", "one bit differs", "bad_signature", [first, flip_bit(second, 0)], seed),
+            ("two recipients, the first", "a new sheet is pending", "ok", [pending], new_seed),
+            ("two recipients, the second", "the old sheet still works", "ok", [pending], seed),
+            ("two recipients, neither", "cannot unwrap", "decryption_failed", [pending], make_bytes("other", 32)),
         )
     ]

@@ -19,6 +19,7 @@ from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.core import fork_report, keystore
 from coopnode.core.consensus.state_proofs import build_roster_proof
 from coopnode.core.context import NodeContext
+from coopnode.governance.members.rpc_schemas import ReplaceRecoverySheet
 from coopnode.node.backups import holder, records, restore, state
 from coopnode.node.backups.records import BackupRecord
 from coopnode.node.backups.replica import BackupReplica
@@ -240,6 +241,22 @@ async def test_newcomers_with_chosen_ids_cannot_displace_the_holders(shop: Backe
     newcomer = dataclasses.replace(roster.members[anna_id], status=status, since_ms=roster.time_ms + 1)
     roster = roster.with_members(dataclasses.replace(newcomer, member_id=member_id) for member_id in ids[:50])
     assert holders <= set(rank_members(roster, anna_id)[:3])
+
+
+@pytest.mark.parametrize("count", [1, 2])
+async def test_request_for_a_new_sheet_leaves_the_backup_readable_with_the_valid_one(
+    shop: BackedUpShop, count: int
+) -> None:
+    await shop.save(b"old")
+    for _ in range(count):
+        await shop.anna.node.execute(ReplaceRecoverySheet())
+    order = await shop.sell(is_invoiced=True)
+    await shop.back_up()
+    assert (
+        keystore.load_keys(shop.anna.data_dir.keys, None).backup_recipients == shop.anna.context.keys.backup_recipients
+    )
+    await shop.cluster.stop("anna")
+    assert ((await shop.restore()).problems, shop.list_restored_orders()) == ([], {order})
 
 
 async def test_revoked_key_cannot_replace_the_later_backup(shop: BackedUpShop) -> None:

@@ -102,7 +102,7 @@ def test_unopposed_request_passes_while_the_shop_goes_on(
     keys, secret = context.keys, keystore.derive_secret(context.keys, "order link")
     new_key = ask_for_sheet(net)
     backup_secret = derive_backup_secret(keystore.parse_recovery_key(new_key))
-    assert context.keys.backup_key == derive_encryption_public_key(backup_secret)
+    assert context.keys.backup_recipients == (derive_encryption_public_key(backup_secret), keys.backup_key)
     assert_shop_goes_on(net)
     wait_days(net, days - 1)
     assert is_in_effect(net, get_old_key(net))
