@@ -332,7 +332,8 @@ class CatalogPublisher:
         """React to a generation of the continuous backup that holds changes which this database lacks."""
         with fork_report.edit_report(tx) as report:
             is_first = not report.newer_backups
-            report.newer_backups = report.newer_backups | {generation: size}
+            longest = max(size, report.newer_backups.get(generation, 0))  # The holders answer in any order.
+            report.newer_backups = report.newer_backups | {generation: longest}
         # A recovery has already shut out the copies of earlier eras, and has begun a new number series.
         is_current = get_era(generation) == self.keys.identity.current.era
         if is_first and is_current and not self.state.has_recovered and self.phase is not PublisherPhase.HALTED:

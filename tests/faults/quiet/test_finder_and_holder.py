@@ -146,6 +146,13 @@ async def test_dismissed_thief_raises_no_second_alarm(shop: BackedUpShop, monkey
     assert not shop.anna.context.database.read(fork_report.load_report).has_other_copy
 
 
+async def test_shorter_copy_at_a_slow_holder_does_not_shorten_the_reported_branch(shop: BackedUpShop) -> None:
+    name = format_name(0, MAX_NUMBER - 1, b"evil")
+    for size in (900, 500):
+        await shop.anna.node.write(shop.anna.context.notice_newer_backup, name, size)
+    assert shop.anna.context.database.read(fork_report.load_report).newer_backups == {name: 900}
+
+
 def forge_generation(shop: BackedUpShop, store: Path, name: str, *extra: BackupRecord, **claims: Any) -> None:
     """Write a snapshot of the "old disk" into *store*, signed with that disk's key."""
     disk = DataDirectory(shop.cluster.path / "old disk")
