@@ -7,6 +7,7 @@ proxies, and never inside a tunnel. Each tunnel that arrives through a circuit r
 
 from __future__ import annotations
 
+import re
 from collections import OrderedDict
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address
@@ -27,6 +28,8 @@ RELAY_CLIENT_PREFIX = "relay:"
 """Followed by the tunnel's handshake hash, this stands in for the unknown address of a relayed client."""
 MAX_ADDRESS_CHARS = 64
 """Longer values are not IP addresses and would only fill the caches."""
+_ADDRESS_WITH_PORT = re.compile(r"(?:([0-9.]+)|\[(.+)\]):[0-9]+")
+"""IIS and Azure's gateway add the client's port."""
 MAX_FAST_REJECTIONS = 10
 """Rejections sent immediately. Further ones are delayed until the client backs off."""
 REJECTION_DELAY_S = 1.0
@@ -119,6 +122,8 @@ def resolve_forwarded_for(address: str, header_values: list[str], proxies: Netwo
     hops = [hop for value in header_values for hop in value.split(",")]
     while hops and is_trusted_proxy(address, proxies):
         address = hops.pop().strip()[:MAX_ADDRESS_CHARS]
+        if with_port := _ADDRESS_WITH_PORT.fullmatch(address):
+            address = with_port[1] or with_port[2]
     return address
 
 

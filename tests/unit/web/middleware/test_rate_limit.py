@@ -15,6 +15,7 @@ from coopnode.web.middleware.rate_limit import (
     TRUSTED_PROXIES_KEY,
     ClientRateLimiter,
     get_client_key,
+    resolve_forwarded_for,
 )
 
 
@@ -95,3 +96,11 @@ def test_persistent_client_stays_flagged_until_quiet() -> None:
     assert limiter.acquire("a", 1_000).is_persistent  # allowed again, but still flagged
     assert not limiter.acquire("b", 1_000).is_persistent
     assert not limiter.acquire("a", 60_000).is_persistent
+
+
+@pytest.mark.parametrize(
+    ("forwarded", "address"),
+    [("192.0.2.1:4711", "192.0.2.1"), ("[2001:db8::1]:4711", "2001:db8::1"), ("2001:db8::1:80", "2001:db8::1:80")],
+)
+def test_forwarded_address_may_have_a_port(forwarded: str, address: str) -> None:
+    assert resolve_forwarded_for("127.0.0.1", [forwarded], ()) == address
