@@ -152,7 +152,7 @@ class NodeContext:
         self.publisher.start(tx)
         restore_detection.add_sequence_gap(tx, self.publisher.instance)
         self._ingest_own_identity_log(tx)
-        self._follow_identity()
+        self._follow_identity(tx)
         version = __version__.encode()
         if tx.meta.get(DEFERRED_KEY) is not None or tx.meta.get(LAST_VERSION_KEY) != version:
             # Deferred items were lost with the previous process, and this version may accept items that another version
@@ -385,7 +385,7 @@ class NodeContext:
         """Run consensus, retry deferred gossip and publish pending catalog edits."""
         self._update_publisher(tx)
         while True:
-            self._follow_identity()
+            self._follow_identity(tx)
             self._pursue_sheet_request(tx)
             progress = self.consensus.advance(tx)
             tx.post_commit.own_items.extend(progress.statements)
@@ -403,11 +403,14 @@ class NodeContext:
         self.publisher.update_phase(tx, self.membership)
         self.publish(tx)
 
-    def _follow_identity(self) -> None:
+    def _follow_identity(self, tx: Transaction) -> None:
         """Adopt a change of our identity that keeps the signing key, such as a new recovery sheet."""
         known = None if self.membership is None else self.membership.get_identity(self.member_id)
         if known is not None:
             self.keys = self.publisher.keys = keystore.follow_identity(self.keys, known)
+        if known is not None and self.keys.is_sheet_pending:
+            keys = sheet_replacement.drop_refused_request(tx, self.require_roster(), self.keys)
+            self.keys = self.publisher.keys = keys
 
     def _pursue_sheet_request(self, tx: Transaction) -> None:
         if not self.keys.is_sheet_pending or not self.is_member or self.publisher.halt_reason is not None:
@@ -697,6 +700,7 @@ class NodeContext:
         is_recovery = new_keys.identity.current.era > self.keys.identity.current.era
         self.keys = self.publisher.keys = new_keys
         if is_recovery:
+            sheet_replacement.forget_refusal(tx)
             suspect_threads.start_watch(tx, self.env.now_ms())
             destinations.start_review(tx, self, self.env)
             destination_settings.apply_config(tx, self, self.config)

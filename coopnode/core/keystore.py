@@ -201,6 +201,11 @@ def request_sheet(current: MemberKeys, recovery_seed: bytes) -> MemberKeys:
     )
 
 
+def cancel_sheet_request(current: MemberKeys) -> MemberKeys:
+    """Return the keys as they were before `request_sheet`."""
+    return replace(current, sheet_hash=b"", backup_key=current.backup_recipients[-1])
+
+
 def sign_sheet_change(member_keys: MemberKeys) -> bytes:
     """Return the statement that announces the pending recovery key and keeps the signing key. Deterministic."""
     last = member_keys.identity.current

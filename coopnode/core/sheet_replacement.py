@@ -2,7 +2,8 @@
 
 The key file says which recovery key the operator has asked for. From that alone, the node proposes a `rekey` of its own
 member as soon as it can, and again if a key rotation voids it. Once a block records the change, the node adopts it
-(`keystore.follow_identity`). See protocol/spec/identity.md, section 1.6.
+(`keystore.follow_identity`). If the proposal fails, the request ends.
+See protocol/spec/identity.md, section 1.6.
 
 Runs in a write transaction, except for the functions that only look something up.
 """
@@ -32,6 +33,10 @@ _STATEMENT_KEY = "sheet_change"
 """Key in `meta`: the identity statement that this node asks for. Read workers need it, and have no key file."""
 _PROPOSED_KEY = "sheet_change_proposed"
 """Key in `meta`: the co-op's ID and the statement, once proposed. A rejected request is not repeated unasked."""
+_REFUSED_KEY = "sheet_change_refused"
+"""Key in `meta`: the hash of a recovery key that was refused. The key file, which may be locked, still asks for it."""
+_NOTICE_KEY = "sheet_change_notice"
+"""Key in `meta`: set from that refusal until the operator has shown that they have a valid sheet, or asks again."""
 
 
 def get_own_statement(tx: Transaction) -> bytes | None:
@@ -59,6 +64,27 @@ def can_propose(state: CoopState, member_id: bytes) -> bool:
     return state.rules_version >= 2 or state.is_active(member_id)
 
 
+def drop_refused_request(tx: Transaction, state: CoopState, keys: MemberKeys) -> MemberKeys:
+    """Return *keys* without their pending request if its proposal has failed. It may have been an intruder's."""
+    is_proposed = tx.meta.get(_PROPOSED_KEY) == state.coop_id + keystore.sign_sheet_change(keys)
+    if tx.meta.get(_REFUSED_KEY) != keys.sheet_hash:
+        if not is_proposed or find_proposal(tx, state) is not None:
+            return keys
+        tx.meta.set(_REFUSED_KEY, keys.sheet_hash)
+        tx.meta.set_int(_NOTICE_KEY, 1)
+    return keystore.cancel_sheet_request(keys)
+
+
+def was_refused(tx: Transaction) -> bool:
+    """Return whether the latest request has failed, and the operator may still lack a sheet."""
+    return bool(tx.meta.get_int(_NOTICE_KEY))
+
+
+def forget_refusal(tx: Transaction) -> None:
+    """End the notice of a failed request."""
+    tx.meta.set(_NOTICE_KEY, None)
+
+
 def pursue_request(ctx: ValidationContext, keys: MemberKeys, publish: PublishStatement) -> Iterator[GossipItem]:
     """Sign the proposal or the ballot that a pending request still lacks. Raises ProtocolError as *publish* does."""
     tx, state, member_id = ctx.tx, ctx.roster, keys.identity.member_id
@@ -66,6 +92,7 @@ def pursue_request(ctx: ValidationContext, keys: MemberKeys, publish: PublishSta
     if get_own_statement(tx) != statement:
         yield from _withdraw_proposal(ctx, member_id, publish)
         tx.meta.set(_STATEMENT_KEY, statement)
+        forget_refusal(tx)
         # Recording the change voids pending ballots and invitations of earlier epochs, so leave those epochs now.
         tx.meta.set_int("own_epoch", max(tx.meta.get_int("own_epoch"), keys.identity.current.epoch + 1))
     if tx.meta.get(_PROPOSED_KEY) != state.coop_id + statement and can_propose(state, member_id):

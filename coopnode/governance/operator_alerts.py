@@ -15,6 +15,7 @@ from coopnode.core import fork_report, key_acceptance, refusals, sheet_replaceme
 from coopnode.core.consensus import block_dates, chain_forks
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.statement_rules import list_withdrawals
+from coopnode.core.local_coop_state import get_recorded_identity_id
 from coopnode.core.publisher import HaltReason
 from coopnode.core.refusals import RefusalKind
 from coopnode.core.trading_names import SHORT_ID_LENGTH
@@ -303,7 +304,7 @@ def get_sheet_alert(tx: Transaction, context: NodeContext) -> OperatorAlert | No
         )
         return OperatorAlert(text, code="sheet_outdated")
     if not context.keys.is_sheet_pending:
-        return None
+        return _build_refusal_alert() if sheet_replacement.was_refused(tx) else _get_old_sheet_alert(context)
     if not context.is_member:
         text = _("Your new recovery sheet can take effect only once this node is a member of a co-op.")
         return OperatorAlert(text, code="sheet_pending")
@@ -313,8 +314,28 @@ def get_sheet_alert(tx: Transaction, context: NodeContext) -> OperatorAlert | No
     if not sheet_replacement.can_propose(state, context.member_id):
         text = _("A member who has a vote must propose your new recovery sheet: see `coopnode key show`.")
         return OperatorAlert(text, code="sheet_needs_proposer")
+    return _build_refusal_alert()
+
+
+def _build_refusal_alert() -> OperatorAlert:
     progress = _("Your new recovery sheet has not passed, so ask again with `coopnode recover --lost-sheet`")
     return OperatorAlert(_add_theft_advice(progress), code="sheet_refused")
+
+
+def _get_old_sheet_alert(context: NodeContext) -> OperatorAlert | None:
+    """Of two recoveries with one sheet the later wins, until a block records one of them."""
+    own = context.keys.identity
+    recorded_id = get_recorded_identity_id(context.require_roster(), own.member_id) if context.is_member else None
+    recorded = next((statement for statement in own.log if statement.statement_id == recorded_id), None)
+    if recorded is None or not any(
+        later.overrides(recorded) and later.next_hash != recorded.next_hash for later in own.log
+    ):
+        return None
+    text = _(
+        "Your previous recovery sheet can still take over your shop until the tellers record the new one. If it may "
+        "have been stolen, ask the members to start their nodes now."
+    )
+    return OperatorAlert(text, code="old_sheet_valid")
 
 
 def _build_pending_sheet_alert(proposal: SignedStatement, state: CoopState) -> OperatorAlert:

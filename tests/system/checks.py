@@ -107,7 +107,9 @@ def _check_status(coop: Coop, group: Sequence[Machine]) -> None:
     for member, status in statuses.items():
         publication = status["publication"]
         assert (publication["state"], publication["pending_records"]) == ("ready", 0), f"{member}: {publication}"
-        alerts = [alert for alert in status["alerts"] if alert["code"] != "upgrade_needed"]
+        is_complete = len(group) == len(coop.members) and member is not coop.left_behind
+        allowed = {"upgrade_needed"} if is_complete else {"upgrade_needed", "old_sheet_valid"}  # It awaits the tellers.
+        alerts = [alert for alert in status["alerts"] if alert["code"] not in allowed]
         expected = ["left_behind"] if member is coop.left_behind else []
         assert [alert["code"] for alert in alerts] == expected, f"{member} raises {alerts}"
         assert not status["runtime"]["stalled_tasks"], f"{member}: {status['runtime']['stalled_tasks']}"

@@ -28,6 +28,7 @@ from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.recovery.rpc_schemas import ListDestinations
 
 ACCEPTANCE_TIMEOUT_S = 30.0
+_RECORDING_TIMEOUT_S = 5.0
 _AFTER_RECOVERY = (
     "Keep the previous sheet for 30 days: it opens your earlier backups. If the keys were stolen, check your products, "
     "stock and ballots, and change the passwords that this node stores."
@@ -80,7 +81,8 @@ def replace_key(state: CliContext, *, recovery: bool, sheet: Path | None) -> Key
             write_recovery_sheet(sheet, client.execute(rpc_schemas.GetRecoverySheet(result.recovery_key)))
         if result.recovery_key is not None and not output.wants_json():
             print_recovery_key(result.recovery_key, sheet)  # before waiting, which may be interrupted
-        key_state = _wait_for_acceptance(client, ACCEPTANCE_TIMEOUT_S if recovery and client.is_running else 0)
+        status = _wait_for_acceptance(client, ACCEPTANCE_TIMEOUT_S if recovery and client.is_running else 0)
+        key_state = status.state
         paused = client.execute(ListDestinations()).destinations
     has_failed = recovery and key_state != "valid"
     output.exit_if_json(
@@ -88,6 +90,8 @@ def replace_key(state: CliContext, *, recovery: bool, sheet: Path | None) -> Key
     )
     output.print_line(f"New key: {result.key}")
     output.print_line(KEY_STATE_MESSAGES[key_state])
+    if status.sheet_notice:
+        output.print_line(status.sheet_notice)
     if recovery:
         output.print_line(_AFTER_RECOVERY)
     if paused:
@@ -110,7 +114,7 @@ def replace_sheet(state: CliContext, sheet: Path | None) -> None:
         restart_node(state.data_dir, running)
     output.exit_if_json(result)
     output.print_line()
-    output.print_line("Your shop keeps its data, and its backups are encrypted for this sheet from now on.")
+    output.print_line("Your shop keeps its data. This sheet opens its backups from now on, unless members refuse it.")
     output.print_line(result.notice)
     if result.claim is not None:
         print_rekey_instructions(result.claim)
@@ -120,11 +124,16 @@ def replace_sheet(state: CliContext, sheet: Path | None) -> None:
         output.print_line("To get back a membership from another machine, add --from INVITATION and --member NAME.")
 
 
-def _wait_for_acceptance(client: RpcClient, timeout_s: float) -> rpc_schemas.KeyState:
-    deadline_s = time.monotonic() + timeout_s
-    while (key_state := client.execute(rpc_schemas.GetKey()).state) == "unconfirmed" and time.monotonic() < deadline_s:
+def _wait_for_acceptance(client: RpcClient, timeout_s: float) -> rpc_schemas.KeyStatus:
+    """Wait for a member to accept the key, and briefly for the tellers to record it, which ends the sheet's notice."""
+    started_s = time.monotonic()
+    while True:
+        status = client.execute(rpc_schemas.GetKey())
+        limit_s = timeout_s if status.state == "unconfirmed" else min(timeout_s, _RECORDING_TIMEOUT_S)
+        is_done = status.state != "unconfirmed" and not status.sheet_notice
+        if is_done or time.monotonic() >= started_s + limit_s:
+            return status
         time.sleep(0.2)
-    return key_state
 
 
 @add_command(key, "protect")

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from coopnode.common.data_dir import DataDirectory, mkdir_durably
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_milli
-from coopnode.core import fork_report, restore_detection, suspect_threads
+from coopnode.core import fork_report, restore_detection, sheet_replacement, suspect_threads
 from coopnode.core.context import NodeContext
 from coopnode.governance.labels import format_duration
 from coopnode.node.backups.models import BackupCopy, BackupFinding, BackupProgress, BackupReport
@@ -55,6 +55,7 @@ def get_sheet_tested_ms(tx: Transaction) -> int:
 def record_sheet_test(tx: Transaction, now_ms: int) -> None:
     """Record that the recovery sheet is at hand and works."""
     tx.meta.set_int(_SHEET_TESTED_KEY, now_ms)
+    sheet_replacement.forget_refusal(tx)
 
 
 def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -> BackupReport:

@@ -234,6 +234,13 @@ def test_rejected_request_is_reported_and_not_repeated(net: InMemoryCoop, monkey
     wait_days(net, 13)
     assert is_in_effect(net, get_old_key(net))
     assert (get_alert_codes(net), get_coop_state(net).polls) == (["sheet_refused"], {})
+    old_backup_key = derive_encryption_public_key(derive_backup_secret(keystore.parse_recovery_key(get_old_key(net))))
+    net.stop("anna")
+    assert net.start("anna").context.keys.backup_recipients == (old_backup_key,), "it may have been an intruder's"
+    sync_all(net)
+    net.run_operation("anna", rpc(RotateKey))
+    advance_time(net, 5)
+    assert (get_alert_codes(net), get_coop_state(net).polls) == (["sheet_refused"], {}), "a rotation does not revive it"
     ask_for_sheet(net)
     assert get_alert_codes(net) == ["sheet_pending"]
 
@@ -396,3 +403,19 @@ def test_nodes_start_and_newcomers_join_after_a_further_key_change(
         net.stop(name)
         assert net.start(name).context.require_roster().slot == slot
         assert net[name].context.database.read(audit_chain, net[name].context).faults == []
+
+
+def test_owner_is_told_that_the_old_sheet_works_until_its_replacement_is_recorded(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    found_coop(net, monkeypatch, 4)
+    for name in NAMES[1:4]:
+        net.stop(name)
+    net.run_operation("anna", rpc(RotateKey), recovery_key=get_old_key(net))
+    assert "old_sheet_valid" in get_alert_codes(net)
+    assert "can still take over" in net.run_operation("anna", rpc(GetKey))["sheet_notice"]
+    for name in NAMES[1:4]:
+        net.start(name)
+    sync_all(net)
+    advance_time(net, 60)
+    assert "old_sheet_valid" not in get_alert_codes(net)
