@@ -104,4 +104,10 @@ def _format_row(view: rpc_schemas.UserView) -> tuple[str, ...]:
 add_operation(user, rpc_schemas.ListAuditEntries, _print_audit_log, "--user ben --since 2026-12-01", "--sensitive")
 add_operation(user, rpc_schemas.ListUsers, _print_users)
 add_operation(user, rpc_schemas.SetUser, _print_changed_user, "ben --role manager --vote", "ben --disable")
-add_operation(user, rpc_schemas.RemoveUser, "Removed {result.username}.", "ben")
+add_operation(
+    user,
+    rpc_schemas.RemoveUser,
+    "Removed {result.username}. Any API tokens, webhooks, feeds, discount codes, invoice notes and proxies of theirs "
+    "stay: see `coopnode user audit --user {result.username}`.",
+    "ben",
+)
