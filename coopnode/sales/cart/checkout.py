@@ -29,6 +29,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.messaging.messages import make_thread_id
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
+from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart import guest_retention
 from coopnode.sales.cart.models import StorefrontReferral
@@ -53,6 +54,14 @@ from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 ACCESS_TOKEN_BYTES = 21
 COMMITTING_EVENTS = (OrderEventKind.PLACE_ORDER, OrderEventKind.ACCEPT_AMENDMENT)
 """The buyer's events that agree to a price."""
+_REPEATABLE_EVENTS = (
+    OrderEventKind.COMMENT,
+    OrderEventKind.DISPUTE,
+    OrderEventKind.REPORT_PAYMENT,
+    OrderEventKind.REQUEST_PAYMENT_LINK,
+)
+"""The buyer's events whose number the order's state does not limit."""
+MAX_UNANSWERED_EVENTS = 10
 MAX_SELLERS_PER_CHECKOUT = 20
 """Limit on sellers per checkout, since each one receives a message and reserves stock."""
 
@@ -329,6 +338,8 @@ def submit_buyer_event(
         return
     if kind not in order_operations.MANUAL_EVENTS:
         raise InvalidInputError("This order action is not allowed.")
+    if kind in _REPEATABLE_EVENTS:
+        _check_turn(order_operations.load_order(mailbox, row.thread_id))
     if kind is OrderEventKind.PLACE_ORDER:
         fields = {**fields, "quote": order_operations.parse_message_id(fields.get("quote"))}
         placement = order_operations.load_order(mailbox, row.thread_id).placement
@@ -337,6 +348,15 @@ def submit_buyer_event(
     order_operations.send_order_event(
         mailbox, row.thread_id, OrderSide.BUYER, kind, fields, detach_text=row.side == GUEST_SIDE
     )
+
+
+def _check_turn(order: OrderState) -> None:
+    """Raise NodeError if a guest has written too much unanswered. Each event is stored, mailed and backed up."""
+    # A payment link is no answer, because the guest can have one sent automatically.
+    history = [event for event in order.history if event.kind is not OrderEventKind.PAYMENT_LINK]
+    latest = history[-MAX_UNANSWERED_EVENTS:]
+    if len(latest) == MAX_UNANSWERED_EVENTS and all(event.side is OrderSide.BUYER for event in latest):
+        raise NodeError("Please wait until the shop has answered your messages.", status=429, code="too_many_messages")
 
 
 def erase_guest_data(tx: Transaction, context: NodeContext, access_token: str) -> None:

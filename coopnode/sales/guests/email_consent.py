@@ -27,6 +27,8 @@ CONSENT_REQUEST_EVENT = "email_opt_in"
 """The kind of notification that asks for consent."""
 BLOCK_MS = 365 * DAY_MS
 """How long an address is not asked again after its owner has refused."""
+_TAG_SEPARATOR = "~"
+_TAG_BYTES = 8
 
 
 class EmailLinkPurpose(StrEnum):
@@ -75,12 +77,16 @@ def confirm_subscription(tx: Transaction, subscription: EmailSubscription) -> No
     tx.email_subscriptions.set_consent(subscription.subscription_id, EmailConsent.CONFIRMED)
 
 
-def unsubscribe(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> None:
-    """End a subscription. If it was never confirmed, someone else may have entered the address, so block it."""
+def unsubscribe(tx: Transaction, context: NodeContext, subscription: EmailSubscription, code: str) -> None:
+    """End a subscription. If it was never confirmed, someone else may have entered the address, so block it.
+
+    An old disk can make up a valid *code* for any address. So without a stored subscription, a block needs a link that
+    was made with the current signing key.
+    """
     table = tx.email_subscriptions
     if table.get_consent(subscription.subscription_id) in (EmailConsent.CONFIRMED, EmailConsent.WITHDRAWN):
         table.set_consent(subscription.subscription_id, EmailConsent.WITHDRAWN)
-    else:
+    elif table.has_address(*subscription) or _has_current_tag(context, code):
         table.block_address(subscription.address_key, context.env.now_ms() + BLOCK_MS)
 
 
@@ -91,11 +97,13 @@ def purge_expired(tx: Transaction, now_ms: int) -> None:
 
 def make_link_path(context: NodeContext, purpose: EmailLinkPurpose, subscription: EmailSubscription) -> str:
     """Return the URL path of a link in an email. It ends in an authenticated code."""
-    return f"/email/{purpose}/{_make_code(context, purpose, subscription)}"
+    code = _make_code(context, purpose, subscription)
+    return f"/email/{purpose}/{_add_tag(context, code) if purpose is EmailLinkPurpose.UNSUBSCRIBE else code}"
 
 
 def verify_link_code(context: NodeContext, purpose: EmailLinkPurpose, code: str) -> EmailSubscription:
     """Return the subscription that a link's code names. Raises NotFoundError."""
+    code = code.partition(_TAG_SEPARATOR)[0]
     try:
         data = urlsafe_b64decode(code.encode("ascii") + b"==")[:-KEY_BYTES]
     except ValueError:
@@ -104,6 +112,16 @@ def verify_link_code(context: NodeContext, purpose: EmailLinkPurpose, code: str)
     if not hmac.compare_digest(_make_code(context, purpose, subscription).encode(), code.encode(errors="replace")):
         raise NotFoundError("This link is invalid or has expired.")
     return subscription
+
+
+def _add_tag(context: NodeContext, code: str) -> str:
+    tag = hmac.digest(context.keys.signing_seed, b"email link " + code.encode(), "sha256")
+    return code + _TAG_SEPARATOR + tag[:_TAG_BYTES].hex()
+
+
+def _has_current_tag(context: NodeContext, code: str) -> bool:
+    expected = _add_tag(context, code.partition(_TAG_SEPARATOR)[0])
+    return hmac.compare_digest(expected.encode(), code.encode(errors="replace"))
 
 
 def _make_code(context: NodeContext, purpose: EmailLinkPurpose, subscription: EmailSubscription) -> str:

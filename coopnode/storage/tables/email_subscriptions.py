@@ -36,6 +36,11 @@ class EmailSubscriptionTable(Table):
         sql = "SELECT consent FROM email_subscriptions WHERE id = ?"
         return self._get(EmailConsent, sql, (subscription_id,)) or EmailConsent.NONE
 
+    def has_address(self, subscription_id: bytes, address_key: str) -> bool:
+        """Return whether a subscription exists and is for this address."""
+        sql = "SELECT 1 FROM email_subscriptions WHERE id = ? AND address_key = ?"
+        return self._exists(sql, (subscription_id, address_key))
+
     def set_consent(self, subscription_id: bytes, consent: EmailConsent) -> None:
         """Change the state of an existing subscription."""
         self._execute("UPDATE email_subscriptions SET consent = ? WHERE id = ?", (consent, subscription_id))

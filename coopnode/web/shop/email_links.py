@@ -50,7 +50,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         purpose, subscription = read_link(request)
         if purpose is EmailLinkPurpose.CONFIRM:
             return mark_no_store(see_other(await node.write(_confirm, node.context, subscription)))
-        await node.write(email_consent.unsubscribe, node.context, subscription)
+        await node.write(email_consent.unsubscribe, node.context, subscription, request.match_info["code"])
         return await render(request, "unsubscribed")
 
     yield web.get("/email/{purpose:confirm|unsubscribe}/{code}", show_link)
@@ -69,7 +69,7 @@ def _confirm(tx: Transaction, context: NodeContext, subscription: EmailSubscript
 def _get_private_path(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> str:
     """Return the path of the order, room or report that a subscription is about. Raises NotFoundError."""
     subscription_id = subscription.subscription_id
-    if tx.email_subscriptions.get_consent(subscription_id) is not EmailConsent.NONE:
+    if tx.email_subscriptions.has_address(*subscription):  # The shop may have corrected a mistyped one.
         if token := order_notifications.get_access_token(tx, context, subscription_id):
             return f"/order/{token}"
         if path := next(filter(None, find_subscription_page.run_with_disabled(tx, context, subscription_id)), None):

@@ -7,6 +7,7 @@ buyer must still succeed.
 from __future__ import annotations
 
 import asyncio
+import copy
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
 from contextlib import closing
@@ -18,12 +19,14 @@ from typing import Any
 import aiohttp
 import pytest
 
+from coopnode.core.context import NodeContext
+from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.notifications.scheduler import get_due_reminders
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.protocol.crypto.discount_codes import derive_code_key
 from coopnode.sales.discounts.rpc_schemas import ListDiscountCodes, SetDiscountCode
-from coopnode.sales.guests import email_consent
+from coopnode.sales.guests import email_consent, email_quotas
 from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from tests.support.jobs import run_due_jobs
@@ -247,15 +250,54 @@ async def test_orders_in_a_buyers_name_do_not_hold_back_their_confirmation(
     assert await count_emails() == unwanted + 1
 
 
+async def follow_unsubscribe_link(shop: RunningNode, author: NodeContext, address: str) -> None:
+    """Follow the link that *author* would put into an email that needs no subscription."""
+    subscription = email_consent.identify_subscription(author, b"", address)
+    path = email_consent.make_link_path(author, email_consent.EmailLinkPurpose.UNSUBSCRIBE, subscription)
+    assert (await shop.request("POST", path)).status == 200
+
+
+async def test_old_disk_blocks_no_address(shop: RunningNode, smtp: FakeSmtpServer) -> None:
+    old_disk = copy.copy(shop.node.context)
+    await shop.node.execute(RotateKey())
+    await follow_unsubscribe_link(shop, old_disk, "gil@example.org")
+    key = email_quotas.hash_address(old_disk, "gil@example.org")
+    assert not await shop.node.read(lambda tx: tx.email_subscriptions.is_blocked(key, 0))
+
+
+async def test_confirmation_link_works_only_for_the_address_that_the_order_has(
+    shop: RunningNode, smtp: FakeSmtpServer
+) -> None:
+    await check_out(shop, BUYER, email="gil@example.org")
+    ((checkout_id,),) = await shop.node.read(
+        lambda tx: tx.connection.execute("SELECT id FROM email_subscriptions").fetchall()
+    )
+    for address, status in (("typo@example.org", 404), ("gil@example.org", 200)):
+        subscription = email_consent.identify_subscription(shop.node.context, checkout_id, address)
+        path = email_consent.make_link_path(shop.node.context, email_consent.EmailLinkPurpose.CONFIRM, subscription)
+        assert (await shop.get(path)).status == status
+
+
+async def test_guest_cannot_fill_the_backup_with_comments(shop: RunningNode) -> None:
+    placed = (await check_out(shop, BUYER)).json()
+    path = f"/api/v1/orders/{placed['access_token']}"
+
+    async def act(action: str, **fields: str) -> int:
+        body = {"order": placed["orders"][0]["id"], "action": action, "data": fields}
+        return (await shop.request("POST", path, json=body)).status
+
+    statuses = Counter([await act("comment", text="Hello") for _ in range(15)])
+    assert statuses == {200: 10, 429: 5}
+    assert await act("cancel") == 200
+
+
 async def test_blocking_a_lookalike_address_stops_no_mail_to_the_buyer(shop: RunningNode, smtp: FakeSmtpServer) -> None:
     async def order(email: str) -> int:
         await check_out(shop, BUYER, email=email)
         await run_due_jobs(shop.node.jobs)
         return [received["To"] for received in smtp.received].count(email)
 
-    context = shop.node.context
-    subscription = email_consent.identify_subscription(context, b"", "g.ilbert@example.org")
-    await shop.node.write(email_consent.unsubscribe, context, subscription)
+    await follow_unsubscribe_link(shop, shop.node.context, "g.ilbert@example.org")
     assert [await order("g.ilbert@example.org"), await order("gil.bert@example.org")] == [0, 1]
 
 
