@@ -238,6 +238,7 @@ def _restore_with_sheet(
         restoring.load_local_config(target),
         lambda message: output.print_note(str(message)),
         None if listen is None else _parse_listen_address(listen),
+        lambda question: not is_interactive() or click.confirm(str(question), default=None, err=True),
     )
     try:
         return restoring.restore_with_sheet(source, options, target, Environment(), rendezvous)

@@ -59,6 +59,7 @@ class HolderRendezvous:
         config: This machine's settings, which name the port behind a proxy or a router.
         report_progress: Receives sentences for the operator, on the thread of the restore.
         only_address: Where to listen, instead of every likely place.
+        confirm: Puts a yes-or-no question to the operator, on the same thread.
     """
 
     def __init__(
@@ -66,7 +67,9 @@ class HolderRendezvous:
         config: NodeConfig,
         report_progress: Callable[[Message], None] = lambda _: None,
         only_address: ListenAddress | None = None,
+        confirm: Callable[[Message], bool] = lambda _: True,
     ) -> None:
+        self.confirm = confirm
         self.report_progress = report_progress
         self.offers: asyncio.Queue[ChannelOffer] = asyncio.Queue()
         self.private_url = ""

@@ -242,7 +242,9 @@ class _SheetRestore:
     async def run(self, source: str, staging: DataDirectory) -> RestoreResult:
         """Build the shop in *staging*."""
         async with AsyncExitStack() as resources:
-            search = SheetSearch(self._seeds[0], self._reader.before_ms, self._scratch, self._env, resources)
+            search = SheetSearch(
+                self._seeds[0], self._reader.before_ms, self._scratch, self._env, resources, self._rendezvous.confirm
+            )
             if source.startswith(("/", ".")) or re.match("https?://[^/]*@", source):
                 branches = await self._read_own_storage(source, search)
             else:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import tempfile
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AsyncExitStack, closing, contextmanager, suppress
 from pathlib import Path
 
@@ -60,6 +60,10 @@ DEADLINE_S = 20.0
 """How long the members have to say what they hold."""
 _POLL_INTERVAL_S = 0.25
 _REFERRAL_DEPTH = 2
+_IS_FINAL_QUESTION = Message(
+    "Members who still run coopnode 0.3 hand over a backup only in a way that can end your old keys at once. Is your "
+    "old node out of use for good? If not, they are left out"
+)
 
 
 class HolderSearch:
@@ -168,10 +172,16 @@ class HolderSearch:
 
 
 class SheetClient(PeerClient):
-    """Reads the backup of the member *identity* with nothing but the recovery key *seed*."""
+    """Reads the backup of the member *identity* with nothing but the recovery key *seed*.
 
-    def __init__(self, visitor: NodeContext, own_url: str, identity: MemberIdentity, seed: bytes) -> None:
+    With *is_trial*, the member's node may still be running, and is never put at risk.
+    """
+
+    def __init__(
+        self, visitor: NodeContext, own_url: str, identity: MemberIdentity, seed: bytes, *, is_trial: bool = False
+    ) -> None:
         super().__init__(visitor, own_url)
+        self._is_trial = is_trial
         self._identity = identity
         self._seed = seed
         no_keys = MemberKeys(b"", b"", ())
@@ -184,7 +194,7 @@ class SheetClient(PeerClient):
         It accepts only a key change, with which any holder could shut out a shop that is still running. A holder can
         pretend to be old, so the co-op's rules decide. See protocol/spec/backups.md section 5.
         """
-        if not holder_id or self._context.require_roster().rules_version > 1:
+        if self._is_trial or not holder_id or self._context.require_roster().rules_version > 1:
             return False
         self._old_holders.add(holder_id)
         return True
@@ -203,9 +213,19 @@ class SheetSearch:
     Args:
         scratch: A directory for temporary data.
         resources: Keeps the connections to the holders open.
+        confirm: See `HolderRendezvous`.
     """
 
-    def __init__(self, seed: bytes, before_ms: int, scratch: Path, env: Environment, resources: AsyncExitStack) -> None:
+    def __init__(
+        self,
+        seed: bytes,
+        before_ms: int,
+        scratch: Path,
+        env: Environment,
+        resources: AsyncExitStack,
+        confirm: Callable[[Message], bool] = lambda _: True,
+    ) -> None:
+        self._confirm = confirm
         self.addresses: list[PeerAddressRow] = []
         """The address from the operator at which a member has answered, if any."""
         self._seed = seed
@@ -252,7 +272,9 @@ class SheetSearch:
         self, visitor: NodeContext, identity: MemberIdentity, addresses: Sequence[PeerAddressRow], own_url: str
     ) -> HolderSearch:
         search = HolderSearch(identity, self._before_ms)
-        client = await self._resources.enter_async_context(SheetClient(visitor, own_url, identity, self._seed))
+        is_trial = visitor.require_roster().rules_version == 1 and not self._confirm(_IS_FINAL_QUESTION)
+        client = SheetClient(visitor, own_url, identity, self._seed, is_trial=is_trial)
+        await self._resources.enter_async_context(client)
         await search.ask(client, visitor.require_membership(), addresses)
         return search
 

@@ -335,6 +335,18 @@ async def test_trial_restore_gives_no_holder_a_way_to_shut_the_shop_out(
     assert {statement.era for statement in shown} == {0}
 
 
+async def test_trial_restore_under_rules_version_1_shows_no_key_change_either(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await shop.save(b"kept")
+    shown = pose_as_old_holders(monkeypatch)
+    monkeypatch.setattr(CoopState, "rules_version", property(lambda _: 1))
+    monkeypatch.setattr("coopnode.cli.commands.backup.is_interactive", lambda: True)
+    result = await run_cli(shop.target.path, "restore", "--from", shop.cluster["bert"].node.url, stdin=f"{SHEET}\nn\n")
+    assert (result.exit_code, "out of use for good?" in result.stderr) == (1, True), result.output
+    assert {statement.era for statement in shown} <= {0}
+
+
 async def test_key_shown_to_holders_with_release_0_3_cannot_override_the_restored_one(
     shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
