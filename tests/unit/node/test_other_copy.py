@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +16,7 @@ from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.governance.operator_alerts import get_alerts
 from coopnode.inventory.rpc_schemas import AddListing, ListInventory, RemoveListing, SetStock
-from coopnode.node.backups import other_copy, status
+from coopnode.node.backups import other_copy, state, status
 from coopnode.node.rpc_schemas import DismissOtherCopy, MergeOtherCopy, MergeResult, TakeOverPublishing
 from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.p2p.items import ItemKind
@@ -29,6 +30,7 @@ from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import CreateOrder, SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from coopnode.storage import open_database
 from tests.support.backups import get_sheet, write_file, write_old_file
 from tests.support.members import seeded_random_bytes, sign_head
 from tests.support.rpc import rpc
@@ -387,7 +389,14 @@ def test_order_invoiced_by_both_copies_keeps_both_invoices_and_voids_one(market:
 def test_invoice_that_no_longer_fits_its_order_is_reported(market: OrderEnvironment) -> None:
     order = invoice_on_lost_copy(market)
     act(market, order, "cancel")
+    context = market.net["anna"].context
+    name = "000000000000000-10000001-0000abcd"
+    branch = {name: 500}
+    with closing(open_database(market.net.path / "lost" / "node.db")) as lost:
+        lost.write(state.account_for_generations, branch, {})
+    context.write(context.notice_newer_backup, name, 500)
     merge(market, "lost")
+    assert context.database.read(fork_report.load_report).newer_backups == branch, "so that the holders keep it"
     conflicts = market.net["anna"].context.database.read(lambda tx: " ".join(map(str, status.describe_conflicts(tx))))
     assert f"The other copy issued INV-27-00002, which no longer fits the order 2027-00001 ({order[:8]})" in conflicts
 
