@@ -378,10 +378,7 @@ def test_key_recovery_takes_nothing_from_a_running_thief(trio: InMemoryCoop) -> 
     assert not trio["anna"].context.database.read(fork_report.load_report).has_other_copy
 
 
-@pytest.mark.parametrize(("has_sheet", "title"), [(True, "first"), (False, "of the copy")])
-def test_only_a_plain_rotation_merges_the_copy_that_replaced_our_key(
-    trio: InMemoryCoop, *, has_sheet: bool, title: str
-) -> None:
+def test_only_the_sheet_overrides_the_copy_that_replaced_our_key(trio: InMemoryCoop) -> None:
     start_duplicates(trio)
     trio.clock.tick()
     trio.run_operation("copy", rpc(RotateKey))
@@ -390,10 +387,12 @@ def test_only_a_plain_rotation_merges_the_copy_that_replaced_our_key(
     trio.connect("anna")
     assert trio["anna"].context.publisher.halt_reason is HaltReason.KEY_MISMATCH
     assert trio["anna"].get_titles() == {"flour": "first"}
-    sheet = keystore.format_recovery_key(trio.recovery_seeds["anna"]) if has_sheet else None
+    with pytest.raises(NodeError, match="no longer valid"):
+        trio.run_operation("anna", rpc(RotateKey))
+    sheet = keystore.format_recovery_key(trio.recovery_seeds["anna"])
     trio.run_operation("anna", rpc(RotateKey), recovery_key=sheet)
     trio.connect("anna")
-    assert trio["bert"].get_titles(trio["anna"]) == trio["anna"].get_titles() == {"flour": title}
+    assert trio["bert"].get_titles(trio["anna"]) == trio["anna"].get_titles() == {"flour": "first"}
 
 
 def test_edits_stay_pending_while_halted(trio: InMemoryCoop) -> None:
