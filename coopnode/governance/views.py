@@ -49,7 +49,9 @@ class GovernanceView:
         self._context = context
         self._catalog = catalog or CatalogReader(tx, context)
         self._now_ms = context.env.now_ms()
-        self._state: CoopState = context.require_roster()
+        state = context.require_roster()
+        # The writer changes the state in memory before it commits a block, and a result must come with its tally.
+        self._state: CoopState = state if tx.blocks.contains(state.slot, state.block_id) else self.chain.state
 
     @cached_property
     def chain(self) -> minutes.ChainSummary:
@@ -77,7 +79,6 @@ class GovernanceView:
         active = [item.proposal for item in self._state.polls.values()]
         outcomes = self._state.outcomes.values()
         ended = [proposal for outcome in outcomes for proposal in load_final_proposals(self._tx, outcome)]
-        # Deduplicate: the state may be one block ahead of this snapshot, so a new poll can also appear as pending.
         return list({item.statement_id: item for item in (*pending, *active, *ended)}.values())
 
     def require_proposal(self, proposal_id: bytes) -> SignedStatement:
@@ -382,7 +383,7 @@ class GovernanceView:
             return None
 
     def _serialize_final_tally(self, poll_id: bytes) -> schemas.TallySchema | None:
-        """Return the count that decided a poll, or None while the state is a block ahead of this snapshot."""
+        """Return the count that decided a poll, or None if it ended without one."""
         change = self.chain.get_last_count(poll_id)
         if change is None or not change.is_decisive:
             return None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
@@ -10,6 +11,8 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestStatus
 from coopnode.governance.rpc_schemas import CreateProposal, GetProposal
+from coopnode.governance.schemas import ProposalSchema
+from coopnode.governance.views import GovernanceView
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.items import ItemKind
@@ -42,6 +45,22 @@ def test_nodes_agree_on_tally_and_block_finalizes_it(five_members: InMemoryCoop)
     advance_time(five_members)
     ended = get_poll(five_members, poll)
     assert (ended["state"], ended["is_final"], ended["tally"]["voters"]) == ("enacted", True, 4)
+
+
+def test_result_is_not_shown_before_its_block_is_stored(five_members: InMemoryCoop) -> None:
+    poll = open_poll(five_members)
+    cast_ballots(five_members, poll, anna="yes", bert="no", cora="yes")
+    context = five_members["anna"].context
+
+    def read_during_count(tx: Transaction) -> ProposalSchema:
+        tx.blocks.get_genesis()  # The snapshot begins with the first statement.
+        with ThreadPoolExecutor(1) as other_thread:
+            other_thread.submit(advance_time, five_members).result()
+        return GovernanceView(tx, context).list_polls()[0]
+
+    shown = context.database.read(read_during_count)
+    assert (shown.state, shown.tally and shown.tally.voters) == ("counting", 3)
+    assert get_poll(five_members, poll)["state"] == "enacted"
 
 
 def test_voter_can_change_ballot(five_members: InMemoryCoop) -> None:
