@@ -18,8 +18,9 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage.table import Table
 
 LOG_TABLE = "changed_rows"
-LOCAL_META_KEY = "backup_state"
-"""The key in `meta` that is left out, because backing up changes it."""
+BACKUP_STATE_KEY = "backup_state"
+BACKUP_PROOFS_KEY = "backup_proofs"
+"""These two keys in `meta` are left out, because backing up changes them."""
 MAX_KEY_COLUMNS = 6
 _MEMBER_KEY = "change_log_member"
 MIN_DOCUMENT_BYTES = 8 * 1_024
@@ -45,7 +46,7 @@ _SKIPPED_ROWS = {
     "collections": "EXISTS (SELECT 1 FROM streams s WHERE s.id = {row}.stream_id AND s.member_id <> {member})",
     "streams": "{row}.member_id <> {member}",
     "gossip_items": f"{{row}}.kind = '{ItemKind.HEAD.value}' AND {{row}}.member_id <> {{member}}",
-    "meta": f"{{row}}.name = '{LOCAL_META_KEY}'",
+    "meta": f"{{row}}.name IN ('{BACKUP_STATE_KEY}', '{BACKUP_PROOFS_KEY}')",
 }
 """Conditions for other members' catalogs, which peers supply again."""
 

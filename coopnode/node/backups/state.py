@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from coopnode.protocol.backups import is_old_generation
 from coopnode.storage import Transaction
-from coopnode.storage.change_log import LOCAL_META_KEY
+from coopnode.storage.change_log import BACKUP_PROOFS_KEY, BACKUP_STATE_KEY
 
 MAX_KNOWN_GENERATIONS = 400
 """More than a year of nightly restarts."""
@@ -46,8 +46,10 @@ class BackupState(Struct, frozen=True):
 
 def load_state(tx: Transaction) -> BackupState:
     """Return the stored progress."""
-    data = tx.meta.get(LOCAL_META_KEY)
-    return BackupState() if data is None else msgspec.msgpack.decode(data, type=BackupState)
+    data = tx.meta.get(BACKUP_STATE_KEY)
+    state = BackupState() if data is None else msgspec.msgpack.decode(data, type=BackupState)
+    proofs = tx.meta.get(BACKUP_PROOFS_KEY)
+    return state if proofs is None else replace(state, proofs=msgspec.msgpack.decode(proofs, type=dict[str, bytes]))
 
 
 def save_chain(
@@ -80,5 +82,6 @@ def _save(tx: Transaction, state: BackupState, sizes: Mapping[str, int], proofs:
     for name, size in ({} if state.chain is None else state.chain.generations).items():
         known_sizes.setdefault(name, size)  # however many greater names were dismissed
     latest = {name: max(state.proofs.get(name, b""), proofs.get(name, b"")) for name in known_sizes}
-    state = replace(state, known_sizes=known_sizes, proofs={name: proof for name, proof in latest.items() if proof})
-    tx.meta.set(LOCAL_META_KEY, msgspec.msgpack.encode(state))
+    tx.meta.set(BACKUP_STATE_KEY, msgspec.msgpack.encode(BackupState(known_sizes, state.chain)))
+    # After a rollback, release 0.3 rewrites the state without the fields that it does not know.
+    tx.meta.set(BACKUP_PROOFS_KEY, msgspec.msgpack.encode({name: proof for name, proof in latest.items() if proof}))

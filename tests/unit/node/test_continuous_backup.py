@@ -11,12 +11,14 @@ import subprocess
 import time
 from collections import Counter
 from collections.abc import AsyncIterator, Iterator
+from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
 
+import msgspec
 import pytest
 import urllib3
 from minio import Minio
@@ -47,7 +49,8 @@ from coopnode.protocol.p2p.backup_messages import AppendOutcome, BackupRequest
 from coopnode.sales.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
 from coopnode.sales.orders.rpc_schemas import CreateOrder
 from coopnode.sales.schemas import OrderItemInput
-from coopnode.storage.change_log import ChangeLog
+from coopnode.storage import Transaction, open_database
+from coopnode.storage.change_log import BACKUP_STATE_KEY, ChangeLog
 from coopnode.storage.engines import open_read_only
 from coopnode.storage.image_store import ImageStore
 from coopnode.storage.tables.inventory import InventoryFilter
@@ -931,6 +934,20 @@ async def test_restore_needs_no_choice_if_the_holders_lack_the_end_of_the_previo
     for file, size in sizes.items():
         os.truncate(file, size)
     assert ((await shop.restore()).notes, shop.get_restored_note()) == ([], b"third")
+
+
+async def test_restore_needs_no_choice_after_a_rollback_to_the_previous_release(shop: BackedUpShop) -> None:
+    def rewrite_state(tx: Transaction) -> None:
+        tx.meta.set(BACKUP_STATE_KEY, msgspec.msgpack.encode({"known_sizes": state.load_state(tx).known_sizes}))
+
+    await shop.save(b"before")
+    await shop.cluster.stop("anna")
+    with closing(open_database(shop.anna.data_dir.database)) as database:
+        database.write(rewrite_state)
+    shop.anna = await shop.cluster.start("anna")
+    await shop.wait_for_holders()
+    await shop.save(b"after")
+    assert ((await shop.restore()).notes, shop.get_restored_note()) == ([], b"after")
 
 
 def test_generation_of_the_previous_release_includes_those_before_it() -> None:
