@@ -107,8 +107,11 @@ def _check_status(coop: Coop, group: Sequence[Machine]) -> None:
     for member, status in statuses.items():
         publication = status["publication"]
         assert (publication["state"], publication["pending_records"]) == ("ready", 0), f"{member}: {publication}"
-        is_complete = len(group) == len(coop.members) and member is not coop.left_behind
-        allowed = {"upgrade_needed"} if is_complete else {"upgrade_needed", "old_sheet_valid"}  # It awaits the tellers.
+        tellers = member.call("coop.tellers")
+        present = {teller["name"] for teller in tellers["tellers"]}.intersection(list_names(coop.list_voters(group)))
+        allowed = {"upgrade_needed"}
+        if len(present) < tellers["quorum"] or member is coop.left_behind:
+            allowed.add("old_sheet_valid")  # It lasts until this member sees a block that records the recovery.
         alerts = [alert for alert in status["alerts"] if alert["code"] not in allowed]
         expected = ["left_behind"] if member is coop.left_behind else []
         assert [alert["code"] for alert in alerts] == expected, f"{member} raises {alerts}"
