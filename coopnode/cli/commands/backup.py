@@ -169,6 +169,7 @@ def _verify_backup(file: Path) -> None:
 @click.option("--before", type=click.DateTime(), metavar="TIME", help="Leave out later changes. A date or time in UTC.")
 @click.option("--branch", default="", metavar="NAME", help="Which branch to take, if the restore has shown several.")
 @click.option("--previous-sheet", is_flag=True, help="Also ask for the recovery key that your current one replaced.")
+@click.option("--final", "is_final", is_flag=True, help="Confirm that your old node is out of use for good.")
 @json_option
 @with_examples(
     "coopnode restore --from https://bakery.example",
@@ -186,6 +187,7 @@ def restore(
     before: datetime | None,
     branch: str,
     previous_sheet: bool,
+    is_final: bool,
 ) -> None:
     """Restore a backup into a data directory.
 
@@ -216,7 +218,8 @@ def restore(
         previous_key = str(click.prompt("Previous recovery key", hide_input=True, err=True)) if previous_sheet else ""
         key_passphrase = os.environ.get(PASSPHRASE_ENV_VAR)
         options = restoring.RestoreOptions(recovery_key, previous_key, before_ms, branch, key_passphrase)
-        result = _restore_with_sheet(str(file.absolute()) if file else source or "", options, target, listen)
+        location = str(file.absolute()) if file else source or ""
+        result = _restore_with_sheet(location, options, target, listen, is_final=is_final)
         notes = [
             "Your recovery sheet stays valid. The old keys stop working once this node connects.",
             "If the old machine was stolen, run `coopnode key rotate --recovery` after the start.",
@@ -226,8 +229,16 @@ def restore(
     _print_result(result, target, notes)
 
 
+def _confirm_final(question: Message) -> bool:
+    """Ask whether the old node is gone. A script may be a drill beside a running shop, so its answer is no."""
+    if is_interactive():
+        return click.confirm(str(question), default=None, err=True)
+    output.print_note(f"{question}. Add --final to include them.")
+    return False
+
+
 def _restore_with_sheet(
-    source: str, options: RestoreOptions, target: DataDirectory, listen: str | None
+    source: str, options: RestoreOptions, target: DataDirectory, listen: str | None, *, is_final: bool
 ) -> RestoreResult:
     """Restore, and have the operator choose if there are several branches."""
     from coopnode.common.environment import Environment
@@ -238,7 +249,7 @@ def _restore_with_sheet(
         restoring.load_local_config(target),
         lambda message: output.print_note(str(message)),
         None if listen is None else _parse_listen_address(listen),
-        lambda question: not is_interactive() or click.confirm(str(question), default=None, err=True),
+        lambda question: is_final or _confirm_final(question),
     )
     try:
         return restoring.restore_with_sheet(source, options, target, Environment(), rendezvous)
@@ -251,7 +262,7 @@ def _restore_with_sheet(
             raise NodeError(text, code=error.code) from error
         output.print_note(f"{error} {advice}")
         branch = click.prompt("Branch", type=click.Choice(list(error.branches)), err=True)
-    return _restore_with_sheet(source, replace(options, branch=branch), target, listen)
+    return _restore_with_sheet(source, replace(options, branch=branch), target, listen, is_final=is_final)
 
 
 def _print_result(result: RestoreResult, target: DataDirectory, notes: Sequence[str]) -> None:

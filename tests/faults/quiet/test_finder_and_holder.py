@@ -335,13 +335,14 @@ async def test_trial_restore_gives_no_holder_a_way_to_shut_the_shop_out(
     assert {statement.era for statement in shown} == {0}
 
 
+@pytest.mark.parametrize("is_interactive", [True, False])
 async def test_trial_restore_under_rules_version_1_shows_no_key_change_either(
-    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch, is_interactive: bool
 ) -> None:
     await shop.save(b"kept")
     shown = pose_as_old_holders(monkeypatch)
     monkeypatch.setattr(CoopState, "rules_version", property(lambda _: 1))
-    monkeypatch.setattr("coopnode.cli.commands.backup.is_interactive", lambda: True)
+    monkeypatch.setattr("coopnode.cli.commands.backup.is_interactive", lambda: is_interactive)
     result = await run_cli(shop.target.path, "restore", "--from", shop.cluster["bert"].node.url, stdin=f"{SHEET}\nn\n")
     assert (result.exit_code, "out of use for good?" in result.stderr) == (1, True), result.output
     assert {statement.era for statement in shown} <= {0}
@@ -354,7 +355,8 @@ async def test_key_shown_to_holders_with_release_0_3_cannot_override_the_restore
     await shop.cluster.stop("anna")
     shown = pose_as_old_holders(monkeypatch)
     monkeypatch.setattr(CoopState, "rules_version", property(lambda _: 1))
-    await shop.restore()
+    result = await run_cli(shop.target.path, "restore", "--final", "--from", shop.cluster["bert"].node.url, stdin=SHEET)
+    assert result.exit_code == 0, result.output
     restored = keystore.load_keys(shop.target.keys, None).identity
     assert (shop.get_restored_note(), max(statement.era for statement in shown)) == (b"kept", 1)
     assert resolve_identity([*shown, *restored.log], restored.member_id, None).current == restored.current
