@@ -159,7 +159,17 @@ class PollState(Struct, frozen=True, dict=True):
     @property
     def min_own_yes(self) -> int:
         """How many members must vote yes themselves. A holder and their proxies are only one person."""
-        return self.question.min_yes if self.rules_version >= 2 and self.effect["kind"] in _TWO_VOTE_EFFECTS else 0
+        return self._count_required_supporters() if self.rules_version >= 2 else 0
+
+    def _count_required_supporters(self) -> int:
+        """Return the yes votes that this kind of decision needs besides its majority, or 0."""
+        if self.effect["kind"] in _TWO_VOTE_EFFECTS:
+            return min(2, len(self.voters))
+        is_for_another = self.effect["kind"] == "rekey" and self.effect["member"] != self.proposal.member_id
+        if is_for_another and self.rules_version >= 2:
+            # Whoever holds the new key gets the member's shop and vote. A member without keys cannot help to pass it.
+            return min(2, len(self.electorate - {self.effect["member"]}))
+        return 0
 
     @cached_property
     def question(self) -> PollQuestion:
@@ -177,7 +187,7 @@ class PollState(Struct, frozen=True, dict=True):
             self.rule.threshold,
             self.low,
             self.high,
-            min_yes=min(2, len(self.voters)) if self.effect["kind"] in _TWO_VOTE_EFFECTS else 1,
+            min_yes=max(1, self._count_required_supporters()),
             accepted=accepted,
         )
 

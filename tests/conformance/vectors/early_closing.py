@@ -180,6 +180,23 @@ def build_own_key_request_vectors() -> list[Vector]:
     return vectors
 
 
+def build_rekey_vectors() -> list[Vector]:
+    effect = make_member_effect("rekey", "dora", statement=make_key_change("dora", make_identity("dora"), "thief"))
+    poll = open_poll(effect)
+    pair = structs.replace(poll, voters=tuple(sorted(map(make_member_id, ("anna", "dora")))))
+    vectors = []
+    for name, text, counted, voters in (
+        ("one yes", "nobody takes over a member alone", poll, ["anna"]),
+        ("two yes", "it passes", poll, ["anna", "cleo"]),
+        ("co-op of two", "the only other voter suffices", pair, ["anna"]),
+        ("version 1", "one yes vote suffices", make_poll(make_proposal(effect, "anna", secret=False)), ["anna"]),
+    ):
+        ballots = [make_ballot(voter, "yes", poll=counted).hex() for voter in voters]
+        inputs = STATE.with_polls(counted).to_inputs()
+        vectors.append(make_vector(f"rekey: {name}", text, "tally", **inputs, poll=poll.poll_id.hex(), ballots=ballots))
+    return vectors
+
+
 def build_early_closing_vectors() -> list[Vector]:
     return [
         *build_early_count_vectors(),
@@ -188,4 +205,5 @@ def build_early_closing_vectors() -> list[Vector]:
         *build_returning_voter_vectors(),
         *build_late_enactment_vectors(),
         *build_own_key_request_vectors(),
+        *build_rekey_vectors(),
     ]
