@@ -115,6 +115,15 @@ class BackupReader:
             branch.has_namesake = suffixes[_get_suffix(branch.name)] > 1
         return sorted(leaves or branches, key=lambda branch: branch.time_ms, reverse=True)
 
+    async def can_decrypt(self) -> bool:
+        """Return whether the recovery keys open the beginning of any log."""
+        for name in sorted(self.downloader.list_names(), reverse=True):
+            size = await self.downloader.download(name, 1)
+            with suppress(ProtocolError, ValueError, RecursionError, zlib.error):
+                if next(self._iter_records(name, size), None):
+                    return True
+        return False
+
     def is_authentic(self, branch: BackupBranch) -> bool:
         """Return whether a branch bears the keys that its names give. In a file, any key can sign under any name."""
         return all(self._has_known_signers(name) for name in branch.generations)

@@ -173,12 +173,13 @@ def iter_records(entries: Iterable[BackupEntry], seeds: Sequence[bytes]) -> Iter
 
     Raises ProtocolError (decryption_failed), ValueError or zlib.error.
     """
-    key = EntryKey(bytes(32))
+    key: EntryKey | None = None
     decompressor = zlib.decompressobj()
     unpacker = msgpack.Unpacker(max_buffer_size=2**30)
     proof = b""
     for entry in entries:
-        key = _unwrap_with_any(entry, seeds) if entry.wrapped_key else key.derive_next()
+        # A log must begin with a wrapped key. Only that shows that its author knew the unpublished backup key.
+        key = _unwrap_with_any(entry, seeds) if entry.wrapped_key or key is None else key.derive_next()
         unpacker.feed(decompressor.decompress(backups.decrypt_entry(entry, key)))
         if decompressor.eof:
             decompressor = zlib.decompressobj()

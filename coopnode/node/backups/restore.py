@@ -12,8 +12,9 @@ import os
 import re
 import shutil
 import tempfile
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import AsyncExitStack, closing, contextmanager
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import AsyncExitStack, closing, contextmanager, suppress
+from itertools import compress
 from pathlib import Path
 
 from msgspec import Struct
@@ -45,6 +46,7 @@ from coopnode.node.backups.stores import CHAIN_MS, MAX_SEARCHED_MEMBERS, StoreEr
 from coopnode.node.recovery.destinations import pause_restored_destinations
 from coopnode.protocol import backups
 from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
+from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from coopnode.storage import Transaction, open_database
 from coopnode.storage.change_log import ChangeLog
@@ -52,6 +54,8 @@ from coopnode.storage.image_store import ImageStore
 from coopnode.storage.tables.peers import PeerAddressRow
 
 TOO_EARLY_MESSAGE = Message("The backup does not go back that far. Choose a later time. Nothing was changed.")
+OWNER_PROOF_TIMEOUT_S = 40.0
+"""Enough for an honest holder to answer after a lying one has used up their time."""
 MAX_SKIPPED_ERAS = 100
 """Bounds what a forged name in the operator's own storage can do to the new keys."""
 
@@ -303,8 +307,10 @@ class _SheetRestore:
     async def _read_from_members(self, source: str, sheet_search: SheetSearch) -> list[BackupBranch]:
         self._rendezvous.report_progress(Message("Asking the members for your backup."))
         found: list[BackupBranch] = []
-        for search in await sheet_search.find_owners(source, self._rendezvous):
-            reader = self._create_reader()
+        readers = {search: self._create_reader() for search in await sheet_search.find_owners(source, self._rendezvous)}
+        if len(readers) > 1:
+            readers = await _exclude_impostors(readers)
+        for search, reader in readers.items():
             branches = await self._read_holders(search, reader)
             if found and branches:
                 raise NodeError(
@@ -321,11 +327,13 @@ class _SheetRestore:
         if reader.downloader.list_names():
             self._rendezvous.report_progress(Message("Reading the backup."))
         branches = await reader.find_branches()
-        if branches and not search.answered >= search.awaited.keys():  # The backup itself knows where they were.
-            await search.ask_more(_read_addresses(branches[0]))
+        if branches and (membership := _read_membership(branches[0])):
+            source_count = len(reader.downloader.sources)
+            await search.ask_holders_in_backup(membership, _read_addresses(branches[0]))
             reader.identity = search.identity
             search.add_sources(reader.downloader)
-            branches = await reader.find_branches()
+            if len(reader.downloader.sources) > source_count:
+                branches = await reader.find_branches()
         search.report_silent(reader.downloader)
         return branches
 
@@ -367,6 +375,34 @@ class _SheetRestore:
         keys = keystore.recover_keys(no_keys, identity, self._env.random_bytes, seed, None, last_era=last_era)
         backup_key = derive_encryption_public_key(derive_backup_secret(seed))
         return replace(keys, vault_seeds=branch.keys.vault_seeds, backup_key=backup_key)
+
+
+async def _exclude_impostors(readers: Mapping[HolderSearch, BackupReader]) -> dict[HolderSearch, BackupReader]:
+    """Of several members who announce one recovery key, keep those with a backup that it opens, and name the rest.
+
+    Anyone can announce the key's hash, and then take any time to deliver logs of their own.
+    """
+
+    async def is_owner(search: HolderSearch) -> bool:
+        search.add_sources(readers[search].downloader)
+        with suppress(TimeoutError):
+            return await asyncio.wait_for(readers[search].can_decrypt(), OWNER_PROOF_TIMEOUT_S)
+        return False
+
+    results = await asyncio.gather(*map(is_owner, readers))
+    owners = dict(compress(readers.items(), results))
+    for reader in owners.values():
+        for impostor in readers.keys() - owners.keys():
+            reader.note(
+                Message("{name} claims your recovery key as theirs. Tell the members.", name=impostor.owner_name)
+            )
+    return owners
+
+
+def _read_membership(branch: BackupBranch) -> local_coop_state.CoopMembership | None:
+    with closing(open_database(branch.data_dir.database)) as database, suppress(ProtocolError):
+        return database.read(local_coop_state.load_membership)
+    return None  # Damaged minutes must not keep the owner from their orders.
 
 
 def _read_addresses(branch: BackupBranch) -> list[PeerAddressRow]:

@@ -76,6 +76,7 @@ class HolderSearch:
 
     def __init__(self, identity: MemberIdentity, before_ms: int) -> None:
         self.identity = identity
+        self.owner_name = ""
         self.answered: set[bytes] = set()
         self.awaited: dict[bytes, str] = {}
         """The names of the members who may hold a copy, by ID."""
@@ -83,22 +84,37 @@ class HolderSearch:
         self._listings: list[tuple[MemberStore, list[StoredLog], bytes]] = []
         self._connection: tuple[PeerClient, CoopMembership] | None = None
         self._tried_urls: set[str] = set()
+        self._answered_urls: set[str] = set()
         self._failures: dict[bytes, StoreError] = {}
 
     async def ask(self, client: PeerClient, membership: CoopMembership, addresses: Iterable[PeerAddressRow]) -> None:
         """Ask at all *addresses* at once, and then everyone whom they name. *client* must stay open for reading."""
         self._connection = client, membership
+        self.owner_name = _get_name(membership, self.identity.member_id)
         # By the roster, because a member who is asked may leave the others out.
         for member_id in rank_members(membership.roster, self.identity.member_id)[:MAX_CANDIDATES]:
             self.awaited[member_id] = _get_name(membership, member_id)
-        await self.ask_more(addresses)
+        await self._ask_within_deadline(addresses)
 
-    async def ask_more(self, addresses: Iterable[PeerAddressRow]) -> None:
-        """Go on with further addresses, unless their members have answered."""
-        if self._connection is not None:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(DEADLINE_S):
-                    await self._ask_all(*self._connection, addresses, _REFERRAL_DEPTH)
+    async def _ask_within_deadline(self, addresses: Iterable[PeerAddressRow]) -> None:
+        """Ask at the addresses, unless their members have answered."""
+        if self._connection is None:
+            return
+        try:
+            async with asyncio.timeout(DEADLINE_S):
+                await self._ask_all(*self._connection, addresses, _REFERRAL_DEPTH)
+        except TimeoutError:
+            self._tried_urls &= self._answered_urls  # A member may have named an address just before the deadline.
+
+    async def ask_holders_in_backup(self, membership: CoopMembership, addresses: Sequence[PeerAddressRow]) -> None:
+        """Go on with the backup's own roster and *addresses*. The member who was asked may have shown an old roster."""
+        known = self._connection[1].roster.members if self._connection else {}
+        ranked = rank_members(membership.roster, self.identity.member_id)[:MAX_CANDIDATES]
+        newer = [member_id for member_id in ranked if member_id not in known]
+        if newer or not self.answered >= self.awaited.keys():
+            await self._ask_within_deadline(addresses)
+        reached = {address.member_id for address in addresses if address.url in self._answered_urls}
+        self.awaited |= {member_id: _get_name(membership, member_id) for member_id in newer if member_id not in reached}
 
     def add_sources(self, downloader: LogDownloader) -> None:
         """Give the downloader the members who have answered since the last call."""
@@ -150,6 +166,7 @@ class HolderSearch:
         if holder_id and holder_id in self.answered:
             return
         self.answered.add(holder_id)
+        self._answered_urls.add(address.url)
         if holder_id:
             with suppress(ProtocolError):
                 self.add_key_changes(membership, map(decode_identity_statement, listing.identity_log))

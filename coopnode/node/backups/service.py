@@ -39,8 +39,10 @@ MAX_COMPARISON_S = 30.0
 """How long an operator waits for them."""
 MAX_CONFIRMATION_S = 1.0
 """How long an order or an invoice waits for a copy off this machine."""
+IMMEDIATE_COPIES = 2
+"""How many stores get an order at once. The quickest to answer may be one that keeps nothing."""
 NEXT_STORE_DELAY_S = 0.25
-"""How long it waits for one store before it also tries the next."""
+"""How long an order waits for those stores before it also tries the next."""
 MAX_OUTAGE_MS = HOUR_MS
 """A holder who is off for longer is replaced."""
 MAX_SILENCE_MS = DAY_MS
@@ -161,6 +163,8 @@ class ContinuousBackup:
                     await self._update_logs(may_begin_chain=False)
             for count, replica in enumerate(replicas, 1):
                 self._start_sync(replica)
+                if count < min(IMMEDIATE_COPIES, len(replicas)):
+                    continue
                 timeout_s = NEXT_STORE_DELAY_S if count < len(replicas) else MAX_CONFIRMATION_S
                 with suppress(TimeoutError):
                     async with asyncio.timeout(timeout_s):

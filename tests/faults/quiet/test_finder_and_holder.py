@@ -9,6 +9,7 @@ from functools import partial
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -19,18 +20,18 @@ from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.core import fork_report, keystore
 from coopnode.core.consensus.state_proofs import build_roster_proof
 from coopnode.core.context import NodeContext
-from coopnode.governance.members.rpc_schemas import ReplaceRecoverySheet
+from coopnode.governance.members.rpc_schemas import CreateInvitation, ReplaceRecoverySheet, RotateKey
 from coopnode.node.backups import holder, records, restore, state
 from coopnode.node.backups.records import BackupRecord
 from coopnode.node.backups.replica import BackupReplica
-from coopnode.node.backups.search import SheetClient
+from coopnode.node.backups.search import SheetClient, SheetSearch
 from coopnode.node.backups.stores import HolderListing, LogDirectory, MemberStore, StoreError, rank_members
 from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.node.rpc_schemas import DismissOtherCopy
 from coopnode.p2p.peer_client import BACKUPS_PATH, BLOCKS_PATH, TunnelTarget
 from coopnode.protocol import backups
 from coopnode.protocol.backups import MAX_NUMBER, LogPosition, format_name
-from coopnode.protocol.crypto.identity import IdentityStatement, resolve_identity
+from coopnode.protocol.crypto.identity import IdentityStatement, encode_identity_body, resolve_identity
 from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, CoopState
 from coopnode.protocol.limits import EPOCHS_PER_ERA
 from coopnode.protocol.p2p import tunnel
@@ -42,7 +43,8 @@ from coopnode.storage.change_log import ChangeLog, RowChange
 from coopnode.storage.engines import open_read_only
 from coopnode.storage.tables.peers import PeerAddressRow
 from coopnode.web.api import chain_and_joining, peer_backups
-from tests.support.backups import write_file
+from tests.support.backups import get_sheet, write_file
+from tests.support.network import run_cluster, wait_until
 from tests.unit.cli.runner import NodeCli
 from tests.unit.node import test_continuous_backup
 from tests.unit.node.test_continuous_backup import SHEET, BackedUpShop, configure
@@ -485,3 +487,104 @@ async def test_thief_who_fills_the_quota_cannot_have_the_backup_deleted(shop: Ba
     await shop.prune()
     await shop.restore()
     assert shop.get_restored_note() == b"last"
+
+
+def forge_backup(shop: BackedUpShop, directory: Path, wrapped_key: bytes = b"") -> None:
+    """Write Bert's shop as a backup of Anna's, with a key that takes none of her secrets."""
+    bert = shop.cluster["bert"]
+    keys = bert.context.keys
+    env = Environment()
+    name = format_name(keys.identity.current.epoch, 20_000_000, b"evil")
+    key = backups.EntryKey(backups.EntryKey(bytes(32)).derive_next().secret, wrapped_key)
+    with (
+        patch.object(backups, "wrap_commit_key", return_value=key),
+        open_read_only(bert.data_dir.database) as tx,
+        records.open_log(shop.cluster.path, LogPosition(name), keys, bert.data_dir, env) as log,
+    ):
+        changes = ChangeLog(tx.connection)
+        snapshot = records.build_snapshot_record(
+            changes, replace(keys, identity_log=shop.anna.context.keys.identity_log)
+        )
+        settings = records.iter_file_records([bert.data_dir.config])
+        commit = records.CommitRecord(env.now_ms(), 0, changes.get_counters())
+        log.write_commit([snapshot, *changes.iter_rows(keys.identity.member_id), *settings, commit])
+    LogDirectory(directory).append(name, 0, (shop.cluster.path / f"{name}.log").read_bytes(), env.now_ms())
+
+
+@pytest.mark.parametrize("wrapped_key", [b"", b"x", bytes(80), bytes(160)], ids=len)
+async def test_member_cannot_write_a_backup_that_the_sheet_opens(shop: BackedUpShop, wrapped_key: bytes) -> None:
+    export = shop.cluster.path / "export" / shop.anna.context.member_id.hex()
+    forge_backup(shop, export, wrapped_key)
+    with pytest.raises(NodeError, match="No backup for this recovery key"):
+        await shop.restore(str(export))
+
+
+@pytest.mark.parametrize("is_stalling", [False, True])
+async def test_member_who_claims_the_recovery_key_is_named_and_stops_no_restore(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch, is_stalling: bool
+) -> None:
+    order = await shop.sell()
+    await shop.back_up()
+    bert = shop.cluster["bert"]
+    bert_id = bert.context.member_id
+    stolen = {"next_hash": shop.anna.context.keys.identity.current.next_hash}
+    with patch(
+        "coopnode.protocol.crypto.identity.encode_identity_body", lambda **body: encode_identity_body(**body | stolen)
+    ):
+        await bert.node.execute(RotateKey(get_sheet("bert")))
+    await wait_until(
+        lambda: bert.context.require_roster().members[bert_id].key == bert.context.keys.identity.current.key
+    )
+    forged = holder.get_directory(bert.data_dir, bert_id)
+    forge_backup(shop, forged.path)
+    await shop.cluster.stop("anna")
+    read = MemberStore.read
+
+    async def stall(store: MemberStore, name: str, offset: int, size: int) -> bytes:
+        if name in forged.get_sizes():
+            await asyncio.Future()
+        return await read(store, name, offset, size)
+
+    if is_stalling:
+        monkeypatch.setattr(MemberStore, "read", stall)
+        monkeypatch.setattr(restore, "OWNER_PROOF_TIMEOUT_S", 5)
+    problems = (await shop.restore()).problems
+    assert shop.list_restored_orders() == {order}
+    assert list(map(str, problems)) == ["bert claims your recovery key as theirs. Tell the members."]
+
+
+async def test_old_roster_hides_no_holder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with run_cluster(tmp_path) as cluster:
+        anna, bert = await cluster.create_coop("anna", "bert")
+        shop = BackedUpShop(cluster, anna)
+        old_roster = bert.context.database.read(build_roster_proof, bert.context.require_membership())
+        await cluster.join("cora", (await anna.node.execute(CreateInvitation(endpoints=[anna.node.url]))).invitation)
+        await shop.wait_for_holders()
+        orders = {await shop.sell()}
+        await shop.back_up()
+        earlier = holder.get_directory(bert.data_dir, anna.context.member_id).list_logs()
+        orders.add(await shop.sell())
+        await shop.back_up()
+        await cluster.stop("anna")
+        build_listing = holder.build_listing
+
+        def list_earlier(tx: Transaction, context: NodeContext, *arguments: Any) -> HolderListing:
+            return HolderListing(earlier, []) if context is bert.context else build_listing(tx, context, *arguments)
+
+        monkeypatch.setattr(holder, "build_listing", list_earlier)
+        monkeypatch.setattr(chain_and_joining, "build_roster_proof", lambda *_: old_roster)
+        assert (await shop.restore()).problems == []
+        assert shop.list_restored_orders() == orders
+
+
+async def test_quickest_holder_never_has_the_only_copy_of_an_order(shop: BackedUpShop) -> None:
+    await shop.wait_for_holders()
+    await shop.back_up()
+    order = await shop.sell()
+    await asyncio.wait([replica.task for replica in shop.anna.node.continuous_backup._candidates if replica.task])
+    for name in ("bert", "cora"):
+        held = holder.get_directory(shop.cluster[name].data_dir, shop.anna.context.member_id)
+        with patch.object(SheetSearch, "ask_known_members", return_value=None):
+            await shop.restore(str(held.path))
+        assert shop.list_restored_orders() == {order}
+        shutil.rmtree(shop.target.path)
