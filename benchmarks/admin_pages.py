@@ -20,6 +20,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.harness import LocalCoop, listing_record, running_node, stock_record
+from coopnode.storage.tables.orders import OrderTable
 
 TARGET_MS = 100
 REPEATS = 7
@@ -110,4 +111,4 @@ def _add_orders(tx: Transaction, context: NodeContext, count: int, rng: random.R
             payment_status="unpaid" if is_open else "paid",
             payment_due_ms=time_ms if is_open else None,
         )
-        tx.orders.save(order)
+        tx.table(OrderTable).save(order)

@@ -33,6 +33,7 @@ from coopnode.web.rendering.templates import get_buyer_cookie_name
 from coopnode.web.shop.catalog import PRODUCTS_PER_PAGE
 from tests.support.companies import create_company
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node, stock_record
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 COMPANY_COUNT, QUERY_COUNT, ORDER_LINES, ORDER_COUNT = 1_000, 150, 500, 9
 MAX_SEARCH_RATIO, MAX_ORDER_MS = 1.3, 500
@@ -98,7 +99,7 @@ def _create_companies(seller: NodeContext, home: NodeContext) -> list[str]:
     def create(tx: Transaction) -> None:
         for number in range(COMPANY_COUNT):
             company, user_id = create_company(tx, home, f"buyer{number}@example.org")
-            user = tx.buyer_users.get(user_id)
+            user = tx.table(BuyerUserTable).get(user_id)
             assert user is not None
             tokens.append(sign_in.start_session(tx, home, user))
             row = TradeAccountRow(seller.member_id, company.customer_id, home.member_id, company.name, "approved")

@@ -15,6 +15,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.storage import Transaction
 from coopnode.storage.tables.users import PasskeyRow, UserRow
+from coopnode.storage.tables.users import UserTable
 
 
 def get_password_key(user: UserRow) -> DestinationKey:
@@ -29,19 +30,19 @@ def get_passkey_key(passkey: PasskeyRow) -> DestinationKey:
 
 def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
     """Yield each password and passkey. Removing one keeps its user, who then needs a login link."""
-    for user in tx.users.list_all():
+    for user in tx.table(UserTable).list_all():
         label = Message("Password of {name}", name=user.username)
         yield Destination(get_password_key(user), label, user.role, partial(_remove_password, user.user_id))
-        for passkey in tx.users.list_passkeys(user.user_id):
+        for passkey in tx.table(UserTable).list_passkeys(user.user_id):
             label = Message("Passkey of {name}", name=user.username)
             detail = f"{user.role}, {passkey.label}"
             yield Destination(get_passkey_key(passkey), label, detail, partial(_remove_passkey, passkey))
 
 
 def _remove_password(user_id: int, tx: Transaction, _context: NodeContext) -> None:
-    if user := tx.users.get(user_id):
-        tx.users.update(replace(user, password_hash="", totp_secret=b"", recovery_codes=""))
+    if user := tx.table(UserTable).get(user_id):
+        tx.table(UserTable).update(replace(user, password_hash="", totp_secret=b"", recovery_codes=""))
 
 
 def _remove_passkey(passkey: PasskeyRow, tx: Transaction, _context: NodeContext) -> None:
-    tx.users.delete_passkey(passkey.user_id, passkey.credential_id)
+    tx.table(UserTable).delete_passkey(passkey.user_id, passkey.credential_id)

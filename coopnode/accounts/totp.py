@@ -15,6 +15,7 @@ from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.storage import Transaction
 from coopnode.storage.tables.users import UserRow
+from coopnode.storage.tables.users import UserTable
 
 STEP_MS = 30_000
 MAX_DRIFT_STEPS = 1
@@ -52,7 +53,7 @@ def replace_recovery_codes(tx: Transaction, env: Environment, user: UserRow) -> 
     """Return new recovery codes, which cannot be shown again. The previous ones stop working."""
     texts = (base64.b32encode(env.random_bytes(_RECOVERY_CODE_BYTES)).decode() for _ in range(RECOVERY_CODE_COUNT))
     codes = ["-".join(re.findall("....", text.lower())) for text in texts]
-    tx.users.update(replace(user, recovery_codes=" ".join(map(_hash_recovery_code, codes))))
+    tx.table(UserTable).update(replace(user, recovery_codes=" ".join(map(_hash_recovery_code, codes))))
     return codes
 
 
@@ -65,7 +66,7 @@ def consume_code(tx: Transaction, context: NodeContext, user: UserRow, code: str
     step = _find_step(secret, code, context.env.now_ms())
     if step is None or step <= user.totp_step:
         return False
-    tx.users.update(replace(user, totp_step=step))
+    tx.table(UserTable).update(replace(user, totp_step=step))
     return True
 
 
@@ -75,7 +76,7 @@ def consume_recovery_code(tx: Transaction, user: UserRow, code: str) -> bool:
     if candidate not in hashes:
         return False
     hashes.remove(candidate)
-    tx.users.update(replace(user, recovery_codes=" ".join(hashes)))
+    tx.table(UserTable).update(replace(user, recovery_codes=" ".join(hashes)))
     return True
 
 

@@ -16,6 +16,8 @@ from coopnode.core.rpc import mutation, query
 from coopnode.governance.members import founding
 from coopnode.storage import Transaction
 from coopnode.storage.tables.users import UserRow
+from coopnode.storage.tables.sessions import SessionTable
+from coopnode.storage.tables.users import UserTable
 
 log = logging.getLogger(__name__)
 DEFAULT_OWNER_NAME = "owner"
@@ -45,7 +47,7 @@ def parse_username(text: str) -> str:
 def find_user(tx: Transaction, text: str) -> UserRow | None:
     """Return the user with this name, or None. *text* may be anything that a visitor typed."""
     username = normalize_username(text)
-    return tx.users.find(username) if _USERNAME.fullmatch(username) else None
+    return tx.table(UserTable).find(username) if _USERNAME.fullmatch(username) else None
 
 
 def require_user(tx: Transaction, username: str) -> UserRow:
@@ -61,10 +63,10 @@ def create_first_owner(tx: Transaction, username: str = DEFAULT_OWNER_NAME, pass
 
     *password_hash* comes from `passwords.hash_new_password`. Raises NodeError if there is a user already.
     """
-    if tx.users.list_all():
+    if tx.table(UserTable).list_all():
         raise NodeError("This shop already has an owner. Log in instead.")
     owner = replace(_create_user(tx, parse_username(username), Role.OWNER, can_vote=True), password_hash=password_hash)
-    tx.users.update(owner)
+    tx.table(UserTable).update(owner)
     return owner
 
 
@@ -75,12 +77,12 @@ def ensure_owner(tx: Transaction) -> UserRow:
 
 def needs_second_factor(tx: Transaction, user: UserRow) -> bool:
     """Return whether a user must add a passkey or an authenticator app before they may do anything else."""
-    return _is_password_insufficient(tx, user) and not tx.users.list_passkeys(user.user_id)
+    return _is_password_insufficient(tx, user) and not tx.table(UserTable).list_passkeys(user.user_id)
 
 
 def must_use_passkey(tx: Transaction, user: UserRow) -> bool:
     """Return whether a user's password is refused, because it would bypass the second factor that they have."""
-    return _is_password_insufficient(tx, user) and bool(tx.users.list_passkeys(user.user_id))
+    return _is_password_insufficient(tx, user) and bool(tx.table(UserTable).list_passkeys(user.user_id))
 
 
 def _is_password_insufficient(tx: Transaction, user: UserRow) -> bool:
@@ -96,7 +98,7 @@ def build_user_view(tx: Transaction, user: UserRow) -> rpc_schemas.UserView:
         user.is_disabled,
         has_password=bool(user.password_hash),
         has_totp=bool(user.totp_secret),
-        passkeys=len(tx.users.list_passkeys(user.user_id)),
+        passkeys=len(tx.table(UserTable).list_passkeys(user.user_id)),
         last_login_ms=user.last_login_ms or None,
     )
 
@@ -104,11 +106,11 @@ def build_user_view(tx: Transaction, user: UserRow) -> rpc_schemas.UserView:
 def _create_user(tx: Transaction, username: str, role: Role, *, can_vote: bool) -> UserRow:
     user_id = tx.meta.get_int(LAST_USER_ID_META_KEY) + 1
     tx.meta.set_int(LAST_USER_ID_META_KEY, user_id)
-    return tx.users.add(user_id, username, role.value, can_vote=can_vote)
+    return tx.table(UserTable).add(user_id, username, role.value, can_vote=can_vote)
 
 
 def _list_users(tx: Transaction, _context: NodeContext, _request: rpc_schemas.ListUsers) -> rpc_schemas.UserList:
-    views = [build_user_view(tx, user) for user in tx.users.list_all()]
+    views = [build_user_view(tx, user) for user in tx.table(UserTable).list_all()]
     return rpc_schemas.UserList(views, bool(tx.meta.get_int(SECOND_FACTOR_META_KEY)))
 
 
@@ -116,9 +118,9 @@ def _set_second_factor_policy(
     tx: Transaction, context: NodeContext, request: rpc_schemas.SetSecondFactorPolicy
 ) -> rpc_schemas.UserList:
     tx.meta.set_int(SECOND_FACTOR_META_KEY, int(request.is_required))
-    for user in tx.users.list_all():
+    for user in tx.table(UserTable).list_all():
         if user.password_hash and must_use_passkey(tx, user):  # a session may have begun with the password alone
-            tx.sessions.delete_for_user(user.user_id)
+            tx.table(SessionTable).delete_for_user(user.user_id)
     return _list_users(tx, context, rpc_schemas.ListUsers())
 
 
@@ -126,7 +128,7 @@ def _add_user(tx: Transaction, _context: NodeContext, request: rpc_schemas.AddUs
     username = parse_username(request.username)
     if request.role is not Role.OWNER:
         ensure_owner(tx)
-    if tx.users.find(username) is not None:
+    if tx.table(UserTable).find(username) is not None:
         raise InvalidInputError("There is already a user named '{name}'.", name=username)
     return build_user_view(tx, _create_user(tx, username, request.role, can_vote=request.can_vote))
 
@@ -141,9 +143,9 @@ def _set_user(tx: Transaction, context: NodeContext, request: rpc_schemas.SetUse
     )
     if changed.is_disabled or changed.role != Role.OWNER:
         _require_other_owner(tx, user)
-    tx.users.update(changed)
+    tx.table(UserTable).update(changed)
     if changed.is_disabled:
-        tx.sessions.delete_for_user(user.user_id)
+        tx.table(SessionTable).delete_for_user(user.user_id)
     if changed.is_disabled or changed.role != Role.OWNER:
         _revoke_issued_links(tx, user)
     if changed.is_disabled or not changed.can_vote:
@@ -155,8 +157,8 @@ def _remove_user(tx: Transaction, context: NodeContext, request: rpc_schemas.Rem
     user = require_user(tx, request.username)
     _require_other_owner(tx, user)
     view = build_user_view(tx, user)
-    tx.sessions.delete_for_user(user.user_id)
-    tx.users.delete(user.user_id)
+    tx.table(SessionTable).delete_for_user(user.user_id)
+    tx.table(UserTable).delete(user.user_id)
     _revoke_issued_links(tx, user)
     _revoke_known_invitations(tx, context, user)
     return view
@@ -165,7 +167,7 @@ def _remove_user(tx: Transaction, context: NodeContext, request: rpc_schemas.Rem
 def _revoke_issued_links(tx: Transaction, user: UserRow) -> None:
     """Revoke all unused login links if *user* could have made one for another account, and kept it."""
     if user.role == Role.OWNER and not user.is_disabled:
-        tx.sessions.delete_login_links()
+        tx.table(SessionTable).delete_login_links()
 
 
 def _revoke_known_invitations(tx: Transaction, context: NodeContext, user: UserRow) -> None:
@@ -179,17 +181,17 @@ def _revoke_known_invitations(tx: Transaction, context: NodeContext, user: UserR
 
 def _reset_user(tx: Transaction, context: NodeContext, request: rpc_schemas.ResetUser) -> rpc_schemas.UserView:
     user = replace(require_user(tx, request.username), password_hash="", totp_secret=b"", recovery_codes="")
-    tx.users.update(user)
-    for passkey in tx.users.list_passkeys(user.user_id):
-        tx.users.delete_passkey(user.user_id, passkey.credential_id)
-    tx.sessions.delete_for_user(user.user_id)
+    tx.table(UserTable).update(user)
+    for passkey in tx.table(UserTable).list_passkeys(user.user_id):
+        tx.table(UserTable).delete_passkey(user.user_id, passkey.credential_id)
+    tx.table(SessionTable).delete_for_user(user.user_id)
     _revoke_issued_links(tx, user)
     _revoke_known_invitations(tx, context, user)
     return build_user_view(tx, user)
 
 
 def _list_enabled_owners(tx: Transaction) -> list[UserRow]:
-    return [user for user in tx.users.list_all() if user.role == Role.OWNER and not user.is_disabled]
+    return [user for user in tx.table(UserTable).list_all() if user.role == Role.OWNER and not user.is_disabled]
 
 
 def _require_other_owner(tx: Transaction, user: UserRow) -> None:

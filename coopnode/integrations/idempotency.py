@@ -14,6 +14,7 @@ from msgspec import Struct
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.storage import Transaction
 from coopnode.storage.tables.api_tokens import IdempotencyRecord
+from coopnode.storage.tables.api_tokens import ApiTokenTable
 
 IDEMPOTENCY_KEY_PATTERN = "^[!-~]{1,255}$"
 KEY_LIFETIME_MS = 7 * 24 * 3_600_000
@@ -37,7 +38,7 @@ def compute_fingerprint(token_secret: str, key: str, request: bytes) -> RequestF
 
 def find_previous(tx: Transaction, fingerprint: RequestFingerprint, now_ms: int) -> IdempotencyRecord | None:
     """Return the earlier request with this key, if any. Raises NodeError if it was a different one."""
-    record = tx.api_tokens.get_request(fingerprint.key_hash)
+    record = tx.table(ApiTokenTable).get_request(fingerprint.key_hash)
     if record is None or record.created_at_ms < now_ms - KEY_LIFETIME_MS:
         return None
     if record.request_hash != fingerprint.request_hash:
@@ -51,4 +52,4 @@ def find_previous(tx: Transaction, fingerprint: RequestFingerprint, now_ms: int)
 
 def purge_expired(tx: Transaction, now_ms: int) -> None:
     """Delete the keys that have expired."""
-    tx.api_tokens.delete_requests_before(now_ms - KEY_LIFETIME_MS)
+    tx.table(ApiTokenTable).delete_requests_before(now_ms - KEY_LIFETIME_MS)

@@ -14,6 +14,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders.operations import load_order_view
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
+from coopnode.storage.tables.orders import OrderTable
 
 
 def find_sale(tx: Transaction, reference: str) -> OrderRow:
@@ -22,9 +23,9 @@ def find_sale(tx: Transaction, reference: str) -> OrderRow:
     Unlike the CLI, it accepts no ID prefix, with which a program's bug could change the wrong order.
     """
     if re.fullmatch("[0-9a-f]{32}", reference):
-        row = tx.orders.get(bytes.fromhex(reference), OrderSide.SELLER)
+        row = tx.table(OrderTable).get(bytes.fromhex(reference), OrderSide.SELLER)
     else:
-        row = tx.orders.get_sale_by_number(reference) if reference else None
+        row = tx.table(OrderTable).get_sale_by_number(reference) if reference else None
     if row is None:
         raise NotFoundError("Order '{order}' does not exist.", order=truncate_input(reference))
     return row

@@ -31,6 +31,7 @@ from coopnode.storage.tables.webhooks import (
     WebhookEvent,
     decode_event,
 )
+from coopnode.storage.tables.webhooks import WebhookTable
 
 EVENT_TYPES = (*ORDER_EVENT_TYPES.values(), OTHER_ORDER_EVENT_TYPE, NOTIFICATION_EVENT)
 TEST_EVENT = "test"
@@ -57,9 +58,9 @@ def list_webhooks(tx: Transaction, _: NodeContext, __: schemas.ListWebhooks) -> 
     """Return all endpoints."""
     endpoints = [
         schemas.WebhookEndpointView(
-            row.name, row.url, row.events.split(), bool(row.is_paused), *tx.webhooks.count_undelivered(row.name)
+            row.name, row.url, row.events.split(), bool(row.is_paused), *tx.table(WebhookTable).count_undelivered(row.name)
         )
-        for row in tx.webhooks.list_endpoints()
+        for row in tx.table(WebhookTable).list_endpoints()
     ]
     return schemas.WebhookEndpointList(endpoints, list(EVENT_TYPES))
 
@@ -67,13 +68,13 @@ def list_webhooks(tx: Transaction, _: NodeContext, __: schemas.ListWebhooks) -> 
 def add_webhook(tx: Transaction, context: NodeContext, request: schemas.AddWebhook) -> schemas.IssuedSecret:
     """Add an endpoint and return its signing secret."""
     name = parse_name(request.name)
-    if tx.webhooks.get_endpoint(name) is not None:
+    if tx.table(WebhookTable).get_endpoint(name) is not None:
         raise InvalidInputError("The name '{name}' is in use. Choose another.", name=name).for_field("name")
-    if len(tx.webhooks.list_endpoints()) >= MAX_ENDPOINTS:
+    if len(tx.table(WebhookTable).list_endpoints()) >= MAX_ENDPOINTS:
         raise NodeError("You can have at most {limit} webhooks. Remove one first.", limit=MAX_ENDPOINTS)
     url, events = _parse_url(context.config, request.url), _parse_events(request.events)
     secret, encrypted = _generate_secret(context)
-    tx.webhooks.save_endpoint(WebhookEndpointRow(name, url, events, 0, encrypted))
+    tx.table(WebhookTable).save_endpoint(WebhookEndpointRow(name, url, events, 0, encrypted))
     return schemas.IssuedSecret(name, secret)
 
 
@@ -83,7 +84,7 @@ def set_webhook(tx: Transaction, context: NodeContext, request: schemas.SetWebho
     url = row.url if request.url is None else _parse_url(context.config, request.url)
     events = row.events if request.events is None else _parse_events(request.events)
     is_paused = row.is_paused if request.is_paused is None else int(request.is_paused)
-    tx.webhooks.save_endpoint(replace(row, url=url, events=events, is_paused=is_paused))
+    tx.table(WebhookTable).save_endpoint(replace(row, url=url, events=events, is_paused=is_paused))
     tx.jobs.end_backoff(kind=WEBHOOK_JOB, destination=row.name)
     return list_webhooks(tx, context, schemas.ListWebhooks())
 
@@ -92,7 +93,7 @@ def remove_webhook(
     tx: Transaction, context: NodeContext, request: schemas.RemoveWebhook
 ) -> schemas.WebhookEndpointList:
     """Delete an endpoint."""
-    tx.webhooks.delete_endpoint(_require_endpoint(tx, request.name).name)
+    tx.table(WebhookTable).delete_endpoint(_require_endpoint(tx, request.name).name)
     return list_webhooks(tx, context, schemas.ListWebhooks())
 
 
@@ -100,20 +101,20 @@ def rotate_secret(tx: Transaction, context: NodeContext, request: schemas.Rotate
     """Replace an endpoint's signing secret and return the new one."""
     row, (secret, encrypted) = _require_endpoint(tx, request.name), _generate_secret(context)
     until_ms = context.env.now_ms() + ROTATION_OVERLAP_MS
-    tx.webhooks.save_endpoint(replace(row, secret=encrypted, previous_secret=row.secret, previous_until_ms=until_ms))
+    tx.table(WebhookTable).save_endpoint(replace(row, secret=encrypted, previous_secret=row.secret, previous_until_ms=until_ms))
     return schemas.IssuedSecret(row.name, secret)
 
 
 def send_test(tx: Transaction, context: NodeContext, request: schemas.SendTestWebhook) -> schemas.QueuedDeliveries:
     """Queue a test event."""
     event = WebhookEvent(f"msg_{context.env.random_bytes(16).hex()}", TEST_EVENT, context.env.now_ms())
-    tx.webhooks.enqueue(_require_active_endpoint(tx, request.name).name, event)
+    tx.table(WebhookTable).enqueue(_require_active_endpoint(tx, request.name).name, event)
     return schemas.QueuedDeliveries(1)
 
 
 def redeliver(tx: Transaction, _: NodeContext, request: schemas.RedeliverWebhooks) -> schemas.QueuedDeliveries:
     """Queue logged events again."""
-    count = tx.webhooks.requeue(_require_active_endpoint(tx, request.name).name, request.event_id)
+    count = tx.table(WebhookTable).requeue(_require_active_endpoint(tx, request.name).name, request.event_id)
     if request.event_id and not count:
         raise NotFoundError("The delivery log has no event '{id}'.", id=truncate_input(request.event_id))
     return schemas.QueuedDeliveries(count)
@@ -133,14 +134,14 @@ def list_deliveries(
 
 def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
     """Yield the endpoints, which a recovery pauses; see `core.destinations`."""
-    for row in tx.webhooks.list_endpoints():
+    for row in tx.table(WebhookTable).list_endpoints():
         label = Message("Webhook '{name}'", name=row.name)
         yield Destination(_get_key(row), label, row.url, partial(_delete_endpoint, row.name))
 
 
 def is_unconfirmed(tx: Transaction, name: str) -> bool:
     """Return whether the endpoint of this name awaits confirmation."""
-    row = tx.webhooks.get_endpoint(name)
+    row = tx.table(WebhookTable).get_endpoint(name)
     return row is not None and destinations.is_paused(tx, _get_key(row))
 
 
@@ -149,7 +150,7 @@ def _get_key(row: WebhookEndpointRow) -> DestinationKey:
 
 
 def _delete_endpoint(name: str, tx: Transaction, _context: NodeContext) -> None:
-    tx.webhooks.delete_endpoint(name)
+    tx.table(WebhookTable).delete_endpoint(name)
 
 
 def _build_delivery_view(job: JobRow) -> schemas.WebhookDeliveryView:
@@ -170,7 +171,7 @@ def _build_delivery_view(job: JobRow) -> schemas.WebhookDeliveryView:
 
 
 def _require_endpoint(tx: Transaction, name: str) -> WebhookEndpointRow:
-    row = tx.webhooks.get_endpoint(name)
+    row = tx.table(WebhookTable).get_endpoint(name)
     if row is None:
         raise NotFoundError("There is no webhook named '{name}'.", name=truncate_input(name))
     return row

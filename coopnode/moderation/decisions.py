@@ -34,6 +34,7 @@ from coopnode.protocol.governance.revisions import MAX_HOLD_WINDOW_MS
 from coopnode.protocol.governance.state import HoldEntry
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.storage import Transaction
+from coopnode.storage.tables.listing_reports import ListingReportTable
 
 HISTORY_MS = 365 * DAY_MS
 """How long an ended decision stays in the log, so that hiding a competitor for a weekend leaves a trace."""
@@ -120,7 +121,7 @@ def _resolve_target(
         return ModerationTarget(member_id)
     if listing := _load_listing(tx, member_id, sku):
         return ModerationTarget(member_id, sku, compute_fingerprints(listing["title"], listing.get("gtin", "")))
-    if titles := [row.title for row in tx.listing_reports.list_open(member_id) if row.sku == sku]:
+    if titles := [row.title for row in tx.table(ListingReportTable).list_open(member_id) if row.sku == sku]:
         return ModerationTarget(member_id, sku, compute_fingerprints(titles[-1]))
     catalog = CatalogReader(tx, context)
     if (member_id in catalog.external_sellers or catalog.is_remote(member_id)) and parse_sku(sku.encode()) is not None:
@@ -169,7 +170,7 @@ def get_tasks(tx: Transaction, context: NodeContext) -> ModerationTasks:
         (record.target for _site_id, record in _iter_records(tx, context) if not record.ended_ms),
     )
     return ModerationTasks(
-        tx.listing_reports.count()[1], any(target.member_id == context.member_id for target in targets)
+        tx.table(ListingReportTable).count()[1], any(target.member_id == context.member_id for target in targets)
     )
 
 

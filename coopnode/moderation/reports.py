@@ -28,6 +28,9 @@ from coopnode.sales.cart import guest_retention
 from coopnode.storage import Transaction
 from coopnode.storage.tables.listing_reports import ReportRow
 from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.listing_reports import ListingReportTable
+from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 OPERATOR_SCOPE, REPORTER_SCOPE = "report", "reporter"
 """Who a notification about a report is for."""
@@ -92,8 +95,8 @@ def submit_report(tx: Transaction, context: NodeContext, draft: ReportDraft) -> 
 
         channels = notifications.get_notification_channels(MessageBox(tx, context), is_guest=False, has_email=False)
         channels = email_limits.limit_email(tx, email_limits.EmailTopic.REPORTS, channels, now_ms)
-        tx.notifications.add(report_id, OPERATOR_SCOPE, RECEIVED, now_ms, channels - {DeliveryChannel.WEB})
-    tx.listing_reports.save(
+        tx.table(NotificationTable).add(report_id, OPERATOR_SCOPE, RECEIVED, now_ms, channels - {DeliveryChannel.WEB})
+    tx.table(ListingReportTable).save(
         ReportRow(
             report_id=report_id,
             member_id=draft.member_id,
@@ -120,7 +123,7 @@ def make_token(context: NodeContext, report_id: bytes) -> str:
 def require_report(tx: Transaction, context: NodeContext, token: str) -> ReportRow:
     """Return the report that a reporter's link names. Raises NotFoundError."""
     try:
-        row = tx.listing_reports.get(bytes.fromhex(token[: 2 * _ID_BYTES]))
+        row = tx.table(ListingReportTable).get(bytes.fromhex(token[: 2 * _ID_BYTES]))
     except ValueError:
         row = None
     if row is None or not hmac.compare_digest(
@@ -132,15 +135,15 @@ def require_report(tx: Transaction, context: NodeContext, token: str) -> ReportR
 
 def erase_report(tx: Transaction, report_id: bytes) -> None:
     """Delete a report with everything that the reporter entered."""
-    tx.listing_reports.delete(report_id)
-    tx.email_subscriptions.delete(report_id)
+    tx.table(ListingReportTable).delete(report_id)
+    tx.table(EmailSubscriptionTable).delete(report_id)
     for scope in (OPERATOR_SCOPE, REPORTER_SCOPE):
-        tx.notifications.delete_for_order(report_id, scope)
+        tx.table(NotificationTable).delete_for_order(report_id, scope)
 
 
 def erase_expired_reports(tx: Transaction, context: NodeContext) -> int:
     """Delete the reports that were decided, or left open, longer ago than guests' data is kept. Returns how many."""
-    report_ids = tx.listing_reports.list_expired(*guest_retention.get_cutoffs_ms(context))
+    report_ids = tx.table(ListingReportTable).list_expired(*guest_retention.get_cutoffs_ms(context))
     for report_id in report_ids:
         erase_report(tx, report_id)
     return len(report_ids)
@@ -151,13 +154,13 @@ def erase_expired_reports(tx: Transaction, context: NodeContext) -> int:
 
 def is_reported(tx: Transaction, member_id: bytes, sku: str) -> bool:
     """Return whether a listing has an open report."""
-    return any(row.sku == sku for row in tx.listing_reports.list_open(member_id))
+    return any(row.sku == sku for row in tx.table(ListingReportTable).list_open(member_id))
 
 
 def close_hidden_reports(tx: Transaction, context: NodeContext, member_id: bytes, reason: str) -> None:
     """Close the open reports about those of a member's listings that this site no longer shows."""
     visibility = load_visibility(tx, context)
-    for row in tx.listing_reports.list_open(member_id):
+    for row in tx.table(ListingReportTable).list_open(member_id):
         if not visibility.shows_stored(tx, member_id, row.sku):
             _decide(tx, context, row, rpc_schemas.ReportStatus.HIDDEN, reason)
 
@@ -165,7 +168,7 @@ def close_hidden_reports(tx: Transaction, context: NodeContext, member_id: bytes
 def dismiss_report(tx: Transaction, context: NodeContext, request: rpc_schemas.DismissReport) -> rpc_schemas.ReportView:
     """Close a report without hiding anything. Raises NodeError."""
     reason, prefix = parse_text(request.reason, "reason", is_required=True), request.report.strip().lower()
-    rows = [row for row in tx.listing_reports.list_open() if prefix and row.report_id.hex().startswith(prefix)]
+    rows = [row for row in tx.table(ListingReportTable).list_open() if prefix and row.report_id.hex().startswith(prefix)]
     if not rows:
         raise NotFoundError("No open report has the ID '{text}'.", text=truncate_input(prefix))
     if len(rows) > 1:
@@ -181,18 +184,18 @@ def _decide(
 
     now_ms = context.env.now_ms()
     decided = structs.replace(row, status=status.value, decided_ms=now_ms, decision_reason=reason)
-    tx.listing_reports.save(decided)
+    tx.table(ListingReportTable).save(decided)
     channels = notifications.get_notification_channels(
         MessageBox(tx, context), is_guest=True, has_email=bool(row.email)
     )
-    tx.notifications.add(row.report_id, REPORTER_SCOPE, DECIDED, now_ms, channels)
+    tx.table(NotificationTable).add(row.report_id, REPORTER_SCOPE, DECIDED, now_ms, channels)
     return decided
 
 
 def list_reports(tx: Transaction, context: NodeContext, request: rpc_schemas.ListReports) -> rpc_schemas.ReportList:
     """Return one page of the operator's queue."""
-    catalog, (total, open_count) = CatalogReader(tx, context), tx.listing_reports.count()
-    rows = tx.listing_reports.list_page(max(request.limit, 0), max(request.offset, 0))
+    catalog, (total, open_count) = CatalogReader(tx, context), tx.table(ListingReportTable).count()
+    rows = tx.table(ListingReportTable).list_page(max(request.limit, 0), max(request.offset, 0))
     views = [serialize_report(catalog, row) for row in rows if request.include_decided or row.decided_ms is None]
     return rpc_schemas.ReportList(total if request.include_decided else open_count, open_count, views)
 

@@ -17,13 +17,14 @@ from coopnode.p2p.address_policy import AddressNotAllowedError, AddressPolicy, o
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow
 from coopnode.storage.tables.webhooks import WEBHOOK_JOB, decode_event
+from coopnode.storage.tables.webhooks import WebhookTable
 
 REQUEST_TIMEOUT_S = 15.0
 PAUSE_CHECK_MS = 300_000
 
 
 async def _send_webhook(host: NodeHost, job: JobRow) -> JobResult:
-    endpoint = await host.read(lambda tx: tx.webhooks.get_endpoint(job.destination))
+    endpoint = await host.read(lambda tx: tx.table(WebhookTable).get_endpoint(job.destination))
     if endpoint is None or endpoint.is_paused:
         return JobResult(next_ms=host.context.env.now_ms() + PAUSE_CHECK_MS, is_skipped=True, is_outage=True)
     try:
@@ -45,8 +46,8 @@ def _is_unconfirmed(tx: Transaction, _context: NodeContext, name: str) -> bool:
 
 
 def _pause_endpoint(tx: Transaction, name: str) -> None:
-    if endpoint := tx.webhooks.get_endpoint(name):
-        tx.webhooks.save_endpoint(replace(endpoint, is_paused=1))
+    if endpoint := tx.table(WebhookTable).get_endpoint(name):
+        tx.table(WebhookTable).save_endpoint(replace(endpoint, is_paused=1))
 
 
 async def post_request(

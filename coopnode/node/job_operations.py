@@ -13,6 +13,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow, JobStatus
 from coopnode.storage.tables.orders import GUEST_SIDE
+from coopnode.storage.tables.orders import OrderTable
 
 MAX_LISTED_PER_KIND = 50
 """So that a flood of one kind hides no other."""
@@ -53,7 +54,7 @@ def _require_jobs(tx: Transaction, text: str) -> list[JobRow]:
 
 def _build_view(tx: Transaction, catalog: CatalogReader, kind: JobKind, job: JobRow) -> FailedJobView:
     assert job.cause is not None, "the job has failed"
-    orders = (tx.orders.get(job.subject_id, side) for side in (OrderSide.SELLER, OrderSide.BUYER, GUEST_SIDE))
+    orders = (tx.table(OrderTable).get(job.subject_id, side) for side in (OrderSide.SELLER, OrderSide.BUYER, GUEST_SIDE))
     order = next(filter(None, orders), None)
     member_id = job.member_id or (order.member_id if order and not job.origin else b"")
     return FailedJobView(

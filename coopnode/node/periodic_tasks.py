@@ -15,6 +15,8 @@ from coopnode.core.supervision import TaskWork, idle, repeat
 from coopnode.integrations import idempotency
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
 from coopnode.storage import Transaction
+from coopnode.storage.tables.listing_reports import ListingReportTable
+from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
 
 IDLE_INTERVAL_S, BUSY_INTERVAL_S = 30.0, 0.2
 MAINTENANCE_INTERVAL_S = 300.0
@@ -50,7 +52,7 @@ async def update_treasury_totals(host: NodeHost, sleep: Callable[[float], Awaita
 
 
 def _update_totals(tx: Transaction, context: NodeContext) -> int:
-    if not (tx.treasury_totals.get_roots() or tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION)):
+    if not (tx.table(TreasuryTotalsTable).get_roots() or tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION)):
         return 0
     from coopnode.treasury import totals
 
@@ -75,7 +77,7 @@ async def _preserve_accounts(host: NodeHost) -> None:
 
 
 def _erase_expired_reports(tx: Transaction, context: NodeContext) -> int:
-    if not tx.listing_reports.count_since(0) or context.is_clock_ahead():
+    if not tx.table(ListingReportTable).count_since(0) or context.is_clock_ahead():
         return 0
     from coopnode.moderation import reports
 

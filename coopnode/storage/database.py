@@ -21,38 +21,21 @@ from coopnode.storage.meta import MetaTable
 from coopnode.storage.module_states import ModuleStateTable
 from coopnode.storage.post_commit import PostCommit
 from coopnode.storage.query_cache import CachingConnection
-from coopnode.storage.tables.api_tokens import ApiTokenTable
 from coopnode.storage.tables.audit_log import AuditLogTable
 from coopnode.storage.tables.blocks import BlockTable
-from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
-from coopnode.storage.tables.buyer_users import BuyerUserTable
 from coopnode.storage.tables.catalogs import CatalogTable
-from coopnode.storage.tables.delivery_bookings import DeliveryBookingTable
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.storage.tables.gossip_items import GossipItemTable
 from coopnode.storage.tables.imports import ImportTable
 from coopnode.storage.tables.inventory import InventoryTable
-from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
 from coopnode.storage.tables.jobs import JobTable
-from coopnode.storage.tables.large_carts import LargeCartTable
-from coopnode.storage.tables.legal_texts import LegalTextTable
-from coopnode.storage.tables.listing_reports import ListingReportTable
 from coopnode.storage.tables.messages import MessageTable
-from coopnode.storage.tables.notifications import NotificationTable
-from coopnode.storage.tables.offers import OfferTable
-from coopnode.storage.tables.orders import OrderTable
 from coopnode.storage.tables.own_heads import OwnHeadTable
-from coopnode.storage.tables.own_trades import TreasurySaleTable
 from coopnode.storage.tables.peers import PeerTable
 from coopnode.storage.tables.pending_edits import PendingEditTable
 from coopnode.storage.tables.places import PlaceTable
 from coopnode.storage.tables.poll_archive import PollArchiveTable
 from coopnode.storage.tables.predecessors import PredecessorTable
 from coopnode.storage.tables.relay import RelayTable
-from coopnode.storage.tables.sessions import SessionTable
-from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
-from coopnode.storage.tables.users import UserTable
-from coopnode.storage.tables.webhooks import WebhookTable
 from coopnode.storage.trie.chunk_cache import ChunkCache, MissingChunkBodyError
 
 P = ParamSpec("P")
@@ -118,34 +101,17 @@ class Transaction:
         self.pending_edits = PendingEditTable(connection)
         self.inventory = InventoryTable(connection)
         self.imports = ImportTable(connection)
-        self.users = UserTable(connection)
-        self.sessions = SessionTable(connection)
-        self.buyer_users = BuyerUserTable(connection)
-        self.buyer_accounts = BuyerAccountTable(connection)
         self.audit_log = AuditLogTable(connection)
-        self.large_carts = LargeCartTable(connection)
         self.messages = MessageTable(connection)
         self.relay = RelayTable(connection)
-        self.orders = OrderTable(connection)
-        self.delivery_bookings = DeliveryBookingTable(connection)
-        self.issued_invoices = IssuedInvoiceTable(connection)
-        self.legal_texts = LegalTextTable(connection)
-        self.api_tokens = ApiTokenTable(connection)
         self.jobs = JobTable(connection)
-        self.webhooks = WebhookTable(connection, self.jobs)
-        self.treasury_sales = TreasurySaleTable(connection)
-        self.treasury_totals = TreasuryTotalsTable(connection)
-        self.notifications = NotificationTable(connection, self.jobs)
-        self.email_subscriptions = EmailSubscriptionTable(connection)
-        self.listing_reports = ListingReportTable(connection)
-        self.offers = OfferTable(connection)
-        self._module_tables: dict[object, Any] = {}
+        self._tables: dict[object, Any] = {}
         self._post_commits = [PostCommit()]
         """One for the transaction and one for each open savepoint."""
 
     def table(self, table_type: Callable[[Transaction], T]) -> T:
-        """Return the accessor of a module's tables, a `ModuleTable`."""
-        table: T = self._module_tables.get(table_type) or self._module_tables.setdefault(table_type, table_type(self))
+        """Return the accessor of a shop feature's or a module's tables, a `FeatureTable`."""
+        table: T = self._tables.get(table_type) or self._tables.setdefault(table_type, table_type(self))
         return table
 
     @property

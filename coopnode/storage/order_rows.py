@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Iterable
 
 from coopnode.storage.database import Transaction
+from coopnode.storage.tables.orders import OrderTable
 
 _THREAD_TABLES = (
     "orders",  # with the count of events that were notified, so that nobody is told twice
@@ -59,8 +60,8 @@ def link_checkouts(tx: Transaction, source: Transaction) -> list[bytes]:
     unlinked = tx.connection.execute("SELECT thread, side FROM orders WHERE cart_id IS NULL AND side <> 'seller'")
     linked = []
     for thread_id, side in unlinked.fetchall():
-        original = source.orders.get(thread_id, side)
-        if original is None or original.cart_id is None or tx.orders.is_guest_access_revoked(thread_id):
+        original = source.table(OrderTable).get(thread_id, side)
+        if original is None or original.cart_id is None or tx.table(OrderTable).is_guest_access_revoked(thread_id):
             continue
         sql = "UPDATE orders SET cart_id = ? WHERE thread = ? AND side = ?"
         tx.connection.execute(sql, (original.cart_id, thread_id, side))

@@ -27,6 +27,7 @@ from coopnode.storage.integrity import MODULE_SIGNED_TABLES, iter_signed_rows
 from coopnode.storage.migrations import build_migrations
 from coopnode.storage.table_layouts import get_table_layouts
 from coopnode.storage.versions import list_newer_migrations
+from coopnode.storage.tables.orders import OrderTable
 
 MIN_ROWID, MAX_ROWID = -(2**63), 2**63 - 1
 SQLITE_MAGIC, HEADER_BYTES = b"SQLite format 3\0", 100
@@ -103,7 +104,7 @@ def schedule_reprocessing(tx: Transaction, now_ms: int) -> None:
         for owner, _file in get_index("messages").get(message.kind, ()):
             tx.modules.enable(owner)
         if message.kind == events.ORDER_MESSAGE_KIND:
-            tx.orders.defer(message.thread_id, now_ms)
+            tx.table(OrderTable).defer(message.thread_id, now_ms)
     for table in MODULE_SIGNED_TABLES.load_all():
         table.reprocess(tx, now_ms)
 

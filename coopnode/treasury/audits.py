@@ -31,6 +31,8 @@ from coopnode.sales.orders import treasury_reporting
 from coopnode.storage.tables.treasury_totals import AuditRow
 from coopnode.treasury import reports
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
+from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
+from coopnode.storage.tables.own_trades import TreasurySaleTable
 
 RETRY_INTERVAL_MS = 3_600_000
 """How often a member checks again whether it can respond, for example once it has received the disputed record."""
@@ -51,7 +53,7 @@ def request_proof(mailbox: MessageBox, trade: TradeKey) -> int:
             "These members have no dispute in that month. Run `coopnode treasury show` to list them."
         )
     audit = AuditRow(trade, context.env.random_bytes(THREAD_ID_BYTES), context.env.now_ms() + RESPONSE_PERIOD_MS)
-    tx.treasury_totals.save_audit(audit)
+    tx.table(TreasuryTotalsTable).save_audit(audit)
     for member_id in trade[2:]:
         if member_id != context.member_id:
             _send_request(mailbox, audit, member_id, ())
@@ -74,7 +76,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     trade = first.body["month"], first.body["currency"], first.body["seller"], first.body["buyer"]
     if first.member_id != mailbox.context.member_id:
         _respond(mailbox, first, trade)
-    elif (audit := mailbox.tx.treasury_totals.get_audits().get(trade)) is not None:
+    elif (audit := mailbox.tx.table(TreasuryTotalsTable).get_audits().get(trade)) is not None:
         _evaluate(mailbox, audit, thread_id)
 
 
@@ -116,7 +118,7 @@ def _respond(mailbox: MessageBox, first: DirectMessage, trade: TradeKey) -> None
 def _list_own_threads(mailbox: MessageBox, trade: TradeKey) -> list[bytes]:
     month, currency, seller, buyer = trade
     is_sold = seller == mailbox.context.member_id
-    rows = mailbox.tx.treasury_sales.list_by_account(month, currency, buyer if is_sold else seller)
+    rows = mailbox.tx.table(TreasurySaleTable).list_by_account(month, currency, buyer if is_sold else seller)
     return [thread_id for thread_id, sale in rows if sale.seller == seller]
 
 
@@ -177,13 +179,13 @@ def _evaluate(mailbox: MessageBox, audit: AuditRow, thread_id: bytes) -> None:
         missing = sorted({item.message.thread_id for item in evidence} - presented)
         thread = mailbox.load_thread(_get_thread_id(mailbox, audit, member_id))
         if missing and not requests and thread.next_numbers.get(make_party_id(own_id)) == 1:
-            tx.treasury_totals.save_audit(replace(audit, deadline_ms=now_ms + RESPONSE_PERIOD_MS, proven=None))
+            tx.table(TreasuryTotalsTable).save_audit(replace(audit, deadline_ms=now_ms + RESPONSE_PERIOD_MS, proven=None))
             _send_request(mailbox, audit, member_id, missing)
             return  # sending triggers this handler again
     fee_at = partial(treasury_reporting.get_lowest_fee_bp, tx, context)
     proven = audits.prove_trade(audit.trade, evidence, fee_at, now_ms)
     if all(map(_is_valid_entry, proven)):
-        tx.treasury_totals.save_audit(replace(audit, proven=proven))
+        tx.table(TreasuryTotalsTable).save_audit(replace(audit, proven=proven))
 
 
 def _verify(

@@ -41,6 +41,7 @@ from coopnode.treasury.rpc_schemas import (
     TreasuryBankAccount,
 )
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
+from coopnode.storage.tables.own_trades import TreasurySaleTable
 
 STATEMENT_AMOUNTS = ("sold", "sales_credits", "bought", "purchase_credits", "fee", "balance", "outstanding", "rebates")
 """The amount columns of the CSV export."""
@@ -55,7 +56,7 @@ def load_statements(tx: Transaction, context: NodeContext, period: AccountingPer
     ledger = LedgerSnapshot(tx, membership).apply_audits()
     disputed_months = [trade[0] for trade in ledger.list_disputed_trades(AccountingPeriod(0, period.first))]
     accounts = ledger.get_accounts(AccountingPeriod(min([period.first, *disputed_months]), period.last))
-    if period.last >= to_month(context.env.now_ms()) and tx.treasury_sales.list_unpublished_accounts():
+    if period.last >= to_month(context.env.now_ms()) and tx.table(TreasurySaleTable).list_unpublished_accounts():
         # An open month shows this member's fees at once, as the treasury report does.
         ledger = LedgerSnapshot(tx, membership).add_unpublished_sales(context.member_id).apply_audits()
     journal = reports.load_journal(tx, context).valid_entries
@@ -153,7 +154,7 @@ _Item = tuple[str, int, bytes | None, int | None, str]
 
 
 def _iter_own_items(tx: Transaction, context: NodeContext, period: AccountingPeriod, currency: str) -> Iterator[_Item]:
-    for _key, sale in tx.treasury_sales.list_by_period(period.first, period.last, currency):
+    for _key, sale in tx.table(TreasurySaleTable).list_by_period(period.first, period.last, currency):
         if sale.seller == context.member_id:
             details = None if sale.for_guest else sale.buyer, sale.at_ms, sale.order_number
             yield "commissions_earned" if sale.is_commission else "sales", sale.statement_minor, *details

@@ -13,6 +13,7 @@ from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
 from coopnode.storage import Transaction
 from coopnode.treasury.totals import LedgerSnapshot
+from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
 
 _INPUTS_KEY = "former_accounts_inputs"
 """Key in `meta`: a hash of what the last pass depended on."""
@@ -49,7 +50,7 @@ def preserve_accounts(tx: Transaction, context: NodeContext) -> None:
         return
     tx.meta.set(_INPUTS_KEY, inputs)
     accounts, ledger = _FormerAccounts(tx, context, MEMBER_OFFICE, terms), LedgerSnapshot(tx, membership, 0)
-    known = tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION) | tx.treasury_totals.get_roots()
+    known = tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION) | tx.table(TreasuryTotalsTable).get_roots()
     for author in terms:
         rows = accounts.load_confirmed(author, allow_undecided=author not in known)
         if rows is not None and (root := sha256(b"".join(sorted(rows))).digest()) != known.get(author):

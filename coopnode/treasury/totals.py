@@ -34,6 +34,8 @@ from coopnode.protocol.treasury.sales_reports import (
 )
 from coopnode.sales.orders.treasury_reporting import build_own_entry
 from coopnode.storage import Transaction
+from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
+from coopnode.storage.tables.own_trades import TreasurySaleTable
 
 MemberAccount = dict[AccountKey, AccountEntry]
 MAX_ACCOUNT_MINOR = 2**60
@@ -63,7 +65,7 @@ class LedgerSnapshot:
         )
         self._discrepancies: dict[TradeKey, bool] = {}
         published_roots = tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION)
-        stored_roots = tx.treasury_totals.get_roots()
+        stored_roots = tx.table(TreasuryTotalsTable).get_roots()
         # Only witnesses can replace a former member's stored account; see `former_members`.
         published_roots |= {member: root for member, root in stored_roots.items() if not self._roster.is_member(member)}
         stale = sorted(
@@ -81,7 +83,7 @@ class LedgerSnapshot:
 
     def set_account(self, member_id: bytes, root: bytes | None, rows: Iterable[tuple[bytes, bytes]]) -> None:
         """Replace a member's stored account with the (key, value) records that *root* identifies. Once per member."""
-        self._roots[member_id], self._previous[member_id] = root, self._tx.treasury_totals.get_member_entries(member_id)
+        self._roots[member_id], self._previous[member_id] = root, self._tx.table(TreasuryTotalsTable).get_member_entries(member_id)
         self._replace_account(member_id, _parse_account(rows))
 
     def reconcile(self, period: AccountingPeriod) -> AccountReconciliation:
@@ -108,7 +110,7 @@ class LedgerSnapshot:
 
         Someone who never was a member has no reports. That is no dispute, except for an organizer's goods.
         """
-        trades = {*self._tx.treasury_totals.list_discrepancies(period.first, period.last)}
+        trades = {*self._tx.table(TreasuryTotalsTable).list_discrepancies(period.first, period.last)}
         for trade, is_mismatch in self._discrepancies.items():
             if period.contains(trade[0]):
                 (trades.add if is_mismatch or trade in self._audited else trades.discard)(trade)
@@ -125,7 +127,7 @@ class LedgerSnapshot:
 
     def add_unpublished_sales(self, own_id: bytes) -> LedgerSnapshot:
         """Count this member's trades that are not published yet, without disputing them. Do not `save` afterward."""
-        keys = [AccountKey(*account) for account in self._tx.treasury_sales.list_unpublished_accounts()]
+        keys = [AccountKey(*account) for account in self._tx.table(TreasurySaleTable).list_unpublished_accounts()]
         entries = {key: build_own_entry(self._tx, own_id, key) for key in keys}
         if entries:
             disputed = set(self.list_disputed_trades(AccountingPeriod(0, 999_912)))
@@ -135,7 +137,7 @@ class LedgerSnapshot:
 
     def apply_audits(self) -> LedgerSnapshot:
         """Count what this node's own audits have proven for trades that are still disputed. Do not `save` afterward."""
-        for trade, audit in self._tx.treasury_totals.get_audits().items():
+        for trade, audit in self._tx.table(TreasuryTotalsTable).get_audits().items():
             if audit.proven is None or not self.is_disputed(trade):
                 continue
             reported = self._get_reports(trade)
@@ -150,7 +152,7 @@ class LedgerSnapshot:
     def get_accounts(self, period: AccountingPeriod) -> dict[bytes, MemberAccount]:
         """Return every member's reported sales and purchases in a period, by month, currency and trading partner."""
         result: defaultdict[bytes, MemberAccount] = defaultdict(dict)
-        for member_id, account_key, entry in self._tx.treasury_totals.list_entries(period.first, period.last):
+        for member_id, account_key, entry in self._tx.table(TreasuryTotalsTable).list_entries(period.first, period.last):
             if member_id not in self._current:
                 result[member_id][account_key] = entry
         for member_id, entries in self._current.items():
@@ -161,7 +163,7 @@ class LedgerSnapshot:
 
     def save(self) -> None:
         """Write the updated sales totals, and the mismatches between sellers' and buyers' reports, to the database."""
-        stored = self._tx.treasury_totals
+        stored = self._tx.table(TreasuryTotalsTable)
         for member_id, root in self._roots.items():
             previous, current = self._previous[member_id], self._current[member_id]
             stored.apply_changes(member_id, root, {key: current.get(key) for key in _diff_keys(previous, current)})
@@ -174,7 +176,7 @@ class LedgerSnapshot:
 
     def _override_entries(self, member_id: bytes, entries: MemberAccount) -> None:
         if member_id not in self._current:
-            self._current[member_id] = self._tx.treasury_totals.get_member_entries(member_id)
+            self._current[member_id] = self._tx.table(TreasuryTotalsTable).get_member_entries(member_id)
         previous = self._previous[member_id] = self._current[member_id]
         self._replace_account(member_id, previous | entries)
 
@@ -211,10 +213,10 @@ class LedgerSnapshot:
     def _get_entry(self, member_id: bytes, account_key: AccountKey) -> AccountEntry | None:
         if member_id in self._current:
             return self._current[member_id].get(account_key)
-        return self._tx.treasury_totals.get_entry(member_id, account_key)
+        return self._tx.table(TreasuryTotalsTable).get_entry(member_id, account_key)
 
     def _iter_totals(self, period: AccountingPeriod) -> Iterator[tuple[int, bytes, str, MemberTotals]]:
-        yield from self._tx.treasury_totals.list_totals(period.first, period.last)
+        yield from self._tx.table(TreasuryTotalsTable).list_totals(period.first, period.last)
         for month, deltas in self._deltas.items():
             if period.contains(month):
                 for (member_id, currency), totals in deltas.items():
@@ -225,7 +227,7 @@ class LedgerSnapshot:
         merged: defaultdict[tuple[int, bytes, str], MemberTotals] = defaultdict(MemberTotals)
         delta_rows = [(month, *key, totals) for month, deltas in self._deltas.items() for key, totals in deltas.items()]
         participants = {member_id for _, member_id, _, totals in delta_rows if sales_reports.has_carried_fees(totals)}
-        stored_rows = self._tx.treasury_totals.list_carried_totals(last, sorted(participants))
+        stored_rows = self._tx.table(TreasuryTotalsTable).list_carried_totals(last, sorted(participants))
         for month, member_id, currency, totals in (*stored_rows, *delta_rows):
             if month <= last:
                 merged[month, member_id, currency].add(totals)

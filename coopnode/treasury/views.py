@@ -26,6 +26,7 @@ from coopnode.treasury.rpc_schemas import (
     TreasuryMonthView,
 )
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
+from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
 
 
 class TreasuryReport:
@@ -42,7 +43,7 @@ class TreasuryReport:
 
     def to_view(self) -> rpc_schemas.TreasuryReportView:
         """Return the report, prepared for display."""
-        roster, audits = self._context.require_membership().roster, self._tx.treasury_totals.get_audits()
+        roster, audits = self._context.require_membership().roster, self._tx.table(TreasuryTotalsTable).get_audits()
         currencies = {entry.currency for entry in self._journal.entries}
         currencies |= {code for _, code in self._reconciliation.totals} | {code for _, _, code in self._costs}
         return rpc_schemas.TreasuryReportView(

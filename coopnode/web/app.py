@@ -48,6 +48,7 @@ from coopnode.web.shutdown import (
     close_if_shutting_down,
     drain_connections,
 )
+from coopnode.storage.tables.webhooks import WebhookTable
 
 if TYPE_CHECKING:
     from coopnode.web.control_operations import ControlOperations
@@ -200,7 +201,7 @@ async def _run_notifications(node: NodeRuntime) -> None:
     """Run the notification scheduler, which loads much code, once it has a recipient or a failed alert to clear."""
 
     def has_work(tx: Transaction) -> bool:
-        return bool(tx.webhooks.list_subscribers(NOTIFICATION_EVENT) or tx.jobs.count(kind="alert"))
+        return bool(tx.table(WebhookTable).list_subscribers(NOTIFICATION_EVENT) or tx.jobs.count(kind="alert"))
 
     while not node.context.config.smtp_server and not await node.read(has_work):
         await idle(SUBSCRIBER_CHECK_INTERVAL_S)

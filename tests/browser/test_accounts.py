@@ -16,6 +16,7 @@ from tests.browser.conftest import INSECURE_HOST
 from tests.browser.page_checks import check_page
 from tests.unit.web.admin.test_admin_pages import new_login_token
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
+from coopnode.storage.tables.users import UserTable
 
 AUTHENTICATOR = {
     "protocol": "ctap2",
@@ -84,7 +85,7 @@ async def test_passkey_logs_in_and_confirms(page: Page, shop: RunningNode) -> No
     await page.get_by_label("Passkey of owner").check()
     await page.get_by_role("button", name="Remove the selected and keep the rest").click()
     await expect(page.get_by_text("This node shows no sign of an accident.")).to_be_visible()
-    assert not await shop.node.read(lambda tx: tx.users.list_passkeys(1))
+    assert not await shop.node.read(lambda tx: tx.table(UserTable).list_passkeys(1))
 
 
 async def test_page_says_why_passkeys_are_unavailable(page: Page, shop: RunningNode) -> None:

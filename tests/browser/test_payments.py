@@ -33,6 +33,7 @@ from tests.support.stripe_server import API_KEY, StripeServer, running_stripe
 from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.buyer_browser import enable_email, get_text, take_emails
 from tests.unit.web.harness import RunningNode, wait_until
+from coopnode.storage.tables.orders import OrderTable
 
 IBAN = "DE89370400440532013000"
 
@@ -77,7 +78,7 @@ async def wait_for_guest_orders(node: RunningNode, payment_statuses: list[str]) 
     """Wait until the guest's node knows that all orders are accepted and have these payment statuses."""
 
     def get_statuses(tx: Transaction) -> list[str]:
-        return sorted(row.payment_status for row in tx.orders.search(OrderFilter("guest", statuses=("accepted",))))
+        return sorted(row.payment_status for row in tx.table(OrderTable).search(OrderFilter("guest", statuses=("accepted",))))
 
     await wait_until(lambda: node.node.context.database.read(get_statuses) == payment_statuses, 60)
 

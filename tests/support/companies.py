@@ -9,16 +9,17 @@ from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTa
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 ADDRESS = PostalAddress(name="Harbor Canteen GmbH", street="Quay 1", postcode="10115", city="Berlin", country="DE")
 
 
 def get_user(tx: Transaction, context: NodeContext, email: str) -> BuyerUserRow:
     """Return the buyer with this address, who is created if they have never signed in."""
-    if (user := tx.buyer_users.find(email)) is None:
+    if (user := tx.table(BuyerUserTable).find(email)) is None:
         user_id, account_id = (int.from_bytes(context.env.random_bytes(6)) for _ in range(2))
         user = BuyerUserRow(user_id, account_id, email, "", "", context.env.now_ms(), context.env.now_ms())
-        tx.buyer_users.save(user)
+        tx.table(BuyerUserTable).save(user)
     return user
 
 

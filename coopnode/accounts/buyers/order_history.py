@@ -18,6 +18,9 @@ from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
 from coopnode.storage.tables.email_subscriptions import EmailConsent
+from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 
 def add_checkouts(
@@ -29,7 +32,7 @@ def add_checkouts(
     checkouts are dropped.
     """
     left_out: list[str] = []
-    if tx.buyer_users.get(user.user_id) is None:  # deleted since the request began
+    if tx.table(BuyerUserTable).get(user.user_id) is None:  # deleted since the request began
         return list(access_tokens)
     for token in access_tokens:
         try:
@@ -43,18 +46,18 @@ def add_checkouts(
             continue
         checkout_id = checkout.hash_access_token(token)
         order_notifications.save_access_token(tx, context, checkout_id, token)
-        tx.buyer_accounts.add_checkout(user.account_id, checkout_id, first.created_at_ms)
+        tx.table(BuyerAccountTable).add_checkout(user.account_id, checkout_id, first.created_at_ms)
         if is_own:
             user = _complete_account(tx, user, customer)
-            if tx.email_subscriptions.get_consent(checkout_id) is EmailConsent.PENDING:  # signing in has confirmed it
-                tx.email_subscriptions.set_consent(checkout_id, EmailConsent.CONFIRMED)
+            if tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.PENDING:  # signing in has confirmed it
+                tx.table(EmailSubscriptionTable).set_consent(checkout_id, EmailConsent.CONFIRMED)
                 order_notifications.review_confirmed_checkout(tx, checkout_id)
     return left_out
 
 
 def list_access_tokens(tx: Transaction, context: NodeContext, account_id: int, page: slice = slice(None)) -> list[str]:
     """Return the access tokens of an account's checkouts, newest first."""
-    checkout_ids = tx.buyer_accounts.list_checkouts(account_id)[page]
+    checkout_ids = tx.table(BuyerAccountTable).list_checkouts(account_id)[page]
     tokens = (order_notifications.get_access_token(tx, context, checkout_id) for checkout_id in checkout_ids)
     return [token for token in tokens if token]
 
@@ -63,7 +66,7 @@ def _complete_account(tx: Transaction, user: BuyerUserRow, customer: CustomerDet
     """Fill in an account's missing name and address from an order, so that the buyer types them only once."""
     if not user.name:
         user = replace(user, name=customer.name, phone=user.phone or customer.phone)
-        tx.buyer_users.save(user)
+        tx.table(BuyerUserTable).save(user)
     if customer.shipping_address is not None and not saved_details.list_addresses(tx, user.account_id):
         with suppress(InvalidInputError):
             saved_details.save_address(tx, user.account_id, customer.shipping_address)

@@ -27,6 +27,9 @@ from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
 from coopnode.storage.tables.orders import OrderRow
+from coopnode.storage.tables.listing_reports import ListingReportTable
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 _CLOSED_STATUSES = (OrderStatus.RECEIVED, OrderStatus.COMPLETED, OrderStatus.REJECTED, OrderStatus.CANCELED)
 _SETTLED_PAYMENT_STATUSES = ("", "paid", "refunded")
@@ -57,7 +60,7 @@ def export_account(tx: Transaction, context: NodeContext, user: BuyerUserRow) ->
         user.phone,
         user.created_at_ms,
         user.last_sign_in_ms,
-        [passkey.label for passkey in tx.buyer_users.list_passkeys(user.user_id)],
+        [passkey.label for passkey in tx.table(BuyerUserTable).list_passkeys(user.user_id)],
         list(saved_details.list_addresses(tx, user.account_id).values()),
         orders,
     )
@@ -71,13 +74,13 @@ def delete_account(tx: Transaction, context: NodeContext, user_id: int) -> list[
     A checkout with goods or money outstanding is neither canceled nor hidden. It continues as a guest's. A company's
     user leaves the company, which keeps its records. Raises InvalidInputError for its last administrator.
     """
-    user = tx.buyer_users.get(user_id)
+    user = tx.table(BuyerUserTable).get(user_id)
     if user is None:
         return []
     account_id = user.account_id
     mailbox, open_tokens = MessageBox(tx, context), []
     for token in order_history.list_access_tokens(tx, context, account_id):
-        rows = tx.orders.list_by_cart(checkout.hash_access_token(token))
+        rows = tx.table(OrderTable).list_by_cart(checkout.hash_access_token(token))
         if all(map(_is_finished, rows)):
             checkout.erase_checkout(mailbox, rows)
         else:
@@ -95,13 +98,13 @@ def erase_guest_by_email(tx: Transaction, context: NodeContext, request: EraseGu
     email, mailbox = parse_email(request.email).casefold(), MessageBox(tx, context)
     checkouts = [
         orders
-        for orders in map(tx.orders.list_by_cart, tx.orders.list_guest_checkout_ids() if email else ())
+        for orders in map(tx.table(OrderTable).list_by_cart, tx.table(OrderTable).list_guest_checkout_ids() if email else ())
         if not guest_hooks.find_business_checkout.run_until_result(tx, orders[0].cart_id)
         and any(loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold() == email for row in orders)
     ]
-    report_ids = [report_id for report_id, address in tx.listing_reports.list_emails() if address.casefold() == email]
+    report_ids = [report_id for report_id, address in tx.table(ListingReportTable).list_emails() if address.casefold() == email]
     address = parse_email(request.email).lower()
-    user = tx.buyer_users.find(address)
+    user = tx.table(BuyerUserTable).find(address)
     erasure = Erasure([user.account_id] if user else [], email=address, includes_guest_data=True)
     counts = guest_retention.erase_records(mailbox, erasure)
     if not (user or checkouts or report_ids or counts):

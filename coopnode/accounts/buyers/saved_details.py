@@ -13,6 +13,8 @@ from coopnode.common.i18n import join_messages
 from coopnode.sales import addresses
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
 
 MAX_ADDRESSES, MAX_SHARED_ADDRESSES = 10, 200
 MAX_SHARED_LISTS, MAX_LIST_CHARS = 200, 20_000
@@ -32,7 +34,7 @@ ACCOUNT_LISTS = Providers[AccountLists]("account_lists")
 
 def list_addresses(tx: Transaction, account_id: int) -> dict[int, PostalAddress]:
     """Return an account's addresses by ID. The first is the default."""
-    rows = tx.buyer_accounts.list_addresses(account_id)
+    rows = tx.table(BuyerAccountTable).list_addresses(account_id)
     return {address_id: msgspec.json.decode(data, type=PostalAddress) for address_id, data in rows.items()}
 
 
@@ -52,9 +54,9 @@ def save_address(
     """Replace the address with *address_id*, or add it if there is no such address. Raises InvalidInputError."""
     address, saved = check_address(address), list_addresses(tx, account_id)
     if address_id not in saved:
-        limit = MAX_ADDRESSES if tx.buyer_users.is_personal(account_id) else MAX_SHARED_ADDRESSES
+        limit = MAX_ADDRESSES if tx.table(BuyerUserTable).is_personal(account_id) else MAX_SHARED_ADDRESSES
         if len(saved) >= limit:
             raise InvalidInputError("You can save up to {limit} addresses. Delete one first.", limit=limit)
         address_id = max(saved, default=0) + 1
     is_default = is_default or address_id == next(iter(saved), address_id)
-    tx.buyer_accounts.save_address(account_id, address_id, msgspec.json.encode(address), is_default=is_default)
+    tx.table(BuyerAccountTable).save_address(account_id, address_id, msgspec.json.encode(address), is_default=is_default)

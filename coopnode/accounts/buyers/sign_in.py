@@ -24,6 +24,7 @@ from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow, SignInLinkRow
 from coopnode.storage.tables.jobs import JobRow
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 LINK_TTL_MINUTES = 15
 LINK_TTL_MS = LINK_TTL_MINUTES * 60_000
@@ -60,14 +61,14 @@ def request_link(tx: Transaction, context: NodeContext, email: str, language: st
     """
     address, now_ms = parse_email(email, is_required=True).lower(), context.env.now_ms()
     link_id = context.env.random_bytes(_LINK_ID_BYTES)
-    if tx.buyer_users.find(address) is None:
+    if tx.table(BuyerUserTable).find(address) is None:
         is_allowed = email_quotas.try_reserve(tx, context, EmailPurpose.SIGN_IN, address)
     else:
-        is_allowed = len(tx.buyer_users.list_links(address, now_ms - LINK_TTL_MS)) < MAX_VALID_LINKS
+        is_allowed = len(tx.table(BuyerUserTable).list_links(address, now_ms - LINK_TTL_MS)) < MAX_VALID_LINKS
     # A refused request is stored too. Otherwise the time of the response could reveal which limit applied.
     if not is_allowed or len(next_path) > MAX_NEXT_PATH_CHARS:
         next_path = ""
-    tx.buyer_users.add_link(SignInLinkRow(link_id, address if is_allowed else "", language, next_path, now_ms))
+    tx.table(BuyerUserTable).add_link(SignInLinkRow(link_id, address if is_allowed else "", language, next_path, now_ms))
     tx.jobs.add(JobRow(emails.SIGN_IN_EMAIL_JOB, link_id.hex(), now_ms))
 
 
@@ -82,7 +83,7 @@ def require_link(tx: Transaction, context: NodeContext, token: str) -> SignInLin
         link_id = bytes.fromhex(token[: 2 * _LINK_ID_BYTES])
     except ValueError:
         link_id = b""
-    link = tx.buyer_users.get_link(link_id, context.env.now_ms() - LINK_TTL_MS)
+    link = tx.table(BuyerUserTable).get_link(link_id, context.env.now_ms() - LINK_TTL_MS)
     if link is None or not hmac.compare_digest(make_link_token(context, link_id).encode(), _encode(token)):
         raise NotFoundError("This sign-in link has expired or was already used. Request a new one.")
     return link
@@ -91,29 +92,29 @@ def require_link(tx: Transaction, context: NodeContext, token: str) -> SignInLin
 def consume_link(tx: Transaction, context: NodeContext, token: str) -> tuple[BuyerUserRow, str]:
     """Use up a link, and return its user, who may be new, and the page to continue on. Raises NotFoundError."""
     link, now_ms = require_link(tx, context, token), context.env.now_ms()
-    tx.buyer_users.revoke_links(link.email)
-    user = tx.buyer_users.find(link.email)
+    tx.table(BuyerUserTable).revoke_links(link.email)
+    user = tx.table(BuyerUserTable).find(link.email)
     if user is None:
         user_id, account_id = (int.from_bytes(context.env.random_bytes(_ID_BYTES)) for _ in range(2))
         user = BuyerUserRow(user_id, account_id, link.email, "", "", now_ms, now_ms)
-        tx.buyer_users.save(user)
+        tx.table(BuyerUserTable).save(user)
     return user, link.next_path
 
 
 def start_session(tx: Transaction, context: NodeContext, user: BuyerUserRow) -> str:
     """Start a session for a user who has just authenticated, and return its token."""
     token, now_ms = context.env.random_bytes(_SESSION_TOKEN_BYTES).hex(), context.env.now_ms()
-    tx.buyer_users.save(replace(user, last_sign_in_ms=now_ms))
-    tx.buyer_users.add_session(_hash_token(token), user.user_id, now_ms)
+    tx.table(BuyerUserTable).save(replace(user, last_sign_in_ms=now_ms))
+    tx.table(BuyerUserTable).add_session(_hash_token(token), user.user_id, now_ms)
     return token
 
 
 def find_session(tx: Transaction, context: NodeContext, token: str) -> BuyerSession | None:
     """Return the valid session with this token, or None."""
-    row = tx.buyer_users.get_session(_hash_token(token)) if token else None
+    row = tx.table(BuyerUserTable).get_session(_hash_token(token)) if token else None
     if row is None:
         return None
-    user, age_ms = tx.buyer_users.get(row[0]), context.env.now_ms() - row[1]
+    user, age_ms = tx.table(BuyerUserTable).get(row[0]), context.env.now_ms() - row[1]
     if user is None or age_ms > SESSION_MAX_AGE_MS:
         return None
     business = hooks.find_business.run_until_result(tx, context, token, user)
@@ -129,7 +130,7 @@ def find_business(tx: Transaction, context: NodeContext, token: str) -> Business
 
 def end_session(tx: Transaction, token: str) -> None:
     """End the session with this token, if there is one."""
-    tx.buyer_users.delete_session(_hash_token(token))
+    tx.table(BuyerUserTable).delete_session(_hash_token(token))
 
 
 def _hash_token(token: str) -> bytes:

@@ -42,6 +42,7 @@ from coopnode.web.middleware import responses
 from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_address
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.services.container import WebServices
+from coopnode.storage.tables.api_tokens import ApiTokenTable
 
 LAST_USED_INTERVAL_MS = 60_000
 
@@ -85,7 +86,7 @@ def _create_handler(
                 return rejection
         if now_ms - (token.last_used_ms or 0) >= LAST_USED_INTERVAL_MS:
             with suppress(StorageError):  # reading works on a full disk
-                await node.write_without_sync(lambda tx: tx.api_tokens.touch(token.token_hash, now_ms))
+                await node.write_without_sync(lambda tx: tx.table(ApiTokenTable).touch(token.token_hash, now_ms))
         context.require_membership()
         parsed = await _parse_request(request, endpoint, secret, uploader)
         if endpoint.is_mutating:
@@ -151,7 +152,7 @@ def _write(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> we
     if fingerprint:
         # A copy of an order would outlive the customer's erasure.
         stored = result.id.encode() if isinstance(result, AdminOrder) else body
-        tx.api_tokens.save_request(IdempotencyRecord(fingerprint.key_hash, fingerprint.request_hash, now_ms, stored))
+        tx.table(ApiTokenTable).save_request(IdempotencyRecord(fingerprint.key_hash, fingerprint.request_hash, now_ms, stored))
     for event in call.actor.events:
         audit.record_event(tx, now_ms, event)
     return web.Response(body=body, content_type=JSON)

@@ -52,6 +52,8 @@ from coopnode.sales.orders.rpc_schemas import CorrectCustomer, CreateOrder, List
 from coopnode.sales.payments.rpc_schemas import RefundCardPayment
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
 
 T = TypeVar("T")
 _LISTING_FIELDS = frozenset(schemas.ListingFields.__struct_fields__)
@@ -246,7 +248,7 @@ def _list_orders(call: ApiCall, query: schemas.AdminOrderListRequest) -> schemas
     start = query.updated_since_ms, b""
     position = max(start, _decode_cursor(query.cursor, tuple[schemas.Natural, bytes], start))
     rows, cursor = _paginate(
-        tx.orders.list_changed(order_filter, *position, query.limit + 1),
+        tx.table(OrderTable).list_changed(order_filter, *position, query.limit + 1),
         query.limit,
         lambda row: (row.updated_at_ms, row.thread_id),
     )
@@ -306,7 +308,7 @@ def _list_invoices(call: ApiCall, query: schemas.InvoiceListRequest) -> schemas.
     start = query.issued_since_ms, "", ""
     position = max(start, _decode_cursor(query.cursor, tuple[schemas.Natural, str, str], start))
     rows, cursor = _paginate(
-        call.tx.issued_invoices.list_after(*position, query.limit + 1),
+        call.tx.table(IssuedInvoiceTable).list_after(*position, query.limit + 1),
         query.limit,
         lambda row: (row.issued_ms, row.number, row.kind),
     )

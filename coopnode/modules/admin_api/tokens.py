@@ -22,6 +22,7 @@ from coopnode.modules.admin_api import rpc_schemas as schemas
 from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.api_tokens import ApiTokenRow
+from coopnode.storage.tables.api_tokens import ApiTokenTable
 
 TOKEN_PREFIX = "coopnode_"  # noqa: S105
 """Lets secret scanners and the log formatter recognize a token."""
@@ -30,7 +31,7 @@ MAX_EXPIRY_DAYS = 3_650
 
 def authorize(tx: Transaction, secret: str, scopes: Iterable[Permission], now_ms: int) -> ApiTokenRow:
     """Return the token with this secret. Raises NodeError: 401 if invalid, 403 if paused or lacking a scope."""
-    token = tx.api_tokens.get(_hash_secret(secret))
+    token = tx.table(ApiTokenTable).get(_hash_secret(secret))
     if token is None:
         raise NodeError(
             "The API token is missing, unknown or revoked. Send a valid one as 'Authorization: Bearer TOKEN'.",
@@ -57,7 +58,7 @@ def missing_scopes_error(scopes: Iterable[Permission]) -> NodeError:
 
 def list_tokens(tx: Transaction, context: NodeContext, _: schemas.ListApiTokens) -> schemas.ApiTokenList:
     """Return all tokens, including expired ones."""
-    return schemas.ApiTokenList([_build_view(row, context.env.now_ms()) for row in tx.api_tokens.list_all()])
+    return schemas.ApiTokenList([_build_view(row, context.env.now_ms()) for row in tx.table(ApiTokenTable).list_all()])
 
 
 def _build_view(row: ApiTokenRow, now_ms: int) -> schemas.ApiTokenView:
@@ -72,21 +73,21 @@ def add_token(tx: Transaction, context: NodeContext, request: schemas.AddApiToke
         raise InvalidInputError("Enter 1 to {limit} days.", limit=MAX_EXPIRY_DAYS).for_field("expires_days")
     expires_at_ms = None if request.expires_days is None else now_ms + request.expires_days * DAY_MS
     secret = TOKEN_PREFIX + context.env.random_bytes(32).hex()
-    if not tx.api_tokens.add(ApiTokenRow(_hash_secret(secret), name, " ".join(scopes), now_ms, expires_at_ms, None)):
+    if not tx.table(ApiTokenTable).add(ApiTokenRow(_hash_secret(secret), name, " ".join(scopes), now_ms, expires_at_ms, None)):
         raise InvalidInputError("The name '{name}' is in use. Choose another.", name=name).for_field("name")
     return IssuedSecret(name, secret)
 
 
 def revoke_token(tx: Transaction, context: NodeContext, request: schemas.RevokeApiToken) -> schemas.ApiTokenList:
     """Delete a token."""
-    if not tx.api_tokens.delete(request.name):
+    if not tx.table(ApiTokenTable).delete(request.name):
         raise NotFoundError("There is no API token named '{name}'.", name=truncate_input(request.name))
     return list_tokens(tx, context, schemas.ListApiTokens())
 
 
 def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
     """Yield the tokens, which a recovery pauses; see `core.destinations`."""
-    for token in tx.api_tokens.list_all():
+    for token in tx.table(ApiTokenTable).list_all():
         label = Message("API token '{name}'", name=token.name)
         yield Destination(_get_key(token), label, token.scopes, partial(_delete_token, token.name))
 
@@ -96,7 +97,7 @@ def _get_key(token: ApiTokenRow) -> DestinationKey:
 
 
 def _delete_token(name: str, tx: Transaction, _context: NodeContext) -> None:
-    tx.api_tokens.delete(name)
+    tx.table(ApiTokenTable).delete(name)
 
 
 def _resolve_scopes(request: schemas.AddApiToken) -> list[Permission]:

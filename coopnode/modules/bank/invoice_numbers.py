@@ -23,6 +23,8 @@ from coopnode.sales.payments.recording import load_sale
 from coopnode.storage.tables.issued_invoices import IssuedInvoiceRow
 from coopnode.storage.tables.orders import OrderFilter, OrderRow
 from coopnode.treasury import reports
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
 
 _ALL_ROWS = 2**31 - 1
 _BILL_NUMBER = re.compile(r"(?:FEE\W*[0-9A-F]{6}|COM)\W*[0-9]+", re.IGNORECASE)
@@ -42,14 +44,14 @@ class InvoiceIndex:
     @cached_property
     def _documents(self) -> dict[str, list[IssuedInvoiceRow]]:
         documents = defaultdict(list)
-        for row in self._tx.issued_invoices.list_after(-1, "", "", _ALL_ROWS):
+        for row in self._tx.table(IssuedInvoiceTable).list_after(-1, "", "", _ALL_ROWS):
             for key in {number := normalize_text(row.number), number.lstrip(ascii_uppercase)}:
                 documents[key].append(row)
         return documents
 
     @cached_property
     def _unpaid(self) -> list[OrderRow]:
-        return self._tx.orders.search(
+        return self._tx.table(OrderTable).search(
             OrderFilter(OrderSide.SELLER.value, payment_statuses=status.OPEN_STATUSES), _ALL_ROWS
         )
 
@@ -86,7 +88,7 @@ class InvoiceIndex:
         for number in map(str.strip, text.split(",")):
             if named := self._documents.get(normalize_text(number)):
                 sales = {
-                    row.thread_id for row in self._tx.orders.find_by_reference(number) if row.side == OrderSide.SELLER
+                    row.thread_id for row in self._tx.table(OrderTable).find_by_reference(number) if row.side == OrderSide.SELLER
                 }
                 sales |= {row.thread_id for row in named}
                 if len(sales) > 1:
@@ -109,7 +111,7 @@ class InvoiceIndex:
         }
         if self.bills.may_be_meant(row):
             return True
-        if any((sale := self._tx.orders.get_sale_by_number(text)) and sale.thread_id not in owed for text in numbers):
+        if any((sale := self._tx.table(OrderTable).get_sale_by_number(text)) and sale.thread_id not in owed for text in numbers):
             return True
         fitting = (sale for sale in self._unpaid if sale.total_minor == row.amount_minor or sale.thread_id in owed)
         own = {sale.thread_id for sale in fitting if is_similar_name(row.name, sale.customer)}

@@ -44,6 +44,7 @@ from coopnode.sales.payments.rpc_schemas import TransferFile
 from coopnode.sales.payments.status import OPEN_STATUSES
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
+from coopnode.storage.tables.orders import OrderTable
 
 BATCH_SIZE = 50
 """Each payment is a signed order event, so a large statement is recorded in steps that let other work through."""
@@ -217,8 +218,8 @@ def export_transfers(tx: Transaction, context: NodeContext, request: ExportTrans
     debtor = transfers.parse_party(holder, account.iban, request.bic or account.bic)
     rows = [find_order(tx, text, OrderSide.BUYER) for text in request.orders]
     if request.whole_cart:
-        rows += [other for row in rows if row.cart_id for other in tx.orders.list_by_cart(row.cart_id)]
-    rows = rows or tx.orders.search(unpaid, tx.orders.count(unpaid), sort="date")
+        rows += [other for row in rows if row.cart_id for other in tx.table(OrderTable).list_by_cart(row.cart_id)]
+    rows = rows or tx.table(OrderTable).search(unpaid, tx.table(OrderTable).count(unpaid), sort="date")
     thread_ids = [row.thread_id for row in rows if row.side == OrderSide.BUYER]
     return transfers.build_transfer_file(MessageBox(tx, context), thread_ids, debtor, request.execution_date)
 

@@ -33,6 +33,7 @@ from coopnode.sales.payments.status import iter_events
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.treasury import reports
+from coopnode.storage.tables.orders import OrderTable
 
 WATCH_DAYS = 90
 """For this long after a restore, each import checks again, since a member who was offline returns their part late."""
@@ -158,7 +159,7 @@ def _format_day(time_ms: int) -> str:
 
 def _iter_payments(mailbox: MessageBox, first_day: str) -> Iterator[_Payment]:
     tx, context, duplicate = mailbox.tx, mailbox.context, PaymentOutcome.DUPLICATE.value
-    for sale in tx.orders.search(OrderFilter(OrderSide.SELLER.value), 2**31 - 1):
+    for sale in tx.table(OrderTable).search(OrderFilter(OrderSide.SELLER.value), 2**31 - 1):
         is_recent = _count_days(_format_day(sale.updated_at_ms), first_day) <= MAX_DATE_SHIFT_DAYS
         if is_recent and (order := reduce_thread(mailbox.load_thread(sale.thread_id))):
             events = iter_events(order, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)

@@ -31,6 +31,7 @@ from coopnode.sales.payments import recording, status
 from coopnode.sales.payments.recording import PaymentOutcome, ReportedTransaction
 from coopnode.sales.payments.references import find_payment_references
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 
 PAYMENT_ID_PREFIX = "bank:"
 REVERSED, REFUNDED, PREPAID, SETTLED, BILLED = "reversed", "refunded", "prepaid", "settled", "billed"
@@ -230,7 +231,7 @@ def list_current_allocations(tx: Transaction, transaction_id: str) -> list[BankA
 def find_sales(tx: Transaction, text: str) -> list[bytes]:
     """Return the IDs of the sales whose payment references, or those of their collective invoices, are in a text."""
     references = find_payment_references(text)
-    named = [row.thread_id for reference in references for row in tx.orders.list_by_payment_reference(reference)]
+    named = [row.thread_id for reference in references for row in tx.table(OrderTable).list_by_payment_reference(reference)]
     for reference in references:
         named += customer_accounts.get_accounts(tx).list_collective_orders(reference)
     return named

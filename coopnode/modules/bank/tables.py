@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 
 
 class BankTransactionRow(NamedTuple):
@@ -41,7 +41,7 @@ class BankAllocationRow(NamedTuple):
     outcome: str
 
 
-class BankTransactionTable(ModuleTable):
+class BankTransactionTable(FeatureTable):
     """Access to the `bank_transactions` and `bank_allocations` tables."""
 
     def add(self, row: BankTransactionRow) -> None:

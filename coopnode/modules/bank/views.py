@@ -25,6 +25,7 @@ from coopnode.sales.payments import status
 from coopnode.sales.payments.recording import PaymentOutcome
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter, OrderRow
+from coopnode.storage.tables.orders import OrderTable
 
 MAX_SUGGESTIONS = 3
 MAX_CANDIDATES = 1_000
@@ -118,7 +119,7 @@ class TransactionViewBuilder:
     def _suggest_orders(self, row: BankTransactionRow, amount_minor: int) -> list[OrderSuggestion]:
         """Return the orders that a transaction names, or else the unpaid ones that fit it best."""
         tx = self._mailbox.tx
-        named = [tx.orders.get(thread_id, OrderSide.SELLER) for thread_id in service.find_sales(tx, row.remittance)]
+        named = [tx.table(OrderTable).get(thread_id, OrderSide.SELLER) for thread_id in service.find_sales(tx, row.remittance)]
         if named:
             return [_build_suggestion(self._load(order), [Message("same reference")]) for order in named if order]
         text, scored = normalize_text(row.remittance), []
@@ -139,7 +140,7 @@ class TransactionViewBuilder:
     @cached_property
     def _unpaid(self) -> list[_Candidate]:
         unpaid = OrderFilter(OrderSide.SELLER.value, payment_statuses=status.OPEN_STATUSES)
-        return [self._load(row) for row in self._mailbox.tx.orders.search(unpaid, MAX_CANDIDATES)]
+        return [self._load(row) for row in self._mailbox.tx.table(OrderTable).search(unpaid, MAX_CANDIDATES)]
 
     def _load(self, row: OrderRow) -> _Candidate:
         order = reduce_thread(self._mailbox.load_thread(row.thread_id))
@@ -158,7 +159,7 @@ class TransactionViewBuilder:
 
 def build_allocation_view(tx: Transaction, allocation: BankAllocationRow, currency: str) -> AllocationView:
     """Return an allocation with what it did to its order at the time."""
-    order, order_id = tx.orders.get(allocation.thread_id, OrderSide.SELLER), allocation.thread_id.hex()
+    order, order_id = tx.table(OrderTable).get(allocation.thread_id, OrderSide.SELLER), allocation.thread_id.hex()
     return AllocationView(
         "" if allocation.outcome in (service.PREPAID, service.BILLED) else order_id,
         allocation.thread_id.decode()

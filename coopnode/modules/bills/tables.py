@@ -7,7 +7,7 @@ from typing import NamedTuple
 from msgspec import Struct, json
 
 from coopnode.protocol.treasury.bills import CLEARED_COMMISSION, COMMISSION, FEE
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 
 
 class BillKey(NamedTuple):
@@ -45,7 +45,7 @@ class BillRecord(Struct, frozen=True):
     sent_ms: int = 0
 
 
-class BillTable(ModuleTable):
+class BillTable(FeatureTable):
     """Access to the `bills` table."""
 
     def add(self, record: BillRecord) -> bool:

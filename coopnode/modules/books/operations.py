@@ -31,6 +31,7 @@ from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.sales.orders import operations as orders
 from coopnode.sales.orders import seller_automation, sending
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 
 _CLOSED_AT_KEY = "books_closed_at_ms"
 _RESTORE_CHECKS = Providers[Callable[[MessageBox], Iterator[Message]]]("restore_checks")
@@ -111,7 +112,7 @@ def close_books(tx: Transaction, context: NodeContext, request: schemas.CloseBoo
 
 def _get_customer(tx: Transaction, context: NodeContext, entry: schemas.BookEntry) -> str:
     """Return the name on an entry's order. Unlike one on an invoice, it stays out of the books and can be erased."""
-    if not entry.order or (row := tx.orders.get(bytes.fromhex(entry.order_id), OrderSide.SELLER)) is None:
+    if not entry.order or (row := tx.table(OrderTable).get(bytes.fromhex(entry.order_id), OrderSide.SELLER)) is None:
         return ""
     return row.customer or ("" if row.for_guest else CatalogReader(tx, context).get_member_name(row.member_id))
 

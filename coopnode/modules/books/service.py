@@ -31,6 +31,7 @@ from coopnode.sales.invoices.models import DocumentTax
 from coopnode.sales.orders import loading
 from coopnode.sales.payments import status
 from coopnode.storage.tables.orders import OrderFilter
+from coopnode.storage.tables.orders import OrderTable
 
 CLOSED_DAY_KEY = "books_closed_day"
 """The key in `meta` of the last closed day's ordinal."""
@@ -56,7 +57,7 @@ def load_books(mailbox: MessageBox, last_day: date, side: OrderSide = OrderSide.
     derived += bills.iter_entries(mailbox, is_seller)
     restored = closings.list_closings(mailbox, only_restored=True) if is_seller else []
     closed_counts = tx.table(BookTable).get_event_counts() if is_seller else {}
-    for row in tx.orders.search(OrderFilter(side), 2**31 - 1, sort="date") if last_day >= open_day else ():
+    for row in tx.table(OrderTable).search(OrderFilter(side), 2**31 - 1, sort="date") if last_day >= open_day else ():
         count = row.own_event_count + row.notified_count
         if closed_counts.get(row.thread_id) == count or not (
             order := loading.reduce_thread(mailbox.load_thread(row.thread_id))

@@ -8,10 +8,10 @@ from msgspec import json
 from msgspec.structs import replace
 
 from coopnode.modules.books.rpc_schemas import BookEntry
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 
 
-class BookTable(ModuleTable):
+class BookTable(FeatureTable):
     """Access to the `book_entries` and `book_orders` tables."""
 
     def add(self, entries: Iterable[BookEntry], event_counts: Mapping[bytes, int]) -> None:

@@ -20,6 +20,7 @@ from coopnode.sales.hooks import LocalOrder
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 
 class CompanyMembershipExport(Struct):
@@ -77,7 +78,7 @@ def export_personal_data(tx: Transaction, context: NodeContext, user: BuyerUserR
 @guest_hooks.erase_personal_data.implement
 def erase_personal_data(tx: Transaction, mailbox: MessageBox, erasure: Erasure) -> dict[str, int]:
     """Remove a person from their company and all invitations. Raises InvalidInputError for its last administrator."""
-    user = tx.buyer_users.find(erasure.email)
+    user = tx.table(BuyerUserTable).find(erasure.email)
     place = None if user is None else tx.table(CompanyTable).get_user(user.user_id)
     places = [*tx.table(CompanyTable).list_invitations(erasure.email), *([place] if place else ())]
     for row in places:
@@ -88,7 +89,7 @@ def erase_personal_data(tx: Transaction, mailbox: MessageBox, erasure: Erasure) 
 @guest_hooks.list_retained_records.implement
 def list_retained_records(tx: Transaction) -> BuyerRecords:
     """Keep companies' users: they must keep invoices for years, and may order through PunchOut without signing in."""
-    rows = map(tx.buyer_users.get, tx.table(CompanyTable).list_user_ids())
+    rows = map(tx.table(BuyerUserTable).get, tx.table(CompanyTable).list_user_ids())
     return BuyerRecords([user.account_id for user in rows if user])
 
 

@@ -15,6 +15,7 @@ from coopnode.sales.invoices.emails import BILLING_EVENTS, queue_billing_email
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.notifications import get_access_token
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 
 
 def queue_email(
@@ -52,7 +53,7 @@ def notify_company(mailbox: MessageBox, order: OrderState, checkout_id: bytes | 
         if company and company.email not in ("", purchase.requester):  # the requester gets it like any buyer
             queue_billing_email(mailbox, order, event, company.email)
     if order.status is OrderStatus.QUOTED and any(event.kind is OrderEventKind.QUOTE for event in events):
-        limit = tx.orders.get_price_limit(thread_id)
+        limit = tx.table(OrderTable).get_price_limit(thread_id)
         if limit is not None and buyer_automation.find_authorized_method(order, limit) is not None:
             return
     elif order.pending_amendment is None or not any(event.is_proposal for event in events):

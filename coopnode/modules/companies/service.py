@@ -35,6 +35,8 @@ from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
 
 ORDERS_PATH = f"{users.COMPANY_PATH}/orders"
 MAX_ORDER_NUMBER_BYTES, MAX_NOTE_CHARS, MAX_PENDING_PER_USER = 100, 1_000, 50
@@ -132,7 +134,7 @@ def submit_purchase(
     account_id, existing = access.company.account_id, tx.table(CompanyTable).get_purchase(cart_id)
     if existing is not None and existing.account_id == account_id:
         return existing
-    if existing is not None or tx.orders.list_by_cart(cart_id):
+    if existing is not None or tx.table(OrderTable).list_by_cart(cart_id):
         raise InvalidInputError("The form was invalid and nothing was ordered. Open your cart and try again.")
     check_request(tx, context, access, request, needs_cost_center=not is_approved)
     number = tx.table(CompanyTable).get_last_purchase_number(account_id) + 1
@@ -308,7 +310,7 @@ def _send_orders(tx: Transaction, context: NodeContext, company: CompanyRow, pur
     if not access_token:
         raise InvalidInputError("This request can no longer be ordered. Ask the requester to submit it again.")
     tx.table(CompanyTable).save_purchase(purchase)
-    tx.buyer_accounts.add_checkout(company.account_id, purchase.cart_id, purchase.decided_at_ms)
+    tx.table(BuyerAccountTable).add_checkout(company.account_id, purchase.cart_id, purchase.decided_at_ms)
     order_notifications.save_access_token(tx, context, purchase.cart_id, access_token)
     checkout.check_out(
         tx,
@@ -361,13 +363,13 @@ def _iter_month_spend(tx: Transaction, company: CompanyRow, month: str) -> Itera
     for purchase in tx.table(CompanyTable).list_purchases(company.account_id, PurchaseStatus.ORDERED, start_ms):
         if spend.get_month(purchase.decided_at_ms) != month:
             continue
-        rows = tx.orders.list_by_cart(purchase.cart_id)
+        rows = tx.table(OrderTable).list_by_cart(purchase.cart_id)
         spent_minor = 0 if rows else load_request(purchase).totals.get(company.currency, 0)  # an imported one
         for row in rows:
             if row.status in UNSOLD_STATUSES:
                 continue
             # An order that is not yet placed can still be placed automatically, up to its price limit.
-            limit = tx.orders.get_price_limit(row.thread_id) if row.status in UNPLACED_STATUSES else None
+            limit = tx.table(OrderTable).get_price_limit(row.thread_id) if row.status in UNPLACED_STATUSES else None
             limit_minor = limit.max_total_minor if limit is not None and limit.currency == company.currency else 0
             spent_minor += max(limit_minor, row.total_minor if row.currency == company.currency else 0)
         yield purchase, spent_minor
@@ -376,7 +378,7 @@ def _iter_month_spend(tx: Transaction, company: CompanyRow, month: str) -> Itera
 def _sum_proposed_totals(mailbox: MessageBox, purchase: PurchaseRow) -> dict[str, int]:
     """Return the most that a purchase can cost, by currency, if all open quotes and amendments are accepted."""
     totals: Counter[str] = Counter()
-    for row in mailbox.tx.orders.list_by_cart(purchase.cart_id):
+    for row in mailbox.tx.table(OrderTable).list_by_cart(purchase.cart_id):
         order = order_operations.load_order(mailbox, row.thread_id)
         if order.pending_amendment is not None:
             totals[order.currency] += order.pending_amendment.body["total_minor"]
@@ -384,7 +386,7 @@ def _sum_proposed_totals(mailbox: MessageBox, purchase: PurchaseRow) -> dict[str
             methods = range(len(order.quote["shipping_methods"]))
             totals[order.currency] += max(compute_quote_total(order.quote, index).total_minor for index in methods)
         elif order.status is OrderStatus.REQUESTED:
-            if (limit := mailbox.tx.orders.get_price_limit(row.thread_id)) is not None and limit.currency:
+            if (limit := mailbox.tx.table(OrderTable).get_price_limit(row.thread_id)) is not None and limit.currency:
                 totals[limit.currency] += limit.max_total_minor
         elif order.status not in UNSOLD_STATUSES:
             totals[order.currency] += row.total_minor

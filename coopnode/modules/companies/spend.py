@@ -29,6 +29,7 @@ from coopnode.sales.invoices import archive, files
 from coopnode.sales.invoices.models import DocumentFormat, DocumentKind
 from coopnode.sales.orders.exports import UTF8_BOM
 from coopnode.sales.orders.operations import load_order
+from coopnode.storage.tables.orders import OrderTable
 
 CSV_COLUMNS = (
     *("date", "purchase_order_number", "seller", "order", "status", "cost_center", "requester", "approver"),
@@ -100,7 +101,7 @@ def list_orders(mailbox: MessageBox, catalog: CatalogReader, purchases: Sequence
     orders: list[PurchasedOrder] = []
     for purchase in purchases:
         orders += [(purchase, order) for order in past.get(purchase.number, ())]
-        for row in tx.orders.list_by_cart(purchase.cart_id):
+        for row in tx.table(OrderTable).list_by_cart(purchase.cart_id):
             order = CompanyOrder(
                 thread_id=row.thread_id,
                 purchase=purchase.number,

@@ -6,7 +6,7 @@ from dataclasses import astuple, dataclass, replace
 from enum import IntFlag, StrEnum
 from typing import Any
 
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 
 _COMPANY_TABLES = ("companies", "company_users", "company_cost_centers", "company_purchases", "company_past_orders")
 
@@ -102,7 +102,7 @@ class PurchaseRow:
     """The checkout's access token."""
 
 
-class CompanyTable(ModuleTable):
+class CompanyTable(FeatureTable):
     """Access to `companies` and the `company_*` tables."""
 
     def _replace(self, table: str, row: tuple[Any, ...]) -> None:

@@ -46,6 +46,8 @@ from coopnode.sales.guests.hooks import Erasure
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.notifications import NotificationTable
 
 MAGIC = b"coopnode company account v1\n"
 MAX_ARCHIVE_VALUES = 2_000_000
@@ -310,7 +312,7 @@ def delete_company(tx: Transaction, context: NodeContext, company: tables.Compan
     quotes: list[OrderRow] = []
     unlinked: list[OrderRow] = []
     for purchase in tx.table(tables.CompanyTable).list_purchases(account_id):
-        rows = tx.orders.list_by_cart(purchase.cart_id)
+        rows = tx.table(OrderTable).list_by_cart(purchase.cart_id)
         unplaced = [row for row in rows if row.status in service.UNPLACED_STATUSES]
         quotes += unplaced
         unlinked += unplaced if purchase.requester in emails else rows  # a former user's links must not work again
@@ -326,9 +328,9 @@ def abandon_orders(mailbox: MessageBox, quotes: Sequence[OrderRow], unlinked: Se
     if mailbox.can_send:
         checkout.erase_checkout(mailbox, quotes)
     for row in unlinked:
-        tx.orders.delete_price_limit(row.thread_id)
-        tx.orders.revoke_guest_access(row.thread_id)
-    tx.notifications.delete_orphaned_tokens()
+        tx.table(OrderTable).delete_price_limit(row.thread_id)
+        tx.table(OrderTable).revoke_guest_access(row.thread_id)
+    tx.table(NotificationTable).delete_orphaned_tokens()
 
 
 def _choose_transfer_seed(context: NodeContext, company: tables.CompanyRow, archive: CompanyArchive) -> bytes | None:

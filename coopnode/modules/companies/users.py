@@ -20,6 +20,8 @@ from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
 from coopnode.storage.tables.email_subscriptions import EmailConsent
+from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 COMPANY_PATH = "/account/company"
 ALL_ROLES = ~CompanyRole(0)
@@ -76,7 +78,7 @@ def require_access(tx: Transaction, user_id: int, roles: CompanyRole = ALL_ROLES
 
 def require_free_user(tx: Transaction, user_id: int) -> BuyerUserRow:
     """Return a buyer who belongs to no company. Raises InvalidInputError."""
-    user = tx.buyer_users.get(user_id)
+    user = tx.table(BuyerUserTable).get(user_id)
     if user is None or tx.table(CompanyTable).get_user(user_id) is not None:
         raise InvalidInputError("You already belong to a company. Leave it first, or use another email address.")
     return user
@@ -160,7 +162,7 @@ def remove_user(tx: Transaction, context: NodeContext, account_id: int, email: s
     require_other_administrator(tx, account_id, email)
     for purchase in tx.table(CompanyTable).list_purchases(account_id):
         if purchase.requester == email:
-            tx.email_subscriptions.set_consent(purchase.cart_id, EmailConsent.WITHDRAWN)
+            tx.table(EmailSubscriptionTable).set_consent(purchase.cart_id, EmailConsent.WITHDRAWN)
     for user in tx.table(CompanyTable).list_users(account_id):
         if user.email == email:
             tx.table(CompanyTable).delete_user(account_id, email)

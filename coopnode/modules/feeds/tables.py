@@ -13,7 +13,7 @@ from typing import Any
 from coopnode.common.i18n import Message
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.storage.import_draft import ImportDraft
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 from coopnode.storage.tables.jobs import decode_error, encode_error
 from coopnode.storage.tables.pending_edits import PendingEditRow
 
@@ -43,7 +43,7 @@ class FeedRow:
     """Changes from the last run that need the operator's confirmation, as JSON."""
 
 
-class FeedTable(ModuleTable):
+class FeedTable(FeatureTable):
     """Access to the `feeds`, `feed_records` and `feed_runs` tables."""
 
     # Feeds

@@ -15,6 +15,8 @@ from coopnode.protocol.goal_rooms.changes import ChangeKind
 from coopnode.protocol.goal_rooms.entry import ROOM_ENTRY_KIND
 from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id, make_thread_id
 from coopnode.sales.cart import guest_retention
+from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 
 def erase_guest(mailbox: MessageBox, room_id: bytes, seat: int) -> None:
@@ -66,7 +68,7 @@ def _delete_copy(mailbox: MessageBox, loaded: LoadedRoom) -> None:
     testimonial_operations.archive_testimonials(tx, mailbox.context, loaded)
     for guest in tx.table(GoalRoomTable).list_guests(room_id):
         _delete_guest(mailbox, room_id, guest.seat)
-    tx.notifications.delete_for_order(room_id, notifications.NOTIFICATION_SCOPE)
+    tx.table(NotificationTable).delete_for_order(room_id, notifications.NOTIFICATION_SCOPE)
     for thread_id in tx.table(GoalRoomTable).list_threads(room_id):
         tx.messages.delete_thread(thread_id)
     tx.table(GoalRoomTable).erase_room(room_id)
@@ -74,5 +76,5 @@ def _delete_copy(mailbox: MessageBox, loaded: LoadedRoom) -> None:
 
 def _delete_guest(mailbox: MessageBox, room_id: bytes, seat: int) -> None:
     mailbox.tx.table(GoalRoomTable).delete_guest(room_id, seat)
-    mailbox.tx.notifications.delete_for_order(room_id, notifications.get_notification_scope(seat))
-    mailbox.tx.email_subscriptions.delete(seats.get_subscription_id(room_id, seat))
+    mailbox.tx.table(NotificationTable).delete_for_order(room_id, notifications.get_notification_scope(seat))
+    mailbox.tx.table(EmailSubscriptionTable).delete(seats.get_subscription_id(room_id, seat))

@@ -27,6 +27,8 @@ from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 NOTIFICATION_SCOPE = "room"
 """Distinguishes room notifications from those of orders. For a guest, their number in the room is appended."""
@@ -112,8 +114,8 @@ def queue_notifications(mailbox: MessageBox, room_id: bytes, seat: int, kinds: I
     """Queue notifications for a goal room participant, at most one of each kind until they view the room."""
     if seat >= FIRST_STAFF_SEAT:  # Staff share the member's notifications, which cover the other kinds.
         seat, kinds = MEMBER_SEAT, [kind for kind in kinds if kind in ("task", "commitment", "handover", "due")]
-    notices, scope = mailbox.tx.notifications, get_notification_scope(seat)
-    consent = mailbox.tx.email_subscriptions.get_consent(seats.get_subscription_id(room_id, seat))
+    notices, scope = mailbox.tx.table(NotificationTable), get_notification_scope(seat)
+    consent = mailbox.tx.table(EmailSubscriptionTable).get_consent(seats.get_subscription_id(room_id, seat))
     channels = order_notifications.get_notification_channels(
         mailbox, is_guest=seat != MEMBER_SEAT, has_email=consent is EmailConsent.CONFIRMED
     )

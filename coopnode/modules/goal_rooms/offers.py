@@ -40,6 +40,7 @@ from coopnode.sales.orders.offer_schemas import OfferItem, SellerOffer
 from coopnode.sales.payments import methods
 from coopnode.sales.payments.views import describe_payment_method
 from coopnode.storage import Transaction
+from coopnode.storage.tables.offers import OfferTable
 
 log = logging.getLogger(__name__)
 DEFAULT_VALID_DAYS = 30
@@ -193,7 +194,7 @@ def find_checkout(tx: Transaction, context: NodeContext, room_id: bytes, item: R
 def withdraw_lapsed_offers(tx: Transaction, room: service.LoadedRoom) -> None:
     """Withdraw this member's offers that have lapsed in a room, unless they have been ordered."""
     for key, offer_id in tx.table(GoalRoomTable).list_offers(room.room_id):
-        item, row = room.room.items.get(key), tx.offers.get(offer_id)
+        item, row = room.room.items.get(key), tx.table(OfferTable).get(offer_id)
         if item and row and has_lapsed(room.room, item) and offers.get_accepting_order(tx, row) is None:
             offers.withdraw_offer(tx, offer_id)
 

@@ -42,6 +42,9 @@ from coopnode.protocol.goal_rooms.changes import OFFER, TASK, ChangeKind, RoomHi
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
+from coopnode.storage.tables.users import UserTable
+from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 ID_SUFFIX_LENGTH = 6
 """Number of member ID digits appended to a duplicate participant name."""
@@ -52,7 +55,7 @@ def list_rooms(tx: Transaction, context: NodeContext, request: schemas.ListRooms
     """Return this member's rooms, most recently changed first."""
     summaries = tx.table(GoalRoomTable).list_summaries()
     room_ids = [summary.room_id for summary in summaries]
-    unseen = tx.notifications.get_unseen(notifications.NOTIFICATION_SCOPE, room_ids) if room_ids else {}
+    unseen = tx.table(NotificationTable).get_unseen(notifications.NOTIFICATION_SCOPE, room_ids) if room_ids else {}
     return schemas.RoomList(
         [views.serialize_room_summary(summary, unseen.get(summary.room_id, ())) for summary in summaries]
     )
@@ -68,7 +71,7 @@ def get_room(tx: Transaction, context: NodeContext, request: schemas.GetRoom) ->
 def mark_room_seen(tx: Transaction, context: NodeContext, request: schemas.MarkRoomSeen) -> schemas.RoomReference:
     """Mark a room as viewed, so that new changes trigger notifications again."""
     loaded = service.resolve_room(tx, context, request.room, request.seat)
-    tx.notifications.mark_seen(loaded.room_id, notifications.get_notification_scope(request.seat))
+    tx.table(NotificationTable).mark_seen(loaded.room_id, notifications.get_notification_scope(request.seat))
     return schemas.RoomReference(loaded.room_id.hex())
 
 
@@ -129,7 +132,7 @@ def perform_room_action(
     """Run a named action in a goal room; return the room and the key of the affected item, such as a task."""
     mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, request.seat)
     lead, user = messages.make_party_id(context.member_id, request.seat), normalize_username(request.user)
-    if user and tx.users.find(user) is None:
+    if user and tx.table(UserTable).find(user) is None:
         raise InvalidInputError("There is no user named '{name}'.", name=truncate_input(user))
     author = _choose_author(loaded.room, lead, request)
     colleague = parsing.get_text(request.data, "participant" if request.action == "hand_over" else "assignee")
@@ -168,7 +171,7 @@ def remove_room(tx: Transaction, context: NodeContext, request: schemas.RemoveRo
         )
     testimonial_operations.archive_testimonials(tx, context, loaded)
     for guest in tx.table(GoalRoomTable).list_guests(loaded.room_id):
-        tx.email_subscriptions.delete(seats.get_subscription_id(loaded.room_id, guest.seat))
+        tx.table(EmailSubscriptionTable).delete(seats.get_subscription_id(loaded.room_id, guest.seat))
     tx.table(GoalRoomTable).delete_room(loaded.room_id)
     return schemas.RoomReference(loaded.room_id.hex())
 

@@ -22,6 +22,7 @@ from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
 from coopnode.protocol.goal_rooms.models import FIRST_STAFF_SEAT, GoalRoom
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
+from coopnode.storage.tables.users import UserTable
 
 TOKEN_BYTES = 21
 GUEST_SEATS, STAFF_SEATS = range(MEMBER_SEAT + 1, FIRST_STAFF_SEAT), range(FIRST_STAFF_SEAT, 256)
@@ -104,6 +105,6 @@ def find_party(room: GoalRoom, lead: bytes, user: str) -> bytes:
 def list_invitable(tx: Transaction, room: GoalRoom, lead: bytes) -> list[str]:
     """Return the users whom a participant can bring in. Guests have none."""
     names = {other.name.casefold() for other in room.participants.values() if other.is_active}
-    users = tx.users.list_all() if room.is_signer(lead) and not lead[-1] else []
+    users = tx.table(UserTable).list_all() if room.is_signer(lead) and not lead[-1] else []
     allowed = (user for user in users if Permission.PURCHASING_WRITE in ROLE_PERMISSIONS[Role(user.role)])
     return [user.username for user in allowed if not user.is_disabled and user.username.casefold() not in names]

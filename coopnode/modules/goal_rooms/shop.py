@@ -37,6 +37,7 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.headers import mark_no_store
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services.container import WebServices
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 PATH, NEW_GOAL_PATH = "/room", "/goal"
 
@@ -114,7 +115,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "errors": FormErrors.of(error_message),
                 "qr_code": qr_code,
                 "email": guest.email,
-                "email_consent": tx.email_subscriptions.get_consent(subscription_id).name,
+                "email_consent": tx.table(EmailSubscriptionTable).get_consent(subscription_id).name,
                 "retention_days": node.context.config.guest_retention_days,
                 "inactive_days": max(node.context.config.guest_retention_days, guest_retention.INACTIVE_DAYS),
                 "can_send_email": bool(node.context.config.smtp_server),

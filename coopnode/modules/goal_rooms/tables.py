@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from dataclasses import astuple, dataclass
 from typing import NamedTuple
 
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 
 _SELECT_ENTRIES = "SELECT entry_id, data, payload FROM room_entries"
 
@@ -65,7 +65,7 @@ class ArchivedTestimonialRow(NamedTuple):
     """Title of the room."""
 
 
-class GoalRoomTable(ModuleTable):
+class GoalRoomTable(FeatureTable):
     """Access to the `room_seats` and `room_*` tables."""
 
     # Entries

@@ -16,6 +16,7 @@ from coopnode.sales.hooks import LocalOrder
 from coopnode.sales.orders.operations import STATUS_FILTERS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
+from coopnode.storage.tables.orders import OrderTable
 
 
 @sales_hooks.order_changed.implement
@@ -23,7 +24,7 @@ def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: O
     """Link a share or a bulk order to its group buy, and report what this member has bought."""
     checkout_id = queries.get_group_buy_checkout_id(local.order, local.side)
     if checkout_id not in (None, row.cart_id):
-        tx.orders.save(replace(row, cart_id=checkout_id))
+        tx.table(OrderTable).save(replace(row, cart_id=checkout_id))
     if row.side == OrderSide.BUYER and not row.for_guest and is_group_buy_share(local.order):
         participation.report_purchase(local.mailbox, local.thread_id, local.order)
 
@@ -56,7 +57,7 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the group buys that this member is organizing, or in which it has an unfinished order."""
     count = 0
     for entry in queries.list_known_group_buys(tx, context, include_inactive=True):
-        rows = (*tx.orders.list_by_cart(entry.checkout_id), *tx.orders.list_sales_by_cart(entry.checkout_id))
+        rows = (*tx.table(OrderTable).list_by_cart(entry.checkout_id), *tx.table(OrderTable).list_sales_by_cart(entry.checkout_id))
         is_running = entry.group_buy.status in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING)
         has_open_order = any(row.status not in STATUS_FILTERS["closed"] for row in rows)
         count += has_open_order or (is_running and entry.organizer == context.member_id)

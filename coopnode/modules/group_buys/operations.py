@@ -42,6 +42,7 @@ from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.quotes import QuoteDraft, compute_quote
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
+from coopnode.storage.tables.orders import OrderTable
 
 MAX_OPEN_DAYS = 180
 _STATUS_ORDER = tuple(GroupBuyStatus)
@@ -129,7 +130,7 @@ def get_group_buy(tx: Transaction, context: NodeContext, request: schemas.GetGro
             ]
     if view.is_organizer:
         view.supplier_email = (price_lists.get_supplier(mailbox, entry.group_buy.supplier) or {}).get("email", "")
-        rows = tx.orders.list_sales_by_cart(entry.checkout_id)
+        rows = tx.table(OrderTable).list_sales_by_cart(entry.checkout_id)
         view.shares = [_build_share_view(mailbox, entry, row, catalog.get_named_member(row.member_id)) for row in rows]
         view.notes = list(labels.iter_notes(entry.group_buy, rows, _get_fee_bp(context)))
         for product in view.products if view.status == GroupBuyStatus.BOUGHT else ():

@@ -37,6 +37,7 @@ from coopnode.sales.orders.offers import check_quantity
 from coopnode.sales.orders.operations import load_order
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
+from coopnode.storage.tables.orders import OrderTable
 
 COMMITMENT_MS = 14 * DAY_MS
 """How long after closing a participant stays committed without receiving a quote."""
@@ -114,7 +115,7 @@ def _check_pieces(group_buy: GroupBuy, counted: Pieces, after: Pieces) -> None:
 
 def find_own_share(tx: Transaction, entry: GroupBuyEntry) -> OrderRow | None:
     """Return this member's active share in another member's group buy, if any."""
-    rows = tx.orders.list_by_cart(entry.checkout_id)
+    rows = tx.table(OrderTable).list_by_cart(entry.checkout_id)
     return next((row for row in rows if row.side == OrderSide.BUYER and row.status not in _ENDED_STATUSES), None)
 
 

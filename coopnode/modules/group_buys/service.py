@@ -92,6 +92,7 @@ from coopnode.sales.orders.seller_automation import reject_order
 from coopnode.sales.payments import methods as payment_methods
 from coopnode.sales.payments.status import iter_events
 from coopnode.storage.tables.orders import OrderRow
+from coopnode.storage.tables.orders import OrderTable
 
 MAX_GROUP_BUY_PIECES = 10**6
 MAX_SHARE_PRODUCTS = MAX_ORDER_LINES // 2
@@ -292,7 +293,7 @@ def _track_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, purcha
 
 def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id: bytes) -> None:
     """Place the bulk order, or ask again without the products that are sold out or above their price limit."""
-    order, authorization = load_order(mailbox, thread_id), mailbox.tx.orders.get_price_limit(thread_id)
+    order, authorization = load_order(mailbox, thread_id), mailbox.tx.table(OrderTable).get_price_limit(thread_id)
     if order.status is not OrderStatus.QUOTED or order.request is None or order.quote is None:
         return
     if authorization is None:  # lost in a restore from backup
@@ -619,10 +620,10 @@ def _deadline_key(key: str) -> str:
 
 
 def _list_sales(mailbox: MessageBox, key: str) -> list[OrderRow]:
-    return mailbox.tx.orders.list_sales_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key))
+    return mailbox.tx.table(OrderTable).list_sales_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key))
 
 
 def _find_bulk_order(mailbox: MessageBox, key: str) -> OrderRow | None:
     """Return the order placed with the supplier, if any."""
-    rows = mailbox.tx.orders.list_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key))
+    rows = mailbox.tx.table(OrderTable).list_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key))
     return next((row for row in rows if row.side == OrderSide.BUYER), None)

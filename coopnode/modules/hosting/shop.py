@@ -31,6 +31,7 @@ from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
 from coopnode.web.services.container import WebServices
+from coopnode.storage.tables.users import UserTable
 
 PATH = "/join/{token:[0-9a-f]{32}}"
 
@@ -58,7 +59,7 @@ class TenantSetup(wizard.SetupWizard):
             self._builder.save_draft()
             raise
         self._builder.install(
-            lambda tx, _: tx.users.list_all() or users.create_first_owner(tx, owner.username, owner.password_hash)
+            lambda tx, _: tx.table(UserTable).list_all() or users.create_first_owner(tx, owner.username, owner.password_hash)
         )
 
 

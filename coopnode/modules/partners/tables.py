@@ -6,7 +6,7 @@ from msgspec import Struct
 from msgspec.structs import astuple
 
 from coopnode.storage import Transaction
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 
 
 class PartnerStateRow(Struct, frozen=True):
@@ -30,7 +30,7 @@ class PartnerSellerRow(Struct, frozen=True):
     """With the co-op's name first, because sellers name themselves."""
 
 
-class PartnerTable(ModuleTable):
+class PartnerTable(FeatureTable):
     """Access to the module's tables."""
 
     def get_state(self, coop_id: bytes) -> PartnerStateRow:

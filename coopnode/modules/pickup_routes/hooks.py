@@ -16,6 +16,7 @@ from coopnode.sales.orders import sending
 from coopnode.sales.orders.quotes import QuoteDraft
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderFilter, OrderRow
+from coopnode.storage.tables.orders import OrderTable
 
 _OPEN_STATUSES = (OrderStatus.ORDERED.value, OrderStatus.ACCEPTED.value, OrderStatus.SHIPPED.value)
 
@@ -26,7 +27,7 @@ def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: O
     if local.side is OrderSide.SELLER or previous is None or row.cart_id is None:
         return
     if "collector" in (local.order.placement or {}) or previous.status != local.order.status:
-        for sibling in tx.orders.list_by_cart(row.cart_id):
+        for sibling in tx.table(OrderTable).list_by_cart(row.cart_id):
             if sibling.thread_id != row.thread_id and route_tracking.is_route(local.mailbox, sibling.thread_id):
                 local.mailbox.dispatch(ORDER_MESSAGE_KIND, sibling.thread_id)
 
@@ -61,7 +62,7 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     for side in (OrderSide.SELLER.value, OrderSide.BUYER.value, GUEST_SIDE):
         waiting = () if side == OrderSide.SELLER else (OrderStatus.QUOTED.value,)
         orders = OrderFilter(side, statuses=(*_OPEN_STATUSES, *waiting))
-        rows = tx.orders.search(orders, tx.orders.count(orders))
+        rows = tx.table(OrderTable).search(orders, tx.table(OrderTable).count(orders))
         count += sum(route_tracking.is_route(mailbox, row.thread_id) for row in rows)
     deliveries = [Message("Open deliveries: {count}", count=count)] if count else []
     return [*(Message("Pickup route: {name}", name=route.name) for route in routes), *deliveries]

@@ -24,6 +24,7 @@ from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders.operations import MAX_ORDER_ROWS, STATUS_FILTERS, load_order_view
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
+from coopnode.storage.tables.orders import OrderTable
 
 _KEY_PREFIX = b"pickup-route/"
 
@@ -72,7 +73,7 @@ def list_route_deliveries(
     """Return the open sales that are consolidated deliveries."""
     mailbox = MessageBox(tx, context)
     order_filter = OrderFilter(OrderSide.SELLER, statuses=tuple(map(str, STATUS_FILTERS["open"])))
-    rows = tx.orders.search(order_filter, MAX_ORDER_ROWS, sort="date")
+    rows = tx.table(OrderTable).search(order_filter, MAX_ORDER_ROWS, sort="date")
     return schemas.RouteDeliveryList(
         [load_order_view(mailbox, row.thread_id, OrderSide.SELLER) for row in rows if is_route(mailbox, row.thread_id)]
     )

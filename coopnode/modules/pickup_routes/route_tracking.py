@@ -21,6 +21,7 @@ from coopnode.sales.guests import expiry
 from coopnode.sales.orders import buyer_automation, loading
 from coopnode.sales.orders.loading import get_pickups, list_pickup_reports
 from coopnode.storage.tables.orders import GUEST_SIDE
+from coopnode.storage.tables.orders import OrderTable
 
 MAX_LISTED_GOODS = 20
 _ACTIVE = (OrderStatus.ORDERED, OrderStatus.ACCEPTED, OrderStatus.SHIPPED)
@@ -37,14 +38,14 @@ def order_route(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
 
     If some sellers dropped out, request a new quote without them. If all did, cancel the route.
     """
-    authorization = mailbox.tx.orders.get_price_limit(thread_id)
+    authorization = mailbox.tx.table(OrderTable).get_price_limit(thread_id)
     if authorization is None or (method_index := buyer_automation.find_authorized_method(order, authorization)) is None:
         return
     if not buyer_automation.is_request_recent(order, mailbox.context.env.now_ms()):
         return
     assert order.request is not None, "a quote always follows a request"
     sibling_orders = [
-        row for row in mailbox.tx.orders.list_by_cart(authorization.cart_id) if row.thread_id != thread_id
+        row for row in mailbox.tx.table(OrderTable).list_by_cart(authorization.cart_id) if row.thread_id != thread_id
     ]
     if any(row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED) for row in sibling_orders):
         return  # called again when the last one responds
@@ -117,8 +118,8 @@ def _compute_reduced_price(mailbox: MessageBox, route: OrderState, members: set[
 
 def _load_stop_orders(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> dict[bytes, OrderState]:
     """Return the accepted orders of the same checkout that the carrier collects, by ID, in visiting order."""
-    row = mailbox.tx.orders.get(thread_id, GUEST_SIDE if route.buyer[-1] else "buyer")
-    siblings = mailbox.tx.orders.list_by_cart(row.cart_id) if row and row.cart_id else []
+    row = mailbox.tx.table(OrderTable).get(thread_id, GUEST_SIDE if route.buyer[-1] else "buyer")
+    siblings = mailbox.tx.table(OrderTable).list_by_cart(row.cart_id) if row and row.cart_id else []
     stops = {}
     for member_id, _ in (route.request or {})["stops"]:
         for sibling in siblings:

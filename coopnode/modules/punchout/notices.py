@@ -31,6 +31,7 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.orders import buyer_automation
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow
+from coopnode.storage.tables.orders import OrderTable
 
 CONFIRMATION = "confirmation"
 _Writer = Callable[[DocumentStamp, str], str]
@@ -76,7 +77,7 @@ def _list_notices(
         reasons = [e.message.body.get("reason", "") for e in order.history if e.kind in endings and e.reason is None]
         yield CONFIRMATION, partial(confirm, [LineStatus(item, Decimal(0)) for item in items], "".join(reasons[-1:]))
     elif order.status is OrderStatus.QUOTED:
-        limit = tx.orders.get_price_limit(thread_id)
+        limit = tx.table(OrderTable).get_price_limit(thread_id)
         if limit is None or buyer_automation.find_authorized_method(order, limit) is None:
             comment = (
                 "The seller's price, stock or terms have changed. Accept or cancel the order in the company account."

@@ -35,6 +35,7 @@ from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
+from coopnode.storage.tables.orders import OrderTable
 
 MAX_REPORTED_PROBLEMS = 20
 _COUNT_UNITS = frozenset({"", EACH, "C62", "H87", "PCE"})
@@ -233,7 +234,7 @@ def _compare_line(item: PunchOutItem, current: PunchOutItem | None) -> str:
 
 
 def _list_live_orders(tx: Transaction, cart_id: bytes) -> list[OrderRow]:
-    return [row for row in tx.orders.list_by_cart(cart_id) if row.status not in purchases.UNSOLD_STATUSES]
+    return [row for row in tx.table(OrderTable).list_by_cart(cart_id) if row.status not in purchases.UNSOLD_STATUSES]
 
 
 def _cancel(mailbox: MessageBox, cart_id: bytes) -> str:

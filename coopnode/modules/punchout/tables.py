@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import astuple, dataclass
 
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 from coopnode.storage.tables.jobs import JobRow
 
 PUNCHOUT_JOB = "punchout"
@@ -55,7 +55,7 @@ class PunchOutDocumentRow:
     """The XML inside `Request`."""
 
 
-class PunchOutTable(ModuleTable):
+class PunchOutTable(FeatureTable):
     """Access to the `punchout_*` tables."""
 
     def save_connection(self, connection: PunchOutConnectionRow) -> None:

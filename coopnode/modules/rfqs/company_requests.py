@@ -26,6 +26,7 @@ from coopnode.sales.orders import loading
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 
 RFQS_PATH = f"{users.COMPANY_PATH}/rfqs"
 
@@ -94,7 +95,7 @@ def find_purchase(tx: Transaction, thread_id: bytes) -> PurchaseRow | None:
     purchase = None if sent is None else tx.table(CompanyTable).get_purchase(sent.purchase_id)
     if purchase is None or purchase.status is PurchaseStatus.PENDING:
         return purchase
-    is_sold = any(row.status not in purchases.UNSOLD_STATUSES for row in tx.orders.list_by_cart(purchase.cart_id))
+    is_sold = any(row.status not in purchases.UNSOLD_STATUSES for row in tx.table(OrderTable).list_by_cart(purchase.cart_id))
     return purchase if is_sold else None
 
 

@@ -22,6 +22,7 @@ from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.notifications import NotificationTable
 
 log = logging.getLogger(__name__)
 MAX_RESPONSES_PER_DAY = 100
@@ -81,7 +82,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         # The admin pages list all open responses, so there is no seen state to track.
         channels = order_notifications.get_notification_channels(mailbox, is_guest=False, has_email=False)
         channels -= {DeliveryChannel.WEB}
-        mailbox.tx.notifications.add(
+        mailbox.tx.table(NotificationTable).add(
             thread_id, NOTIFICATION_SCOPE, NOTIFICATION_KIND, mailbox.context.env.now_ms(), channels
         )
     if previous is not None and previous.at_ms < at_ms and not has_open_room(mailbox.tx, previous):

@@ -31,6 +31,8 @@ from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.offer_schemas import OfferItem
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter, OrderRow
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.offers import OfferTable
 
 MAX_RFQ_DAYS, MAX_SCANNED_QUOTES = 366, 500
 
@@ -94,8 +96,8 @@ def list_quotes(tx: Transaction, context: NodeContext, _request: schemas.ListRfq
     """Return the RFQs that this member has sent, and the open ones that it has received."""
     mailbox, received = MessageBox(tx, context), []
     for status in service.OPEN_STATUSES:
-        for row in tx.orders.search(OrderFilter(OrderSide.SELLER, statuses=(status.value,)), MAX_SCANNED_QUOTES, 0):
-            is_candidate = status is OrderStatus.REQUESTED or tx.offers.find_answer(row.thread_id) is not None
+        for row in tx.table(OrderTable).search(OrderFilter(OrderSide.SELLER, statuses=(status.value,)), MAX_SCANNED_QUOTES, 0):
+            is_candidate = status is OrderStatus.REQUESTED or tx.table(OfferTable).find_answer(row.thread_id) is not None
             if is_candidate and "rfq" in (order_operations.load_order(mailbox, row.thread_id).request or {}):
                 received.append(service.build_view(mailbox, row.thread_id, [row]))
     return schemas.RfqQuoteList(service.list_rfqs(mailbox, MEMBER_ACCOUNT), received)
@@ -121,7 +123,7 @@ def quote_rfq(tx: Transaction, context: NodeContext, request: schemas.QuoteRfq) 
     if not request.lines or len({line.item for line in request.lines}) < len(request.lines):
         raise InvalidInputError("Enter at least one product, and each product only once.")
     items = [_parse_line(order, line, currency) for line in request.lines]
-    if (previous := tx.offers.find_answer(row.thread_id)) is not None:
+    if (previous := tx.table(OfferTable).find_answer(row.thread_id)) is not None:
         offers.withdraw_offer(tx, previous.offer_id)
     offer = offers.create_offer(
         tx,

@@ -28,6 +28,7 @@ from coopnode.sales.orders import buyer_automation, descriptions
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.offers import MAX_VALID_DAYS
 from coopnode.storage.tables.orders import OrderRow
+from coopnode.storage.tables.orders import OrderTable
 
 MAX_ITEMS, MAX_RFQS_PER_DAY, MAX_LISTED_RFQS, MAX_SHOWN_MESSAGES = 200, 20, 50, 5
 MEMBER_ACCOUNT = -1
@@ -97,7 +98,7 @@ def list_rfqs(mailbox: MessageBox, account_id: int) -> list[RfqView]:
 def load_rfq(mailbox: MessageBox, account_id: int, reference: str) -> RfqView:
     """Return one of a buyer's RFQs by its ID in hex. Raises NotFoundError."""
     rfq_id = order_operations.parse_message_id(reference)
-    rows = mailbox.tx.orders.list_by_cart(rfq_id)
+    rows = mailbox.tx.table(OrderTable).list_by_cart(rfq_id)
     sent = mailbox.tx.table(SentRfqTable).get(rows[0].thread_id) if rows else None
     if sent is None or sent.account_id != account_id:
         raise NotFoundError("Request '{text}' does not exist.", text=truncate_input(reference))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import astuple, dataclass
 
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,7 +28,7 @@ class RfqResponseRow:
     """The goal room in which the conversation continues, if any."""
 
 
-class RfqResponseTable(ModuleTable):
+class RfqResponseTable(FeatureTable):
     """Access to the `rfq_responses` table."""
 
     def save(self, response: RfqResponseRow) -> None:
@@ -73,7 +73,7 @@ class SentRfqRow:
     """The checkout in which a company has accepted the quote."""
 
 
-class SentRfqTable(ModuleTable):
+class SentRfqTable(FeatureTable):
     """Access to the `sent_rfqs` table."""
 
     def save(self, rfq: SentRfqRow) -> None:

@@ -7,6 +7,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.modules.shopping import models
 from coopnode.modules.shopping.tables import AccountListTable, ShoppingListRow
 from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 MAX_LISTS, MAX_LIST_NAME_CHARS = 30, 100
 
@@ -20,7 +21,7 @@ def save_list(tx: Transaction, account_id: int, name: str, encoded: str, now_ms:
     encoded = models.encode_list_link(shopping_list)
     if max(len(encoded), len(shopping_list.text)) > MAX_LIST_CHARS:
         raise InvalidInputError("This list is too long to save. Shorten it first.")
-    limit = MAX_LISTS if tx.buyer_users.is_personal(account_id) else MAX_SHARED_LISTS
+    limit = MAX_LISTS if tx.table(BuyerUserTable).is_personal(account_id) else MAX_SHARED_LISTS
     if len({name, *(row.name for row in tx.table(AccountListTable).list_lists(account_id))}) > limit:
         raise InvalidInputError("You can save up to {limit} lists. Delete one first.", limit=limit)
     tx.table(AccountListTable).save_list(account_id, ShoppingListRow(name, encoded, now_ms))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 
 
 class ShoppingListRow(Struct, frozen=True):
@@ -16,7 +16,7 @@ class ShoppingListRow(Struct, frozen=True):
     updated_at_ms: int
 
 
-class ShoppingTable(ModuleTable):
+class ShoppingTable(FeatureTable):
     """Access to the `shopping_lists` and `shopping_preferences` tables."""
 
     def save_list(self, shopping_list: ShoppingListRow) -> None:
@@ -58,7 +58,7 @@ class ShoppingTable(ModuleTable):
         )
 
 
-class AccountListTable(ModuleTable):
+class AccountListTable(FeatureTable):
     """Access to the `buyer_lists` table."""
 
     def save_list(self, account_id: int, shopping_list: ShoppingListRow) -> None:

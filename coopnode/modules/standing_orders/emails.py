@@ -19,6 +19,7 @@ from coopnode.node.notifications import guest_email
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import NotificationRow
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 
 def build_notification(
@@ -48,7 +49,7 @@ def _find_address(tx: Transaction, standing: StandingOrder) -> str:
     """Return the owner's email address, or an administrator's if the owner has left the company."""
     owner = standing.owner
     if tx.table(CompanyTable).get(owner.account_id) is None:
-        user = tx.buyer_users.get(owner.user_id)
+        user = tx.table(BuyerUserTable).get(owner.user_id)
         return "" if user is None else user.email
     active = users.list_active_users(tx, owner.account_id)
     candidates = [row for row in active if row.user_id == owner.user_id and row.roles & CompanyRole.REQUESTER]

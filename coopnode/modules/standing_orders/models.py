@@ -21,6 +21,8 @@ from coopnode.sales.shipping.schedules import DeliverySchedule, to_timestamp_ms
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
+from coopnode.storage.tables.webhooks import WebhookTable
+from coopnode.storage.tables.notifications import NotificationTable
 
 ORDER_MINUTE = 6 * 60
 """Orders leave at 06:00 local time."""
@@ -152,8 +154,8 @@ def queue_notice(tx: Transaction, context: NodeContext, standing: StandingOrder,
     is_member, config = standing.owner == MEMBER, context.config
     channels = {
         DeliveryChannel.EMAIL: bool(config.smtp_server and config.email),
-        DeliveryChannel.WEBHOOK: is_member and bool(tx.webhooks.list_subscribers(NOTIFICATION_EVENT)),
+        DeliveryChannel.WEBHOOK: is_member and bool(tx.table(WebhookTable).list_subscribers(NOTIFICATION_EVENT)),
     }
     enabled = frozenset(channel for channel, is_enabled in channels.items() if is_enabled)
-    tx.notifications.withdraw(standing.standing_id, NOTIFICATION_SIDE, kind.value)
-    tx.notifications.add(standing.standing_id, NOTIFICATION_SIDE, kind.value, context.env.now_ms(), enabled)
+    tx.table(NotificationTable).withdraw(standing.standing_id, NOTIFICATION_SIDE, kind.value)
+    tx.table(NotificationTable).add(standing.standing_id, NOTIFICATION_SIDE, kind.value, context.env.now_ms(), enabled)

@@ -40,6 +40,9 @@ from coopnode.sales.shipping.operations import get_default_zone
 from coopnode.sales.shipping.schedules import BOOKING_HORIZON_DAYS, MAX_CUTOFF_DAYS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE, PriceLimitRow
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
 
 MAX_PER_ACCOUNT, MAX_PER_BUSINESS, MAX_DAYS_AHEAD = 20, 200, 366
 _DESTINATION_FIELDS = ("country", "region", "postcode", "place", "language", "return_url")
@@ -188,7 +191,7 @@ def _list_account_ids(tx: Transaction, user_id: int) -> list[int]:
     if not user_id:
         return [MEMBER.account_id]
     access = users.find_access(tx, user_id)
-    return [owner.account_id for owner in (access and access.company, tx.buyer_users.get(user_id)) if owner]
+    return [owner.account_id for owner in (access and access.company, tx.table(BuyerUserTable).get(user_id)) if owner]
 
 
 def _iter_manageable(tx: Transaction, user_id: int) -> Iterator[StandingOrder]:
@@ -216,21 +219,21 @@ def _take_over(tx: Transaction, standing: StandingOrder, user_id: int) -> None:
 def _find_checkout(tx: Transaction, order: str, user_id: int) -> bytes:
     if not user_id:
         return order_operations.find_order(tx, order, OrderSide.BUYER).cart_id or b""
-    row = tx.orders.get(order_operations.parse_message_id(order), GUEST_SIDE)
+    row = tx.table(OrderTable).get(order_operations.parse_message_id(order), GUEST_SIDE)
     return b"" if row is None else row.cart_id or b""
 
 
 def _find_owner(tx: Transaction, checkout_id: bytes, user_id: int) -> StandingOrderOwner:
     """Return the account that holds a checkout. Raises NodeError unless the user may repeat it."""
     if not user_id:
-        if any(row.side == OrderSide.BUYER for row in tx.orders.list_by_cart(checkout_id)):
+        if any(row.side == OrderSide.BUYER for row in tx.table(OrderTable).list_by_cart(checkout_id)):
             return MEMBER
     elif (purchase := tx.table(CompanyTable).get_purchase(checkout_id)) is not None:
         if purchases.can_view(users.require_access(tx, user_id, CompanyRole.REQUESTER), purchase):
             return StandingOrderOwner(user_id, purchase.account_id)
     else:
         for account_id in _list_account_ids(tx, user_id):
-            if checkout_id in tx.buyer_accounts.list_checkouts(account_id):
+            if checkout_id in tx.table(BuyerAccountTable).list_checkouts(account_id):
                 return StandingOrderOwner(user_id, account_id)
     raise NotFoundError("Order not found.")
 
@@ -302,9 +305,9 @@ def _read_checkout(
     drafts: list[SellerOrderDraft] = []
     customer: dict[str, Any] = {}
     fields: dict[str, Any] = {}
-    for row in mailbox.tx.orders.list_by_cart(checkout_id):
+    for row in mailbox.tx.table(OrderTable).list_by_cart(checkout_id):
         order = order_operations.load_order(mailbox, row.thread_id)
-        pending = mailbox.tx.orders.get_price_limit(row.thread_id)
+        pending = mailbox.tx.table(OrderTable).get_price_limit(row.thread_id)
         is_group_buy = {GROUP_BUY, FOR_GROUP_BUY} & (order.request or {}).keys()
         if not is_group_buy and (draft := _build_draft(row.member_id, order, pending)) is not None:
             drafts.append(draft)

@@ -40,6 +40,7 @@ from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.buyer_automation import MEMBER_SEAT
 from coopnode.storage import StorageError, Transaction
 from coopnode.storage.tables.jobs import JobRow
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 MAX_STANDING_ORDERS_PER_RUN = 100
 
@@ -164,7 +165,7 @@ def _check_owner(tx: Transaction, context: NodeContext, standing: StandingOrder)
             raise NodeError(
                 "Its user can no longer order for the company. An administrator can take it over by resuming it."
             )
-    elif owner != MEMBER and not (tx.buyer_users.get(owner.user_id) and context.config.guest_checkouts_per_hour):
+    elif owner != MEMBER and not (tx.table(BuyerUserTable).get(owner.user_id) and context.config.guest_checkouts_per_hour):
         raise NodeError("This site does not accept guest orders. Try another member's site.")
 
 
@@ -223,7 +224,7 @@ def _order(tx: Transaction, context: NodeContext, standing: StandingOrder, *, wa
         )
         purchases.submit_purchase(tx, context, owner.user_id, token, request, is_approved=was_sent)
         return
-    user = tx.buyer_users.get(owner.user_id)
+    user = tx.table(BuyerUserTable).get(owner.user_id)
     assert user is not None, "checked by _check_owner"
     customer["email"] = user.email
     checkout.check_out(tx, context, token, drafts, customer, fields, verified_email=user.email)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import astuple, dataclass
 
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,7 +23,7 @@ class StandingOrderRow:
     """JSON, which includes personal data."""
 
 
-class StandingOrderTable(ModuleTable):
+class StandingOrderTable(FeatureTable):
     """Access to the `standing_orders` table."""
 
     def save(self, row: StandingOrderRow) -> None:

@@ -17,6 +17,7 @@ from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.shipping import delivery_days
 from coopnode.sales.shipping.schedules import DeliverySchedule
 from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 
 def build_view(tx: Transaction, context: NodeContext, standing: StandingOrder) -> StandingOrderView:
@@ -26,7 +27,7 @@ def build_view(tx: Transaction, context: NodeContext, standing: StandingOrder) -
     company_id = None if company is None else company.customer_id
     customer_id = context.member_id if standing.owner == MEMBER else company_id
     parts = [_build_part(tx, context, standing, draft, day, customer_id) for draft in standing.drafts]
-    user = tx.buyer_users.get(standing.owner.user_id) if company else None
+    user = tx.table(BuyerUserTable).get(standing.owner.user_id) if company else None
     return StandingOrderView(
         id=standing.standing_id.hex(),
         interval_weeks=standing.interval_weeks,

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import astuple, dataclass, replace
 from enum import StrEnum
 
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +63,7 @@ class LicenseRequestRow:
     rejection_reason: str = ""
 
 
-class StorefrontTable(ModuleTable):
+class StorefrontTable(FeatureTable):
     """Access to the tables of commissions, storefront statistics and license requests."""
 
     # Commissions

@@ -17,6 +17,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
 from coopnode.web.request_bodies import read_body
 from coopnode.web.services.container import WebServices
+from coopnode.storage.tables.orders import OrderTable
 
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:
@@ -35,7 +36,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
         def request_check(tx: Transaction) -> None:
             mailbox = MessageBox(tx, node.context)
-            if tx.orders.get(bytes.fromhex(order_id), OrderSide.SELLER) is not None:
+            if tx.table(OrderTable).get(bytes.fromhex(order_id), OrderSide.SELLER) is not None:
                 service.request_check(mailbox, bytes.fromhex(order_id))
 
         if re.fullmatch("[0-9a-f]{32}", order_id):  # the account may also serve other shops

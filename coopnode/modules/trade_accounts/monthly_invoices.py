@@ -32,6 +32,7 @@ from coopnode.sales.orders.handlers import MAX_MESSAGES_PER_SIDE
 from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number
 from coopnode.sales.payments import recording, references
 from coopnode.storage.tables.messages import MAX_INT64
+from coopnode.storage.tables.orders import OrderTable
 
 log = logging.getLogger(__name__)
 
@@ -78,7 +79,7 @@ def issue_invoices(mailbox: MessageBox, customer_id: bytes, shipped_before_ms: i
         try:
             part = _draft_part(mailbox, row.thread_id)
         except NodeError as error:
-            order_row = mailbox.tx.orders.get(row.thread_id, "seller")
+            order_row = mailbox.tx.table(OrderTable).get(row.thread_id, "seller")
             number = "" if order_row is None else order_row.number
             run.problems.append(Message("Order {number}: {reason}", number=number, reason=error.message))
         else:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 
 _MEMBER_ID_BYTES = 20
 
@@ -96,7 +96,7 @@ class CreditEntryRow(NamedTuple):
     reference: str
 
 
-class TradeAccountTable(ModuleTable):
+class TradeAccountTable(FeatureTable):
     """Access to the `trade_accounts`, `trade_orders`, `trade_credits` and `collective_invoice_orders` tables."""
 
     def save(self, account: TradeAccountRow) -> None:

@@ -28,6 +28,7 @@ from coopnode.protocol.orders.trade_accounts import AccountStatus
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 
 
 def build_account_list(tx: Transaction, context: NodeContext, rows: Iterable[TradeAccountRow]) -> TradeAccountList:
@@ -94,7 +95,7 @@ def build_customer_view(tx: Transaction, context: NodeContext, account: TradeAcc
     details, orders = accounts.load_details(account), []
     address = select_fields(details.get("billing_address", {}), *PostalAddress.__struct_fields__)
     for row in tx.table(TradeAccountTable).list_unfinished_orders(account.customer_id):
-        if (order := tx.orders.get(row.thread_id, OrderSide.SELLER.value)) is not None:
+        if (order := tx.table(OrderTable).get(row.thread_id, OrderSide.SELLER.value)) is not None:
             balance = PriceSchema.from_minor(row.balance_minor, order.currency)
             flags = bool(row.is_held), row.uninvoiced_since_ms is not None
             orders.append(AccountOrder(row.thread_id.hex(), order.number, balance, *flags))

@@ -23,6 +23,8 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.archives import archive_encryption
 from coopnode.storage import open_database
 from coopnode.storage.image_store import OWN_DIRECTORY, ImageStore, get_image_path
+from coopnode.storage.tables.sessions import SessionTable
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 ARCHIVED_FILES = (
     "keys.json",
@@ -111,8 +113,8 @@ def import_node(file: Path, code: str, data_dir: DataDirectory, max_disk_mb: int
 def end_sessions(data_dir: DataDirectory) -> None:
     """Sign out all users and buyers in an extracted database. Raises StorageError."""
     with closing(open_database(data_dir.database)) as database:
-        database.write(lambda tx: tx.sessions.delete_all())
-        database.write(lambda tx: tx.buyer_users.sign_out_all())
+        database.write(lambda tx: tx.table(SessionTable).delete_all())
+        database.write(lambda tx: tx.table(BuyerUserTable).sign_out_all())
 
 
 def find_own_images(data_dir: DataDirectory) -> dict[str, Path]:

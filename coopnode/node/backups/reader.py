@@ -30,6 +30,7 @@ from coopnode.storage.database import IncompatibleSchemaError
 from coopnode.storage.image_store import OWN_DIRECTORY, get_image_path
 from coopnode.storage.snapshot import check_schema, open_for_replay
 from coopnode.storage.tables.orders import OrderFilter
+from coopnode.storage.tables.orders import OrderTable
 
 _NO_KEYS = MemberKeys(b"", b"", ())
 
@@ -229,7 +230,7 @@ class BackupReader:
         try:
             branch.member_id = branch.keys.identity.member_id
             with closing(open_database(branch.data_dir.database)) as database:
-                branch.order_count = database.read(lambda tx: tx.orders.count(OrderFilter(OrderSide.SELLER)))
+                branch.order_count = database.read(lambda tx: tx.table(OrderTable).count(OrderFilter(OrderSide.SELLER)))
             check_schema(branch.data_dir.database, self.downloader.directory.path / "empty.db")
         except IncompatibleSchemaError as error:
             self.note(Message("{reason}", reason=error))

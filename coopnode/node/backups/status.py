@@ -20,6 +20,7 @@ from coopnode.sales.payments.methods import lacks_announced_methods
 from coopnode.storage import Transaction
 from coopnode.storage.change_log import ChangeLog
 from coopnode.storage.tables.orders import OrderFilter
+from coopnode.storage.tables.orders import OrderTable
 
 MAX_AGE_MS = HOUR_MS
 """An older copy counts as a problem."""
@@ -70,7 +71,7 @@ def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -
         findings = [BackupFinding("postgresql", "note", text, Message("Use PostgreSQL's continuous archiving."))]
     else:
         if progress.is_lagging or (newest_ms or 0) < now_ms - MAX_LAG_MS:
-            unprotected_count = tx.orders.count(OrderFilter(OrderSide.SELLER, updated_since_ms=newest_ms))
+            unprotected_count = tx.table(OrderTable).count(OrderFilter(OrderSide.SELLER, updated_since_ms=newest_ms))
         findings = [_describe_progress(progress, _describe_copies(remote, now_ms), unprotected_count)]
     for copy in copies:
         if copy.problem and (not copy.member or all(other.problem for other in remote) or findings[0].severity != "ok"):
@@ -143,7 +144,7 @@ def _describe_copies(copies: Sequence[BackupCopy], now_ms: int) -> BackupFinding
 
 def _describe_suspect_orders(tx: Transaction, now_ms: int) -> Iterator[BackupFinding]:
     thread_ids = suspect_threads.list_recent(tx, now_ms)
-    rows = (tx.orders.get(thread_id, side) for thread_id in thread_ids for side in OrderSide)
+    rows = (tx.table(OrderTable).get(thread_id, side) for thread_id in thread_ids for side in OrderSide)
     if numbers := sorted(row.number for row in rows if row and row.number):
         listed = ", ".join(numbers[:_MAX_LISTED_ORDERS]) + ", …" * (len(numbers) > _MAX_LISTED_ORDERS)
         text = Message("A thief may have changed these orders with your keys: {numbers}.", numbers=listed)
@@ -194,7 +195,7 @@ def _name_orders(tx: Transaction, order_ids: Iterable[str]) -> str:
     """Name orders by number and by the start of their ID, which `coopnode order show` accepts and no two share."""
     names = []
     for order_id in order_ids:
-        row = tx.orders.get(bytes.fromhex(order_id), OrderSide.SELLER)
+        row = tx.table(OrderTable).get(bytes.fromhex(order_id), OrderSide.SELLER)
         names.append(f"{row.number} ({order_id[:8]})" if row and row.number else order_id[:8])
     return ", ".join(names)
 

@@ -34,6 +34,7 @@ from coopnode.p2p.address_policy import AddressKind, AddressNotAllowedError, Add
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.storage import Transaction
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookEvent
+from coopnode.storage.tables.webhooks import WebhookTable
 
 ALERT_JOB = JobKind("alert", Message("Notification"))
 """A reminder or warning that cannot be built. The scheduler keeps trying, so it needs no handler."""
@@ -99,7 +100,7 @@ class NotificationDeliveryError(TranslatableError):
 def publish_webhook(tx: Transaction, context: NodeContext, notification: OutgoingNotification) -> None:
     """Queue a notification for the endpoints that subscribe to notifications."""
     event_id, data = f"msg_{_hash_notification_id(context, notification)}", to_json(notification.body)
-    tx.webhooks.publish(WebhookEvent(event_id, NOTIFICATION_EVENT, context.env.now_ms(), data=data))
+    tx.table(WebhookTable).publish(WebhookEvent(event_id, NOTIFICATION_EVENT, context.env.now_ms(), data=data))
 
 
 def _hash_notification_id(context: NodeContext, notification: OutgoingNotification) -> str:

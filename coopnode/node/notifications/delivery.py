@@ -22,6 +22,7 @@ from coopnode.sales.guests.emails import EMAIL_JOB, SIGN_IN_EMAIL_JOB
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow
 from coopnode.storage.tables.notifications import DeliveryChannel, decode_notification
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 RETRY_DELAYS_S = (60, 120, 240, 480, 960, 1_920, *72 * [3_600])
 """About three days."""
@@ -66,7 +67,7 @@ def apply_quotas(tx: Transaction, context: NodeContext, job: JobRow, email: Outg
     recipient, now_ms = email.recipient, context.env.now_ms()
     if recipient is None or recipient.purpose is None:
         return None
-    if tx.email_subscriptions.is_blocked(email_quotas.hash_address(context, recipient.address), now_ms):
+    if tx.table(EmailSubscriptionTable).is_blocked(email_quotas.hash_address(context, recipient.address), now_ms):
         return JobResult()
     if email_quotas.claim(tx, context, recipient.purpose, recipient.address, recipient.sender, job.job_id):
         return None

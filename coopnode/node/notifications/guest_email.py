@@ -17,6 +17,8 @@ from coopnode.sales.guests.email_consent import CONSENT_REQUEST_EVENT, EmailLink
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
+from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 
 def address_to_guest(
@@ -37,7 +39,7 @@ def address_to_guest(
     """
     is_request = notification.body["event"] == CONSENT_REQUEST_EVENT
     required = EmailConsent.PENDING if is_request else EmailConsent.CONFIRMED
-    if tx.email_subscriptions.get_consent(subscription_id) is not required or not address:
+    if tx.table(EmailSubscriptionTable).get_consent(subscription_id) is not required or not address:
         return None
     subscription = email_consent.identify_subscription(context, subscription_id, address)
     unsubscribe_url = url + email_consent.make_link_path(context, EmailLinkPurpose.UNSUBSCRIBE, subscription)
@@ -81,14 +83,14 @@ def address_to_user(
     tx: Transaction, context: NodeContext, notification: OutgoingNotification, address: str, url: str
 ) -> OutgoingNotification:
     """Return an email about an account. Someone without an account can block their address from it."""
-    if tx.buyer_users.find(address) is None:
+    if tx.table(BuyerUserTable).find(address) is None:
         return address_unconfirmed(context, notification, address, url, EmailPurpose.SIGN_IN)
     return replace(notification, recipient=GuestRecipient(address, "", None))
 
 
 def build_sign_in_email(tx: Transaction, context: NodeContext, link_id: bytes, url: str) -> OutgoingNotification | None:
     """Return the email for a link, or None if it was refused, used or has expired."""
-    link = tx.buyer_users.get_link(link_id, context.env.now_ms() - sign_in.LINK_TTL_MS)
+    link = tx.table(BuyerUserTable).get_link(link_id, context.env.now_ms() - sign_in.LINK_TTL_MS)
     if link is None:
         return None
     with i18n.use_locale(link.language):

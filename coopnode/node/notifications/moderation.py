@@ -16,6 +16,7 @@ from coopnode.node.notifications.builders import describe_sender
 from coopnode.node.notifications.channels import OutgoingNotification, isolate
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel, NotificationRow
+from coopnode.storage.tables.listing_reports import ListingReportTable
 
 REPORT_SCOPES = (reports.OPERATOR_SCOPE, reports.REPORTER_SCOPE)
 MAX_REASONS = 10
@@ -26,7 +27,7 @@ def build_report_notification(
     tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
 ) -> OutgoingNotification | None:
     """Build the notification about a report, without its contents. None if it is erased or consent is missing."""
-    report, notification_id = tx.listing_reports.get(notice.thread_id), f"{notice.notification_id}.report"
+    report, notification_id = tx.table(ListingReportTable).get(notice.thread_id), f"{notice.notification_id}.report"
     if report is None:
         return None
     if notice.side == reports.OPERATOR_SCOPE:

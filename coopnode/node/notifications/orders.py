@@ -30,6 +30,7 @@ from coopnode.sales.payments.status import mark_overdue
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import NotificationRow
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
+from coopnode.storage.tables.orders import OrderTable
 
 _FIRST_EMAIL_EVENTS = (CONSENT_REQUEST_EVENT, order_notifications.CHECKOUT_EVENT)
 _OPEN_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED)
@@ -49,7 +50,7 @@ def build_notification(
         notification = withdrawals.build_link_email(tx, context, notice, url)
     elif notice.side == email_limits.NOTIFICATION_SCOPE:
         notification = _build_limit_notification(notice, url)
-    elif (order_row := tx.orders.get(notice.thread_id, notice.side)) is None:
+    elif (order_row := tx.table(OrderTable).get(notice.thread_id, notice.side)) is None:
         notification = None
     elif notice.side == GUEST_SIDE:
         notification = _build_guest_email(tx, context, notice, order_row, url)
@@ -66,8 +67,8 @@ def is_waiting_for_sellers(tx: Transaction, context: NodeContext, notice: Notifi
     return (
         notice.event_kind in _FIRST_EMAIL_EVENTS
         and context.env.now_ms() < notice.at_ms + order_notifications.FIRST_EMAIL_WAIT_MS
-        and (order_row := tx.orders.get(notice.thread_id, notice.side)) is not None
-        and any(row.status in _OPEN_STATUSES for row in tx.orders.list_by_cart(order_row.cart_id or b""))
+        and (order_row := tx.table(OrderTable).get(notice.thread_id, notice.side)) is not None
+        and any(row.status in _OPEN_STATUSES for row in tx.table(OrderTable).list_by_cart(order_row.cart_id or b""))
     )
 
 
@@ -77,7 +78,7 @@ def _build_guest_email(
     """Build an order confirmation or update. Returns None for a guest who may not be emailed."""
     customer, language = order_loading.load_guest_contact(MessageBox(tx, context), notice.thread_id)
     checkout_id, is_verified = order_row.cart_id or b"", notice.event_kind != CONSENT_REQUEST_EVENT
-    rows = tx.orders.list_by_cart(checkout_id) if notice.event_kind in _FIRST_EMAIL_EVENTS else [order_row]
+    rows = tx.table(OrderTable).list_by_cart(checkout_id) if notice.event_kind in _FIRST_EMAIL_EVENTS else [order_row]
     is_confirmation = bool(rows) and notice.event_kind in (*_FIRST_EMAIL_EVENTS, OrderEventKind.ACCEPT)
     with i18n.use_locale(i18n.find_supported_locale([language.partition("-")[0].lower()]) or i18n.ENGLISH):
         if is_confirmation:

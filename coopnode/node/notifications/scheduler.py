@@ -30,6 +30,7 @@ from coopnode.sales.guests import emails
 from coopnode.storage import StorageUnavailableError, Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
+from coopnode.storage.tables.webhooks import WebhookTable
 
 SENT_META_KEYS = {DeliveryChannel.WEBHOOK: "sent_webhook_reminders", DeliveryChannel.EMAIL: "sent_email_reminders"}
 """Keys in `meta` that hold the IDs of reminders already sent for open polls."""
@@ -226,7 +227,7 @@ async def _queue_due(node: NodeRuntime, channel: DeliveryChannel, source: Notifi
     url = context.config.public_url.rstrip("/") or node.url
 
     def iter_due(tx: Transaction) -> Iterator[OutgoingNotification]:
-        if channel is DeliveryChannel.EMAIL or tx.webhooks.list_subscribers(NOTIFICATION_EVENT):
+        if channel is DeliveryChannel.EMAIL or tx.table(WebhookTable).list_subscribers(NOTIFICATION_EVENT):
             yield from source.get_due(tx, context, url, channel)
 
     def load(tx: Transaction) -> tuple[list[OutgoingNotification], set[str]]:

@@ -18,6 +18,7 @@ from coopnode.sales.orders import loading
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import NotificationRow
+from coopnode.storage.tables.orders import OrderTable
 
 _NOT_A_NAME = re.compile(r"[\d/:@<>]|\.\w")
 """The address may be a stranger's, so a "name" that could hold a link or a phone number is left out."""
@@ -27,7 +28,7 @@ def build_link_email(
     tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
 ) -> OutgoingNotification | None:
     """Build the email with the link to an order's withdrawal form. Returns None if the guest's data has been erased."""
-    row = tx.orders.get(notice.thread_id, notice.side)
+    row = tx.table(OrderTable).get(notice.thread_id, notice.side)
     if row is None:
         return None
     customer, tag = loading.load_guest_contact(MessageBox(tx, context), row.thread_id)
@@ -86,7 +87,7 @@ def build_receipt(
             {"text": "\n\n".join(paragraphs), "event": notice.event_kind},
             _("Acknowledgment of your withdrawal from an order with {name}", name=seller),
         )
-        row = tx.orders.get(notice.thread_id, notice.side)
+        row = tx.table(OrderTable).get(notice.thread_id, notice.side)
         purpose = (
             None if row and withdrawals.is_confirmed_address(mailbox, row, statement.email) else EmailPurpose.WITHDRAWAL
         )

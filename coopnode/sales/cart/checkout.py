@@ -50,6 +50,9 @@ from coopnode.sales.payments.status import PREPAID_KINDS, get_link_request, get_
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 ACCESS_TOKEN_BYTES = 21
 COMMITTING_EVENTS = (OrderEventKind.PLACE_ORDER, OrderEventKind.ACCEPT_AMENDMENT)
@@ -131,7 +134,7 @@ def find_repeatable_checkout(tx: Transaction, context: NodeContext, seller: byte
     for number in count(1):
         subject = _derive_thread_subject(key, seller, number)
         thread_id = make_thread_id(ORDER_MESSAGE_KIND, context.member_id, seller, subject)
-        order = tx.orders.get(thread_id, GUEST_SIDE) or tx.orders.get(thread_id, OrderSide.BUYER)
+        order = tx.table(OrderTable).get(thread_id, GUEST_SIDE) or tx.table(OrderTable).get(thread_id, OrderSide.BUYER)
         if order is not None and order.cart_id is not None:
             # Release 0.3 used the key as the token, and did not always save it.
             token = order_notifications.get_access_token(tx, context, order.cart_id) or key
@@ -169,7 +172,7 @@ def check_out(
     a buyer who is signed in, which needs no confirmation. *company_seed* signs an approved `BusinessCheckout`.
     """
     checkout_id, mailbox = hash_access_token(access_token), MessageBox(tx, context)
-    if tx.orders.list_by_cart(checkout_id) or (
+    if tx.table(OrderTable).list_by_cart(checkout_id) or (
         company_seed is None and guest_hooks.find_business_checkout.run_until_result(tx, checkout_id)
     ):
         return False
@@ -189,7 +192,7 @@ def check_out(
         if parse_email(customer.get("email", "")).lower() == verified_email and context.config.smtp_server:
             # This node decides on its own sale at once. Email about it starts below, with the confirmation.
             subscription = email_consent.identify_subscription(context, checkout_id, verified_email)
-            tx.email_subscriptions.add(*subscription, EmailConsent.WITHDRAWN)
+            tx.table(EmailSubscriptionTable).add(*subscription, EmailConsent.WITHDRAWN)
     counts = Counter[bytes]()
     for draft in drafts:
         counts[draft.seller] += 1
@@ -234,7 +237,7 @@ def list_checkout_orders(tx: Transaction, access_token: str, *, guests_only: boo
 
     With *guests_only*, the orders of this node's member and of companies are never returned.
     """
-    rows = tx.orders.list_by_cart(hash_access_token(access_token))
+    rows = tx.table(OrderTable).list_by_cart(hash_access_token(access_token))
     if not rows or (
         guests_only
         and (rows[0].side != GUEST_SIDE or guest_hooks.find_business_checkout.run_until_result(tx, rows[0].cart_id))
@@ -258,7 +261,7 @@ def build_checkout_views(
     mailbox = MessageBox(tx, context)
     views = []
     for row in list_checkout_orders(tx, access_token, guests_only=guests_only):
-        order, limit = order_operations.load_order(mailbox, row.thread_id), tx.orders.get_price_limit(row.thread_id)
+        order, limit = order_operations.load_order(mailbox, row.thread_id), tx.table(OrderTable).get_price_limit(row.thread_id)
         has_lapsed = buyer_automation.has_limit_lapsed(order, limit, context.env.now_ms())
         is_waiting_for_stops = limit is not None and buyer_automation.is_waiting_for_stops(order, limit)
         views.append(
@@ -289,7 +292,7 @@ def is_payment_expected(tx: Transaction, context: NodeContext, access_token: str
     mailbox = MessageBox(tx, context)
     for row in list_checkout_orders(tx, access_token):
         kinds: list[str | None] = [get_payment_kind(order_operations.load_order(mailbox, row.thread_id))]
-        if (pending := tx.orders.get_price_limit(row.thread_id)) is not None:  # the seller may not have quoted yet
+        if (pending := tx.table(OrderTable).get_price_limit(row.thread_id)) is not None:  # the seller may not have quoted yet
             announced = list_announced_methods(SellerTerms(tx, context, row.member_id))
             kinds += [method.kind for method in announced if method.name == pending.payment_method]
         if not PREPAID_KINDS.isdisjoint(kinds):
@@ -384,7 +387,7 @@ def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:
                 mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.COMMENT, {"text": erasure_request}
             )
         guest_retention.forget_guest(tx, row)
-    tx.notifications.delete_orphaned_tokens()
+    tx.table(NotificationTable).delete_orphaned_tokens()
 
 
 def hash_access_token(access_token: str) -> bytes:

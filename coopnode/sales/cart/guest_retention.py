@@ -22,6 +22,11 @@ from coopnode.sales.guests.hooks import Erasure
 from coopnode.storage import Transaction
 from coopnode.storage.tables.messages import MAX_INT64
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
+from coopnode.storage.tables.large_carts import LargeCartTable
+from coopnode.storage.tables.notifications import NotificationTable
 
 INACTIVE_DAYS = 180
 """An order with no activity for this long counts as ended, since few buyers confirm receipt."""
@@ -43,16 +48,16 @@ def get_cutoffs_ms(context: NodeContext) -> tuple[int, int]:
 
 def purge_expired_guests(mailbox: MessageBox) -> None:
     """Delete inactive accounts, and the guest orders that are past the configured retention period."""
-    users, now_ms = mailbox.tx.buyer_users, mailbox.context.env.now_ms()
+    users, now_ms = mailbox.tx.table(BuyerUserTable), mailbox.context.env.now_ms()
     users.delete_expired(now_ms - _SIGN_IN_REQUEST_RETENTION_MS, now_ms - SESSION_MAX_AGE_MS)
-    mailbox.tx.large_carts.delete_before(now_ms - CART_MAX_AGE_S * 1_000)
+    mailbox.tx.table(LargeCartTable).delete_before(now_ms - CART_MAX_AGE_S * 1_000)
     account_ids = set(users.list_inactive_accounts(now_ms - ACCOUNT_INACTIVE_DAYS * DAY_MS))
     retained = cache(lambda: guest_hooks.list_retained_records.run_with_disabled(mailbox.tx))
     if account_ids and (account_ids := account_ids.difference(*(kept.account_ids for kept in retained()))):
         erase_records(mailbox, Erasure(account_ids=sorted(account_ids)))
     is_recovering = 0 <= now_ms - mailbox.tx.meta.get_int(RESTORED_AT_KEY) < _RELINK_PERIOD_MS
     cutoffs_ms = *get_cutoffs_ms(mailbox.context), 0 if is_recovering else MAX_INT64
-    order_ids = set(mailbox.tx.orders.list_expired_guest_orders(*cutoffs_ms))
+    order_ids = set(mailbox.tx.table(OrderTable).list_expired_guest_orders(*cutoffs_ms))
     if not order_ids or get_grace_end_ms(mailbox.tx, now_ms) is not None:
         return
     context = mailbox.context
@@ -68,37 +73,37 @@ def erase_records(mailbox: MessageBox, erasure: Erasure) -> Counter[str]:
     if erasure.email:
         emails.erase_emails(mailbox.tx, erasure.email)
     for account_id in erasure.account_ids:
-        mailbox.tx.buyer_users.delete_account(account_id)
+        mailbox.tx.table(BuyerUserTable).delete_account(account_id)
     for thread_id in erasure.order_ids:
-        mailbox.tx.orders.delete_price_limit(thread_id)
-        mailbox.tx.orders.delete_guest_order(thread_id)
-        mailbox.tx.notifications.delete_for_order(thread_id, GUEST_SIDE)
+        mailbox.tx.table(OrderTable).delete_price_limit(thread_id)
+        mailbox.tx.table(OrderTable).delete_guest_order(thread_id)
+        mailbox.tx.table(NotificationTable).delete_for_order(thread_id, GUEST_SIDE)
         if not is_own_sale(mailbox.tx, thread_id):
             mailbox.tx.messages.delete_thread(thread_id)
     if erasure.order_ids:
-        mailbox.tx.notifications.delete_orphaned_tokens()
+        mailbox.tx.table(NotificationTable).delete_orphaned_tokens()
     return sum(map(Counter, results), Counter[str]())
 
 
 def forget_guest(tx: Transaction, row: OrderRow) -> None:
     """Revoke the link to a guest's order and erase their details, unless this member is the seller and needs them."""
-    tx.orders.delete_price_limit(row.thread_id)
-    tx.buyer_accounts.delete_checkout(row.cart_id)
-    tx.orders.revoke_guest_access(row.thread_id)
-    tx.notifications.delete_for_order(row.thread_id, GUEST_SIDE)
+    tx.table(OrderTable).delete_price_limit(row.thread_id)
+    tx.table(BuyerAccountTable).delete_checkout(row.cart_id)
+    tx.table(OrderTable).revoke_guest_access(row.thread_id)
+    tx.table(NotificationTable).delete_for_order(row.thread_id, GUEST_SIDE)
     if not is_own_sale(tx, row.thread_id):
         tx.messages.erase_private_parts(row.thread_id)
 
 
 def repeat_erasures(tx: Transaction, source: Transaction) -> None:
     """Forget the guests who have erased their data in *source*, which is another copy of this shop."""
-    for cart_id in tx.orders.list_guest_checkout_ids():
-        for row in tx.orders.list_by_cart(cart_id):
-            if source.orders.is_guest_access_revoked(row.thread_id):
+    for cart_id in tx.table(OrderTable).list_guest_checkout_ids():
+        for row in tx.table(OrderTable).list_by_cart(cart_id):
+            if source.table(OrderTable).is_guest_access_revoked(row.thread_id):
                 forget_guest(tx, row)
-    tx.notifications.delete_orphaned_tokens()
+    tx.table(NotificationTable).delete_orphaned_tokens()
 
 
 def is_own_sale(tx: Transaction, thread_id: bytes) -> bool:
     """Return whether this node's member is the seller."""
-    return tx.orders.get(thread_id, OrderSide.SELLER) is not None
+    return tx.table(OrderTable).get(thread_id, OrderSide.SELLER) is not None

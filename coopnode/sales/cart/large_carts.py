@@ -15,6 +15,7 @@ from coopnode.core.context import NodeContext
 from coopnode.sales.cart.models import ShoppingCart, decode_cart, encode_cart
 from coopnode.storage import Transaction
 from coopnode.storage.tables.large_carts import GROUP_CHARS
+from coopnode.storage.tables.large_carts import LargeCartTable
 
 MAX_COOKIE_CHARS = 3_900
 """Browsers limit a cookie to 4,096 bytes, including its name."""
@@ -35,7 +36,7 @@ def get_token(cookie: str) -> str:
 
 def load_large_cart(tx: Transaction, cookie: str) -> ShoppingCart:
     """Return the cart for a cookie with a token. It is empty if the items have expired."""
-    stored, rest = decode_cart(tx.large_carts.get(get_token(cookie)) or ""), decode_cart(cookie.partition(".")[2])
+    stored, rest = decode_cart(tx.table(LargeCartTable).get(get_token(cookie)) or ""), decode_cart(cookie.partition(".")[2])
     return replace(stored, **{name: getattr(rest, name) for name in _DESTINATION_FIELDS})
 
 
@@ -44,11 +45,11 @@ def save_large_cart(tx: Transaction, context: NodeContext, cart: ShoppingCart, t
 
     A token begins with a short hash of the visitor's network, so that a flood displaces only that network's carts.
     """
-    if tx.large_carts.get(token) is None:
+    if tx.table(LargeCartTable).get(token) is None:
         network = keystore.derive_secret(context.keys, f"cart network {get_network(current_client.get())}")
         token = network[:GROUP_CHARS] + context.env.random_bytes(_TOKEN_BYTES).hex()[GROUP_CHARS:]
     items = encode_cart(
         ShoppingCart(cart.items, cart.shipping_methods, referrals=cart.referrals, discount_keys=cart.discount_keys)
     )
-    tx.large_carts.save(token, items, context.env.now_ms(), is_guest=is_guest, max_carts=MAX_STORED_CARTS)
+    tx.table(LargeCartTable).save(token, items, context.env.now_ms(), is_guest=is_guest, max_carts=MAX_STORED_CARTS)
     return f"{token}.{encode_cart(replace(cart, items=()))}"

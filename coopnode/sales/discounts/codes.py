@@ -35,6 +35,7 @@ from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests import limits
 from coopnode.sales.guests.expiry import get_shown_status
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 
 CODE_PATTERN = r"\A[A-Z0-9_-]{1,40}\Z"
 UNKNOWN_CODE = Message("This discount code is not valid for the shops in your cart.")
@@ -140,7 +141,7 @@ def find_order_terms(tx: Transaction, order: OrderState) -> CodeTerms | None:
 def save_code(tx: Transaction, context: NodeContext, own: OwnCode) -> None:
     """Store a code, and publish its terms if they have changed or it has reached its limit."""
     code = own.terms.code
-    is_used_up = own.max_uses is not None and tx.orders.count_discount_uses(code) >= own.max_uses
+    is_used_up = own.max_uses is not None and tx.table(OrderTable).count_discount_uses(code) >= own.max_uses
     own = replace(own, terms=replace(own.terms, is_used_up=is_used_up))
     if own != load_code(tx, code):
         tx.meta.set(_META_PREFIX + code, msgspec.json.encode(own))
@@ -164,7 +165,7 @@ def is_within_limit(tx: Transaction, thread_id: bytes, order: OrderState) -> boo
     if own is None or own.max_uses is None:
         return True
     percent = limits.get_share_percent(tx, thread_id)
-    used, unsecured = tx.orders.count_other_discount_uses(own.terms.code, thread_id)
+    used, unsecured = tx.table(OrderTable).count_other_discount_uses(own.terms.code, thread_id)
     share = (own.max_uses - (used - unsecured)) * percent // 100
     return unsecured < max(share, 1 if percent else 0)
 
@@ -172,7 +173,7 @@ def is_within_limit(tx: Transaction, thread_id: bytes, order: OrderState) -> boo
 def is_use_missing(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
     """Return whether an order's quote has a code of which the order holds no use, and none is left."""
     code = (order.quote or {}).get("discount_code")
-    if not code or tx.orders.get_discount_use(thread_id) == code:
+    if not code or tx.table(OrderTable).get_discount_use(thread_id) == code:
         return False
     own = load_code(tx, code)
     return own is None or own.terms.is_used_up
@@ -190,7 +191,7 @@ def update_use(mailbox: MessageBox, thread_id: bytes, order: OrderState, can_hol
     is_placed = status is OrderStatus.ORDERED or (order.number and status is not OrderStatus.CANCELED)
     # The quote decides, since a buyer can change their request while it is on its way.
     code = (order.quote or {}).get("discount_code", "") if is_placed else ""
-    previous = tx.orders.get_discount_use(thread_id)
+    previous = tx.table(OrderTable).get_discount_use(thread_id)
     if code == previous:
         return True
     if code and not order.number:
@@ -198,7 +199,7 @@ def update_use(mailbox: MessageBox, thread_id: bytes, order: OrderState, can_hol
             return False
         if not can_hold():
             code = ""
-    tx.orders.set_discount_use(thread_id, code)
+    tx.table(OrderTable).set_discount_use(thread_id, code)
     for changed in filter(None, (load_code(tx, code), load_code(tx, previous))):
         save_code(tx, mailbox.context, changed)
     return True

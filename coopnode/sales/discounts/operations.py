@@ -30,6 +30,7 @@ from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.discounts import codes
 from coopnode.sales.discounts import rpc_schemas as schemas
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 
 _QUANTITY_PATTERN = re.compile(r"[1-9][0-9]{0,8}", re.ASCII)
 MAX_CODES = 200
@@ -211,7 +212,7 @@ def _build_code_view(tx: Transaction, context: NodeContext, own: codes.OwnCode) 
         for minor in (terms.amount_minor, terms.minimum_minor)
     )
     days = format_period(terms.from_ms, terms.until_ms, context.config.zone)
-    use_count = tx.orders.count_discount_uses(terms.code)
+    use_count = tx.table(OrderTable).count_discount_uses(terms.code)
     return schemas.DiscountCodeView(terms.code, terms.discount_bp, amount, minimum, *days, own.max_uses, use_count)
 
 

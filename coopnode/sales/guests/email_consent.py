@@ -22,6 +22,8 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.orders import GUEST_SIDE
+from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 CONSENT_REQUEST_EVENT = "email_opt_in"
 """The kind of notification that asks for consent."""
@@ -63,18 +65,18 @@ def request_consent(
         return
     address_key, sender = email_quotas.hash_address(context, address), email_quotas.identify_client(context)
     if scope == GUEST_SIDE:
-        is_allowed = not tx.email_subscriptions.is_blocked(address_key, context.env.now_ms())
+        is_allowed = not tx.table(EmailSubscriptionTable).is_blocked(address_key, context.env.now_ms())
     else:
         is_allowed = email_quotas.reserve(tx, context, EmailPurpose.UPDATES, address, sender)
     if is_allowed:
-        tx.email_subscriptions.add(subscription_id, address_key, EmailConsent.PENDING)
+        tx.table(EmailSubscriptionTable).add(subscription_id, address_key, EmailConsent.PENDING)
         channels = frozenset({DeliveryChannel.EMAIL})
-        tx.notifications.add(thread_id, scope, CONSENT_REQUEST_EVENT, context.env.now_ms(), channels, sender)
+        tx.table(NotificationTable).add(thread_id, scope, CONSENT_REQUEST_EVENT, context.env.now_ms(), channels, sender)
 
 
 def confirm_subscription(tx: Transaction, subscription: EmailSubscription) -> None:
     """Record the consent of the address's owner."""
-    tx.email_subscriptions.set_consent(subscription.subscription_id, EmailConsent.CONFIRMED)
+    tx.table(EmailSubscriptionTable).set_consent(subscription.subscription_id, EmailConsent.CONFIRMED)
 
 
 def unsubscribe(tx: Transaction, context: NodeContext, subscription: EmailSubscription, code: str) -> None:
@@ -83,7 +85,7 @@ def unsubscribe(tx: Transaction, context: NodeContext, subscription: EmailSubscr
     An old disk can make up a valid *code* for any address. So without a stored subscription, a block needs a link that
     was made with the current signing key.
     """
-    table = tx.email_subscriptions
+    table = tx.table(EmailSubscriptionTable)
     if table.get_consent(subscription.subscription_id) in (EmailConsent.CONFIRMED, EmailConsent.WITHDRAWN):
         table.set_consent(subscription.subscription_id, EmailConsent.WITHDRAWN)
     elif table.has_address(*subscription) or _has_current_tag(context, code):
@@ -92,7 +94,7 @@ def unsubscribe(tx: Transaction, context: NodeContext, subscription: EmailSubscr
 
 def purge_expired(tx: Transaction, now_ms: int) -> None:
     """Delete the requests and blocks that no longer limit anything."""
-    tx.email_subscriptions.delete_expired(now_ms - DAY_MS, now_ms)
+    tx.table(EmailSubscriptionTable).delete_expired(now_ms - DAY_MS, now_ms)
 
 
 def make_link_path(context: NodeContext, purpose: EmailLinkPurpose, subscription: EmailSubscription) -> str:

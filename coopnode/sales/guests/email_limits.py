@@ -10,6 +10,7 @@ from enum import StrEnum
 
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.notifications import NotificationTable
 
 MAX_EMAILS_PER_WINDOW = 10
 WINDOW_MS = 3_600_000
@@ -44,5 +45,5 @@ def limit_email(
         count = 1
     tx.meta.set_int(count_key, count)
     if count == MAX_EMAILS_PER_WINDOW + 1:
-        tx.notifications.add(b"", NOTIFICATION_SCOPE, topic.value, now_ms, frozenset({DeliveryChannel.EMAIL}))
+        tx.table(NotificationTable).add(b"", NOTIFICATION_SCOPE, topic.value, now_ms, frozenset({DeliveryChannel.EMAIL}))
     return channels if count <= MAX_EMAILS_PER_WINDOW else channels - {DeliveryChannel.EMAIL}

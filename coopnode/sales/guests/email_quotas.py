@@ -23,6 +23,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.refusals import RefusalKind
 from coopnode.protocol.durations import DAY_MS, HOUR_MS
 from coopnode.storage import Transaction
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 KEY_BYTES = 16
 MAX_REPEATS_PER_HOUR = 5
@@ -98,7 +99,7 @@ def reserve(tx: Transaction, context: NodeContext, purpose: EmailPurpose, addres
     Raises:
         EmailQuotaError: The sender or the site has sent too many. Nothing is counted.
     """
-    table, quota, now_ms = tx.email_subscriptions, QUOTAS[purpose], context.env.now_ms()
+    table, quota, now_ms = tx.table(EmailSubscriptionTable), QUOTAS[purpose], context.env.now_ms()
     parties = list_parties(sender)
     scale = max(1.0, context.config.guest_checkouts_per_hour / DEFAULT_GUEST_CHECKOUTS_PER_HOUR)
     site_quota = Quota(int(scale * quota.site.total), int(scale * quota.site.per_client))
@@ -127,7 +128,7 @@ def _has_room(
     address_key: str = "",
 ) -> bool:
     senders = [party.name for party in parties]
-    total, *counts = tx.email_subscriptions.count_reservations(purposes, senders, since_ms, address_key)
+    total, *counts = tx.table(EmailSubscriptionTable).count_reservations(purposes, senders, since_ms, address_key)
     return quota.allows(total, zip(parties, counts, strict=True))
 
 
@@ -147,13 +148,13 @@ def try_reserve(
 
 def claim(tx: Transaction, context: NodeContext, purpose: EmailPurpose, address: str, sender: str, job_id: int) -> bool:
     """Return whether a job may send its email now, using up a reservation. Its retries use the same one."""
-    use = partial(tx.email_subscriptions.use_reservation, purpose, _hash_recipient(context, address), job_id)
+    use = partial(tx.table(EmailSubscriptionTable).use_reservation, purpose, _hash_recipient(context, address), job_id)
     return use() or (try_reserve(tx, context, purpose, address, sender) and use())
 
 
 def reserve_repeat(tx: Transaction, context: NodeContext, address: str, content: str) -> bool:
     """Count an email to an account's address. Returns False if it has had the same *content* too often this hour."""
-    table, address_key, now_ms = tx.email_subscriptions, _hash_recipient(context, address), context.env.now_ms()
+    table, address_key, now_ms = tx.table(EmailSubscriptionTable), _hash_recipient(context, address), context.env.now_ms()
     content_key = keystore.derive_secret(context.keys, f"email content {address} {content}")[: 2 * KEY_BYTES]
     if table.count_reservations([_REPEAT], [content_key], now_ms - HOUR_MS, address_key)[1] >= MAX_REPEATS_PER_HOUR:
         return False

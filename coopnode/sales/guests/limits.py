@@ -21,6 +21,8 @@ from coopnode.sales.payments.status import is_entered_by_seller, is_on_account
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.orders import GUEST_SIDE
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 LIMITS_KEY = "guest_limits"
 """A `meta` key."""
@@ -69,8 +71,8 @@ def get_share_percent(tx: Transaction, thread_id: bytes) -> int:
 
     It is larger if the buyer's address was confirmed on this site. Another member's node could merely assert that.
     """
-    settings, own_guest = load_limits(tx), tx.orders.get(thread_id, GUEST_SIDE)
-    consent = EmailConsent.NONE if own_guest is None else tx.email_subscriptions.get_consent(own_guest.cart_id)
+    settings, own_guest = load_limits(tx), tx.table(OrderTable).get(thread_id, GUEST_SIDE)
+    consent = EmailConsent.NONE if own_guest is None else tx.table(EmailSubscriptionTable).get_consent(own_guest.cart_id)
     is_confirmed = consent in (EmailConsent.CONFIRMED, EmailConsent.WITHDRAWN)
     return max(settings.stock_percent, settings.confirmed_percent if is_confirmed else 0)
 
@@ -85,7 +87,7 @@ def is_within_limit(tx: Transaction, terms: SellerTerms, thread_id: bytes, quant
         stock = terms.get_stock(sku)
         return "quantity_milli" in stock and 100 * held_milli > percent * (stock["quantity_milli"] + deducted_milli)
 
-    holds, exceeding = tx.orders.get_unsecured_milli(thread_id, terms.now_ms, quantities_milli), set()
+    holds, exceeding = tx.table(OrderTable).get_unsecured_milli(thread_id, terms.now_ms, quantities_milli), set()
     for sku, quantity_milli in quantities_milli.items():
         held_milli, deducted_milli = holds.get(sku, (0, 0))
         if is_over_limit(sku, held_milli + quantity_milli, deducted_milli):
@@ -93,6 +95,6 @@ def is_within_limit(tx: Transaction, terms: SellerTerms, thread_id: bytes, quant
                 return False
             exceeding.add(sku)
     if exceeding:
-        holds = tx.orders.get_unsecured_milli(thread_id, terms.now_ms)
+        holds = tx.table(OrderTable).get_unsecured_milli(thread_id, terms.now_ms)
         exceeding |= {sku for sku, hold in holds.items() if is_over_limit(sku, *hold)}
     return len(exceeding) <= MAX_LAST_UNITS

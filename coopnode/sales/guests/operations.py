@@ -29,6 +29,7 @@ from coopnode.sales.guests.rpc_schemas import (
 from coopnode.sales.orders.operations import find_order, load_order
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
+from coopnode.storage.tables.orders import OrderTable
 
 MAX_DAYS = 365
 PENDING_STATUSES = (OrderStatus.REQUESTED.value, OrderStatus.QUOTED.value, OrderStatus.ORDERED.value)
@@ -114,7 +115,7 @@ def _find_buyer(tx: Transaction, context: NodeContext, text: str) -> BlockedBuye
 def _review_orders(tx: Transaction, context: NodeContext, statuses: tuple[str, ...]) -> GuestSettingsView:
     """Have the sales with these statuses handled again under the new settings, and return those."""
     open_orders, mailbox = OrderFilter(OrderSide.SELLER.value, statuses=statuses), MessageBox(tx, context)
-    for row in tx.orders.search(open_orders, tx.orders.count(open_orders)):
+    for row in tx.table(OrderTable).search(open_orders, tx.table(OrderTable).count(open_orders)):
         tx.messages.set_timer(row.thread_id, ORDER_MESSAGE_KIND, 0)
     mailbox.run_timers()
     return get_guest_settings(tx, context, GetGuestSettings())

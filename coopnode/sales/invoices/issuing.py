@@ -44,6 +44,7 @@ from coopnode.sales.payments.methods import build_account, find_withheld_offer, 
 from coopnode.sales.payments.recording import load_sale
 from coopnode.sales.payments.status import is_invoiced_monthly
 from coopnode.storage import Transaction
+from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
 
 DEFAULT_PREFIX = "INV-"
 _PRIVATE_OVERHEAD_BYTES = 100
@@ -153,7 +154,7 @@ def issue_invoice(
     names what is missing. After an error, the transaction must be rolled back if receipts were to be replaced.
     """
     if (number := fields.get("number")) and (
-        re.fullmatch(r"[0-9]{4}(-[0-9]+)?-[0-9]{5,}", number) or mailbox.tx.issued_invoices.find(number)
+        re.fullmatch(r"[0-9]{4}(-[0-9]+)?-[0-9]{5,}", number) or mailbox.tx.table(IssuedInvoiceTable).find(number)
     ):
         raise InvalidInputError("The number {number} is already in use, or looks like an order number.", number=number)
     is_whole = kind is OrderEventKind.INVOICE and not fields.keys() & {"lines", "includes_shipping", "receipt"}

@@ -18,6 +18,7 @@ from coopnode.protocol.limits import RELAY_RETENTION_MS
 from coopnode.sales.cart.guest_retention import ACCOUNT_INACTIVE_DAYS, INACTIVE_DAYS, SESSION_MAX_AGE_MS
 from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 
 class PrivacyFact(Struct, frozen=True):
@@ -72,7 +73,7 @@ def _describe_orders(tx: Transaction, config: NodeConfig) -> list[PrivacyFact]:
         days=ACCOUNT_INACTIVE_DAYS,
         session_days=SESSION_MAX_AGE_MS // DAY_MS,
     )
-    has_accounts = config.smtp_server or tx.buyer_users.has_any()
+    has_accounts = config.smtp_server or tx.table(BuyerUserTable).has_any()
     facts = [PrivacyFact(Message("Your account"), account, needs_account=True)]
     facts += [build_fact(config) for build_fact in _MODULE_FACTS.load_all()]
     return [

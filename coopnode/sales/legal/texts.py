@@ -29,6 +29,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.legal.schemas import LegalText, LegalTextVersion
 from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
+from coopnode.storage.tables.legal_texts import LegalTextTable
 
 HEADINGS: Mapping[str, Message] = {
     LegalTextKind.IMPRINT: Message("Imprint"),
@@ -67,7 +68,7 @@ def archive_current_texts(tx: Transaction, context: NodeContext, seller_id: byte
     """Archive the seller's texts that now apply to a buyer who reads *language*, and return them."""
     texts = select_texts(load_texts(tx, context, seller_id), language)
     for text in texts:
-        tx.legal_texts.add(seller_id, text.kind, bytes.fromhex(text.digest), text.language, text.text)
+        tx.table(LegalTextTable).add(seller_id, text.kind, bytes.fromhex(text.digest), text.language, text.text)
     return texts
 
 
@@ -88,7 +89,7 @@ def archive_quoted_texts(mailbox: MessageBox, order: OrderState) -> None:
     """Archive the texts of an order's quote that this node lacks: from the quote itself, or else from the catalog."""
     tx, seller_id = mailbox.tx, get_party_member_id(order.seller)
     for kind, language, digest in (order.quote or {}).get("legal", ()):
-        if tx.legal_texts.get(seller_id, kind, digest) is not None:
+        if tx.table(LegalTextTable).get(seller_id, kind, digest) is not None:
             continue
         quote = next(event for event in order.history if event.message.message_id == order.quote_id)
         attached = loading.load_private_part(mailbox, quote).get("legal")
@@ -98,7 +99,7 @@ def archive_quoted_texts(mailbox: MessageBox, order: OrderState) -> None:
             candidates.append((attached or {})[kind])
         for text in candidates:
             if legal_texts.hash_text(text) == digest:
-                tx.legal_texts.add(seller_id, kind, digest, language, text)
+                tx.table(LegalTextTable).add(seller_id, kind, digest, language, text)
 
 
 def list_order_versions(order: OrderState) -> list[LegalTextVersion]:
@@ -109,7 +110,7 @@ def list_order_versions(order: OrderState) -> list[LegalTextVersion]:
 
 def load_version(tx: Transaction, seller_id: bytes, kind: str, digest: str) -> LegalText:
     """Return the version of a text that an order on this node names. *digest* is in hex. Raises NotFoundError."""
-    row = tx.legal_texts.get(seller_id, kind, bytes.fromhex(digest)) if re.fullmatch("[0-9a-f]{64}", digest) else None
+    row = tx.table(LegalTextTable).get(seller_id, kind, bytes.fromhex(digest)) if re.fullmatch("[0-9a-f]{64}", digest) else None
     if row is None:
         raise NotFoundError("This version of the text is not stored on this site.")
     return LegalText(kind, row[0], digest, row[1])

@@ -30,6 +30,9 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 RECEIPT_EVENT_PREFIX = "withdrawal_receipt:"
 """The kind of notification that acknowledges a statement. The statement's message ID in hex follows."""
@@ -57,7 +60,7 @@ def find_guest_orders(mailbox: MessageBox, number: str, email: str) -> list[Orde
     email = normalize_email(email)
     return [
         row
-        for row in (mailbox.tx.orders.list_guest_orders_by_number(number) if number and email else ())
+        for row in (mailbox.tx.table(OrderTable).list_guest_orders_by_number(number) if number and email else ())
         if loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold() == email.casefold()
     ]
 
@@ -66,11 +69,11 @@ def queue_link_email(tx: Transaction, context: NodeContext, row: OrderRow, email
     """Queue the link to a guest order's withdrawal form, unless *email*, the order's address, is blocked or limited."""
     if (
         context.config.smtp_server
-        and not tx.notifications.has_unsent_email(row.thread_id, GUEST_SIDE, LINK_EVENT)
+        and not tx.table(NotificationTable).has_unsent_email(row.thread_id, GUEST_SIDE, LINK_EVENT)
         and email_quotas.try_reserve(tx, context, EmailPurpose.WITHDRAWAL_LINK, normalize_email(email))
     ):
         channels = frozenset({DeliveryChannel.EMAIL})
-        tx.notifications.add(row.thread_id, GUEST_SIDE, LINK_EVENT, context.env.now_ms(), channels)
+        tx.table(NotificationTable).add(row.thread_id, GUEST_SIDE, LINK_EVENT, context.env.now_ms(), channels)
 
 
 def submit_withdrawal(
@@ -103,7 +106,7 @@ def submit_withdrawal(
         sent = sending.send_event(mailbox, order, OrderSide.BUYER, body, private)
     if body["acknowledged"]:
         kind = RECEIPT_EVENT_PREFIX + sent.message_id.hex()
-        mailbox.tx.notifications.add(
+        mailbox.tx.table(NotificationTable).add(
             row.thread_id, GUEST_SIDE, kind, sent.sent_at_ms, frozenset({DeliveryChannel.EMAIL})
         )
 
@@ -119,7 +122,7 @@ def _reserve_receipt(mailbox: MessageBox, row: OrderRow, email: str) -> bool:
 
 def is_confirmed_address(mailbox: MessageBox, row: OrderRow, email: str) -> bool:
     """Return whether *email* is the address of a guest's order, and its owner has confirmed it."""
-    consent = mailbox.tx.email_subscriptions.get_consent(row.cart_id)
+    consent = mailbox.tx.table(EmailSubscriptionTable).get_consent(row.cart_id)
     is_confirmed = consent in (EmailConsent.CONFIRMED, EmailConsent.WITHDRAWN)
     return is_confirmed and email.casefold() == loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold()
 

@@ -37,6 +37,7 @@ from coopnode.sales.payments import methods as payment_methods
 from coopnode.sales.payments.status import iter_events
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage.tables.orders import PriceLimitRow
+from coopnode.storage.tables.orders import OrderTable
 
 PRICE_LIMIT_DAYS = 30
 """How long a price limit stays valid. It outlasts a holiday; after that the buyer may have bought elsewhere."""
@@ -171,17 +172,17 @@ def save_authorization(
         payment_method,
         price_limit.min_payment_days,
     )
-    mailbox.tx.orders.save_price_limit(authorization)
+    mailbox.tx.table(OrderTable).save_price_limit(authorization)
     return authorization
 
 
 def advance_buyer_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """Take any automatic buyer-side action that the order's state requires."""
-    authorization = mailbox.tx.orders.get_price_limit(thread_id)
+    authorization = mailbox.tx.table(OrderTable).get_price_limit(thread_id)
     if authorization is None:
         return
     if order.number or order.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
-        mailbox.tx.orders.delete_price_limit(thread_id)
+        mailbox.tx.table(OrderTable).delete_price_limit(thread_id)
     if (method_index := find_authorized_method(order, authorization)) is None:
         return
     is_share = GROUP_BUY in (order.request or {})  # a group buy share is binding until the group buy ends
@@ -272,7 +273,7 @@ def place_order(
     methods = [] if order.quote is None else order.quote["shipping_methods"]
     if order.quote is None or type(method_index) is not int or not 0 <= method_index < len(methods):
         raise InvalidInputError("This shipping method is not part of the quote.")
-    authorization, method = mailbox.tx.orders.get_price_limit(thread_id), methods[method_index]
+    authorization, method = mailbox.tx.table(OrderTable).get_price_limit(thread_id), methods[method_index]
     if method["kind"] not in events.KINDS_WITHOUT_ADDRESS and not _has_shipping_address(authorization):
         raise InvalidInputError(
             "The shop has no shipping address for you. Choose pickup, or place a new order with an address."

@@ -27,6 +27,7 @@ from coopnode.sales.payments.status import is_awaiting_payment, mark_overdue
 from coopnode.sales.shipping.delivery_days import get_delivery_day
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter, OrderRow
+from coopnode.storage.tables.orders import OrderTable
 
 UTF8_BOM = "\ufeff"
 """Without it, Excel decodes the file with the legacy system encoding."""
@@ -47,7 +48,7 @@ def export_orders(tx: Transaction, context: NodeContext, request: schemas.Export
     filters = convert(request, schemas.ListOrders, from_attributes=True)
     order_filter = build_order_filter(tx, catalog, filters, context.env.now_ms())
     limit = max(0, min(request.limit, MAX_ORDER_ROWS))
-    order_rows = tx.orders.search(order_filter, limit, max(0, request.offset), sort="date")
+    order_rows = tx.table(OrderTable).search(order_filter, limit, max(0, request.offset), sort="date")
     output = io.StringIO()
     writer = csv.writer(output, lineterminator="\r\n")
     if not request.offset:
@@ -113,7 +114,7 @@ def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPic
     """Return the quantity of each product still to be shipped, with the orders that need it, oldest first."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
     order_filter = OrderFilter(OrderSide.SELLER, statuses=(OrderStatus.ACCEPTED.value,))
-    rows = tx.orders.search(order_filter, MAX_ORDER_ROWS, sort="date")
+    rows = tx.table(OrderTable).search(order_filter, MAX_ORDER_ROWS, sort="date")
     items: dict[str, schemas.PickListItem] = {}
     order_count, dates = 0, set()
     for row in rows:

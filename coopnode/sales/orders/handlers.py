@@ -46,6 +46,8 @@ from coopnode.sales.payments import status as payment_status
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE, STAFF_CONTACT, OrderRow
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.offers import OfferTable
 
 log = logging.getLogger(__name__)
 MAX_TITLE_CHARS = 80
@@ -83,7 +85,7 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     thread = mailbox.load_thread(thread_id)
     order = reduce_thread(thread)
     if order is None:
-        tx.orders.defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
+        tx.table(OrderTable).defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
         return
     seller, buyer = get_party_member_id(order.seller), get_party_member_id(order.buyer)
     roles = (OrderSide.SELLER, seller, buyer), (OrderSide.BUYER, buyer, seller)
@@ -96,9 +98,9 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     _set_timer(mailbox, thread_id, order)
     is_seller = seller == context.member_id
     if thread.has_gaps or thread_id in mailbox.recovered_threads or not mailbox.can_auto_reply_in(thread_id):
-        tx.orders.defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
+        tx.table(OrderTable).defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
         return
-    recovered = tx.orders.pop_deferred(thread_id)
+    recovered = tx.table(OrderTable).pop_deferred(thread_id)
     if recovered is not None and is_seller:
         reservations.reconcile_recovered_order(mailbox, thread_id, order, recovered)
         numbering.report_duplicates(tx, thread_id, order)
@@ -201,9 +203,9 @@ def _index_order(
 ) -> None:
     tx = mailbox.tx
     side_name = GUEST_SIDE if side is OrderSide.BUYER and order.buyer[-1] == buyer_automation.GUEST_SEAT else side.value
-    previous = tx.orders.get(thread_id, side_name)
+    previous = tx.table(OrderTable).get(thread_id, side_name)
     checkout_id = None if previous is None else previous.cart_id
-    if side is OrderSide.BUYER and (authorization := tx.orders.get_price_limit(thread_id)):
+    if side is OrderSide.BUYER and (authorization := tx.table(OrderTable).get_price_limit(thread_id)):
         checkout_id = authorization.cart_id
     titles = [line.quoted["title"] for line in order.lines]
     if not titles and order.request is not None:
@@ -240,7 +242,7 @@ def _index_order(
         contact=_get_contact(order, side, customer),
         search_terms="\n".join(filter(None, _iter_search_terms(order, customer))),
     )
-    tx.orders.save(row)
+    tx.table(OrderTable).save(row)
     is_placed = side is OrderSide.SELLER and row.status == OrderStatus.ORDERED
     if (previous is None and checkout_id) or is_placed:  # Only this node knows a checkout's link.
         tx.post_commit.needs_backup = True
@@ -254,14 +256,14 @@ def run_order_tasks(mailbox: MessageBox) -> None:
     guest_retention.purge_expired_guests(mailbox)
     mailbox.tx.messages.erase_expired_private_parts(mailbox.context.env.now_ms())
     reservations.purge_cooldowns(mailbox)
-    mailbox.tx.offers.delete_unused(mailbox.context.env.now_ms())
+    mailbox.tx.table(OfferTable).delete_unused(mailbox.context.env.now_ms())
     notifications.purge_notifications(mailbox)
     if not mailbox.can_auto_reply:
         return
     with mailbox.isolate(events.ORDER_MESSAGE_KIND, part="sales totals"):
         treasury_reporting.publish_accounts(mailbox)
     cutoff_ms = mailbox.context.env.now_ms() - GAP_TIMEOUT_MS
-    for deferred in mailbox.tx.orders.list_deferred():
+    for deferred in mailbox.tx.table(OrderTable).list_deferred():
         if deferred.since_ms < cutoff_ms and mailbox.load_thread(deferred.thread_id).has_gaps:
             messages = map(messages_module.decode_direct_message, mailbox.tx.messages.list_thread(deferred.thread_id))
             authors = {get_party_member_id(message.author) for message in messages}

@@ -9,6 +9,8 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage.tables.issued_invoices import IssuedInvoiceRow
 from coopnode.storage.tables.orders import OrderRow
 from coopnode.storage.tables.webhooks import WebhookEvent
+from coopnode.storage.tables.webhooks import WebhookTable
+from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
 
 ORDER_EVENT_TYPES = {
     OrderEventKind.PLACE_ORDER: "order.placed",
@@ -48,14 +50,14 @@ def publish_sale_events(mailbox: MessageBox, thread_id: bytes, order: OrderState
         # The ID stays the same if the message is recovered after a restore, so receivers can drop the repetition.
         event_id = f"msg_{event.message.message_id[:16].hex()}"
         event_type = ORDER_EVENT_TYPES.get(event.kind, OTHER_ORDER_EVENT_TYPE)
-        mailbox.tx.webhooks.publish(WebhookEvent(event_id, event_type, mailbox.context.env.now_ms(), thread_id))
+        mailbox.tx.table(WebhookTable).publish(WebhookEvent(event_id, event_type, mailbox.context.env.now_ms(), thread_id))
         if event.kind in (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE):
             _index_documents(mailbox, thread_id, order, event.kind)
 
 
 def _index_documents(mailbox: MessageBox, thread_id: bytes, order: OrderState, kind: OrderEventKind) -> None:
     for issued in order.invoices if kind is OrderEventKind.INVOICE else order.credit_notes:
-        mailbox.tx.issued_invoices.add(
+        mailbox.tx.table(IssuedInvoiceTable).add(
             IssuedInvoiceRow(
                 kind=kind.value,
                 number=issued.number,

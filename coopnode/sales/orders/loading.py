@@ -26,6 +26,7 @@ from coopnode.sales.orders.rpc_schemas import REMOVABLE_DETAILS, CustomerDetails
 from coopnode.sales.payments.status import iter_events
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage.tables.orders import GUEST_SIDE
+from coopnode.storage.tables.orders import OrderTable
 
 MAX_CACHED_EVENTS, MAX_CACHED_BYTES = 16, 16_384
 """Only the states of orders within these limits are cached, since the other party decides an order's size."""
@@ -72,7 +73,7 @@ def load_guest_contact(mailbox: MessageBox, thread_id: bytes) -> tuple[CustomerD
 
 def load_guest_details(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> dict[str, Any]:
     """Return the customer data that a guest of this node entered, even if it has not been sent to the seller yet."""
-    price_limit = mailbox.tx.orders.get_price_limit(thread_id)
+    price_limit = mailbox.tx.table(OrderTable).get_price_limit(thread_id)
     entered: dict[str, Any] = {} if price_limit is None else json.loads(price_limit.private)
     # A seller could otherwise have this site email them the link to the guest's orders with other sellers.
     return entered | load_customer(mailbox, order, is_corrected=find_own_checkout(mailbox, order) is not None)
@@ -80,10 +81,10 @@ def load_guest_details(mailbox: MessageBox, thread_id: bytes, order: OrderState)
 
 def find_own_checkout(mailbox: MessageBox, order: OrderState) -> bytes | None:
     """Return the ID of the checkout on this site that consists of just this sale of its own member, or None."""
-    row = mailbox.tx.orders.get(order.history[0].message.thread_id, GUEST_SIDE)
+    row = mailbox.tx.table(OrderTable).get(order.history[0].message.thread_id, GUEST_SIDE)
     if row is None or row.cart_id is None or row.member_id != mailbox.context.member_id:
         return None
-    return row.cart_id if len(mailbox.tx.orders.list_by_cart(row.cart_id)) == 1 else None
+    return row.cart_id if len(mailbox.tx.table(OrderTable).list_by_cart(row.cart_id)) == 1 else None
 
 
 def load_customer(mailbox: MessageBox, order: OrderState, *, is_corrected: bool = True) -> dict[str, Any]:

@@ -24,6 +24,10 @@ from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.orders import GUEST_SIDE
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.storage.tables.webhooks import WebhookTable
 
 NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
 CHECKOUT_EVENT = "checkout"
@@ -47,10 +51,10 @@ def queue_order_notifications(
     Return the new count. *recipient* is "seller", "buyer" or "guest". Guests are notified only if they opted in.
     """
     side = get_order_side(recipient)
-    notices, now_ms = mailbox.tx.notifications, mailbox.context.env.now_ms()
+    notices, now_ms = mailbox.tx.table(NotificationTable), mailbox.context.env.now_ms()
     counterparty_events = [event for event in order.history if event.side is not side]
     is_opted_in = (
-        recipient == GUEST_SIDE and mailbox.tx.email_subscriptions.get_consent(checkout_id) is EmailConsent.CONFIRMED
+        recipient == GUEST_SIDE and mailbox.tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.CONFIRMED
     )
     for event in counterparty_events[processed_count:]:
         if event.reason is not None or event.kind is None:
@@ -94,7 +98,7 @@ def queue_expiry_notification(mailbox: MessageBox, thread_id: bytes) -> None:
     channels = get_notification_channels(mailbox, is_guest=False, has_email=False)
     now_ms = mailbox.context.env.now_ms()
     channels = limit_email(mailbox.tx, EmailTopic.ORDER_UPDATES, channels, now_ms)
-    mailbox.tx.notifications.add(thread_id, OrderSide.SELLER.value, EXPIRY_EVENT, now_ms, channels)
+    mailbox.tx.table(NotificationTable).add(thread_id, OrderSide.SELLER.value, EXPIRY_EVENT, now_ms, channels)
 
 
 def get_notification_channels(mailbox: MessageBox, *, is_guest: bool, has_email: bool) -> frozenset[DeliveryChannel]:
@@ -105,7 +109,7 @@ def get_notification_channels(mailbox: MessageBox, *, is_guest: bool, has_email:
         return frozenset({DeliveryChannel.EMAIL} if can_mail and has_email else ())
     channels = {
         DeliveryChannel.WEB: True,
-        DeliveryChannel.WEBHOOK: bool(mailbox.tx.webhooks.list_subscribers(NOTIFICATION_EVENT)),
+        DeliveryChannel.WEBHOOK: bool(mailbox.tx.table(WebhookTable).list_subscribers(NOTIFICATION_EVENT)),
         DeliveryChannel.EMAIL: can_mail and bool(config.email),
     }
     return frozenset(channel for channel, is_enabled in channels.items() if is_enabled)
@@ -119,7 +123,7 @@ def get_order_side(name: str) -> OrderSide:
 def purge_notifications(mailbox: MessageBox) -> None:
     """Delete old notifications and expired opt-in rate limit entries."""
     now_ms = mailbox.context.env.now_ms()
-    mailbox.tx.notifications.delete_before(now_ms - NOTIFICATION_RETENTION_MS)
+    mailbox.tx.table(NotificationTable).delete_before(now_ms - NOTIFICATION_RETENTION_MS)
     email_consent.purge_expired(mailbox.tx, now_ms)
 
 
@@ -131,46 +135,46 @@ def save_access_token(tx: Transaction, context: NodeContext, checkout_id: bytes,
     encrypted = keystore.encrypt_secret(
         context.keys, access_token.encode(), _token_context(checkout_id), context.env.random_bytes
     )
-    tx.notifications.save_guest_token(checkout_id, encrypted)
+    tx.table(NotificationTable).save_guest_token(checkout_id, encrypted)
 
 
 def queue_first_email(
     tx: Transaction, context: NodeContext, checkout_id: bytes, email: str, *, is_verified: bool
 ) -> None:
     """Queue a checkout's confirmation. Unless the address is verified, it is also the request for consent."""
-    thread_id = tx.orders.list_by_cart(checkout_id)[0].thread_id
+    thread_id = tx.table(OrderTable).list_by_cart(checkout_id)[0].thread_id
     if not is_verified:
         email_consent.request_consent(tx, context, checkout_id, email, thread_id, GUEST_SIDE)
         return
     address_key = email_consent.identify_subscription(context, checkout_id, email).address_key
-    tx.email_subscriptions.add(checkout_id, address_key, EmailConsent.CONFIRMED)
-    tx.notifications.add(thread_id, GUEST_SIDE, CHECKOUT_EVENT, context.env.now_ms(), _EMAIL_ONLY)
+    tx.table(EmailSubscriptionTable).add(checkout_id, address_key, EmailConsent.CONFIRMED)
+    tx.table(NotificationTable).add(thread_id, GUEST_SIDE, CHECKOUT_EVENT, context.env.now_ms(), _EMAIL_ONLY)
 
 
 def queue_missed_confirmations(tx: Transaction, context: NodeContext, checkout_id: bytes) -> None:
     """Queue the confirmations of the orders that were accepted after the first email and before the opt-in."""
-    for row in tx.orders.list_by_cart(checkout_id):
+    for row in tx.table(OrderTable).list_by_cart(checkout_id):
         order = loading.reduce_thread(MessageBox(tx, context).load_thread(row.thread_id))
         for event in () if order is None else order.history:
             is_late = event.message.sent_at_ms >= row.created_at_ms + FIRST_EMAIL_WAIT_MS
             if event.kind is OrderEventKind.ACCEPT and event.reason is None and is_late:
-                tx.notifications.add(row.thread_id, GUEST_SIDE, event.kind.value, context.env.now_ms(), _EMAIL_ONLY)
+                tx.table(NotificationTable).add(row.thread_id, GUEST_SIDE, event.kind.value, context.env.now_ms(), _EMAIL_ONLY)
 
 
 def _is_first_email_queued(tx: Transaction, checkout_id: bytes | None) -> bool:
-    rows = tx.orders.list_by_cart(checkout_id or b"")
-    return any(tx.notifications.has_unsent_email(row.thread_id, GUEST_SIDE, CHECKOUT_EVENT) for row in rows)
+    rows = tx.table(OrderTable).list_by_cart(checkout_id or b"")
+    return any(tx.table(NotificationTable).has_unsent_email(row.thread_id, GUEST_SIDE, CHECKOUT_EVENT) for row in rows)
 
 
 def review_confirmed_checkout(tx: Transaction, checkout_id: bytes) -> None:
     """Have a checkout's orders handled again. One sold by this node's member may wait for the confirmed address."""
-    for row in tx.orders.list_by_cart(checkout_id):
+    for row in tx.table(OrderTable).list_by_cart(checkout_id):
         tx.messages.set_timer(row.thread_id, ORDER_MESSAGE_KIND, 0)
 
 
 def get_access_token(tx: Transaction, context: NodeContext, checkout_id: bytes | None) -> str:
     """Return the token for a guest's private order link, or "" if none is stored or it cannot be decrypted."""
-    encrypted = None if checkout_id is None else tx.notifications.get_guest_token(checkout_id)
+    encrypted = None if checkout_id is None else tx.table(NotificationTable).get_guest_token(checkout_id)
     if checkout_id is None or encrypted is None:
         return ""
     try:

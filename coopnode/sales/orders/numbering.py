@@ -16,6 +16,8 @@ from coopnode.core import fork_report
 from coopnode.core.publisher import NUMBER_SERIES_KEY
 from coopnode.protocol.orders.models import OrderState
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
 
 ORDER_SERIES, INVOICE_SERIES = "order", "invoice"
 _NUMBER_PATTERN = re.compile(r"([0-9]{2})-([0-9]{5,12})$")
@@ -60,10 +62,10 @@ def report_duplicates(tx: Transaction, thread_id: bytes, order: OrderState) -> N
     """Report the numbers of a recovered sale that this node has also given to something else."""
     others = {}
     if order.number:
-        others[order.number] = [row.thread_id for row in tx.orders.list_sales_by_number(order.number)]
+        others[order.number] = [row.thread_id for row in tx.table(OrderTable).list_sales_by_number(order.number)]
     for document in (*order.invoices, *order.credit_notes):
         # The orders of a collective invoice share one document.
-        rows = tx.issued_invoices.list_by_number(document.number)
+        rows = tx.table(IssuedInvoiceTable).list_by_number(document.number)
         others[document.number] = [row.thread_id for row in rows if row.issued_ms != document.issued_ms]
     for number, thread_ids in others.items():
         if set(thread_ids) - {thread_id}:

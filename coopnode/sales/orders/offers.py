@@ -33,6 +33,8 @@ from coopnode.sales.orders.offer_schemas import OfferItem, SellerOffer
 from coopnode.sales.orders.sending import checking_input
 from coopnode.storage import Transaction
 from coopnode.storage.tables.offers import OfferRow
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.offers import OfferTable
 
 MAX_VALID_DAYS = 365
 MAX_QUANTITY = 10**9
@@ -78,7 +80,7 @@ def create_offer(
         offer = msgspec.structs.replace(offer, is_intangible=payment is None or payment["kind"] != "pickup")
     validate_offer(offer)
     encoded = msgspec.json.encode(offer).decode()
-    tx.offers.add(OfferRow(offer_id, encoded, until_ms, get_party_member_id(buyer), request_thread))
+    tx.table(OfferTable).add(OfferRow(offer_id, encoded, until_ms, get_party_member_id(buyer), request_thread))
     return offer
 
 
@@ -124,15 +126,15 @@ def _build_listing(terms: SellerTerms, item: OfferItem) -> ListingRecord:
 
 def withdraw_offer(tx: Transaction, offer_id: bytes) -> None:
     """Withdraw an offer, if it exists. Raises InvalidInputError if it has been ordered."""
-    row = tx.offers.get(offer_id)
+    row = tx.table(OfferTable).get(offer_id)
     if row is not None and get_accepting_order(tx, row) is not None:
         raise InvalidInputError("This offer has already been ordered. Change or cancel the order instead.")
-    tx.offers.delete(offer_id)
+    tx.table(OfferTable).delete(offer_id)
 
 
 def get_accepting_order(tx: Transaction, offer: OfferRow) -> bytes | None:
     """Return the ID of the order that has used up an offer. A rejected or canceled order frees the offer again."""
-    row = None if offer.order_thread is None else tx.orders.get(offer.order_thread, OrderSide.SELLER)
+    row = None if offer.order_thread is None else tx.table(OrderTable).get(offer.order_thread, OrderSide.SELLER)
     return (
         None if row is not None and row.status in (OrderStatus.REJECTED, OrderStatus.CANCELED) else offer.order_thread
     )
@@ -146,9 +148,9 @@ def is_negotiated(order: OrderState) -> bool:
 def _find_row(tx: Transaction, order: OrderState) -> OfferRow | None:
     request = order.request or {}
     if "offer" in request:
-        row = tx.offers.get(request["offer"])
+        row = tx.table(OfferTable).get(request["offer"])
         return row if row is not None and row.buyer == get_party_member_id(order.buyer) else None
-    return tx.offers.find_answer(order.history[0].message.thread_id) if "rfq" in request else None
+    return tx.table(OfferTable).find_answer(order.history[0].message.thread_id) if "rfq" in request else None
 
 
 def find_offer(tx: Transaction, order: OrderState) -> SellerOffer | None:
@@ -171,7 +173,7 @@ def claim_offer(tx: Transaction, thread_id: bytes, order: OrderState, now_ms: in
     row = _find_row(tx, order)
     if row is None or row.offer_id != (order.quote or {}).get("offer") or not is_open(tx, thread_id, order, now_ms):
         return False
-    tx.offers.set_order(row.offer_id, thread_id)
+    tx.table(OfferTable).set_order(row.offer_id, thread_id)
     return True
 
 

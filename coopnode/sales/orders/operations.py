@@ -46,6 +46,9 @@ from coopnode.sales.payments.references import find_payment_references
 from coopnode.sales.payments.views import get_payee_account
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import SORT_ORDERS, OrderFilter, OrderRow
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
 
 _NEW, REQUESTED, QUOTED, ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELED = OrderStatus
 MAX_ORDER_ROWS = 1_000
@@ -88,11 +91,11 @@ def list_orders(tx: Transaction, context: NodeContext, request: schemas.ListOrde
     if request.sort not in SORT_ORDERS:
         raise InvalidInputError("Unknown sort order. Choose one of: {choices}.", choices=", ".join(SORT_ORDERS))
     limit, offset = max(0, min(request.limit, MAX_ORDER_ROWS)), max(0, request.offset)
-    rows = tx.orders.search(order_filter, limit, offset, sort=request.sort)
-    unread = tx.notifications.get_unseen(request.side, [row.thread_id for row in rows])
+    rows = tx.table(OrderTable).search(order_filter, limit, offset, sort=request.sort)
+    unread = tx.table(NotificationTable).get_unseen(request.side, [row.thread_id for row in rows])
     return schemas.OrderList(
-        len(rows) if not offset and len(rows) < limit else tx.orders.count(order_filter),
-        {side.value: tx.orders.count(OrderFilter(side, needs_action=True)) for side in OrderSide},
+        len(rows) if not offset and len(rows) < limit else tx.table(OrderTable).count(order_filter),
+        {side.value: tx.table(OrderTable).count(OrderFilter(side, needs_action=True)) for side in OrderSide},
         request.offset,
         [views.build_order_summary(row, catalog, unread.get(row.thread_id, ()), now_ms) for row in rows],
     )
@@ -116,7 +119,7 @@ def build_order_filter(
         text = re.sub("[^0-9]", "", text)[-8:]
     members = tuple(
         member_id
-        for member_id in (tx.orders.list_counterparties(request.side) if text else ())
+        for member_id in (tx.table(OrderTable).list_counterparties(request.side) if text else ())
         if text.casefold() in catalog.get_member_name(member_id).casefold()
     )
     statuses = tuple(status.value for status in STATUS_FILTERS.get(request.status, ()))
@@ -142,13 +145,13 @@ def get_sales_summary(tx: Transaction, _: NodeContext, request: schemas.GetSales
     periods = []
     for before_ms, since_ms in pairwise([None, *request.since_ms]):  # each period extends the one before
         added = OrderFilter(OrderSide.SELLER, statuses=sold, created_since_ms=since_ms, created_before_ms=before_ms)
-        for currency, (count, total_minor) in tx.orders.sum_totals(added).items():
+        for currency, (count, total_minor) in tx.table(OrderTable).sum_totals(added).items():
             counts[currency] += count
             totals[currency] += total_minor
         periods.append(
             [schemas.SalesTotal(counts[code], PriceSchema.from_minor(totals[code], code)) for code in sorted(counts)]
         )
-    return schemas.SalesSummary(tx.orders.count_open_sales(), periods)
+    return schemas.SalesSummary(tx.table(OrderTable).count_open_sales(), periods)
 
 
 def get_order(tx: Transaction, context: NodeContext, request: schemas.GetOrder) -> schemas.OrderView:
@@ -217,7 +220,7 @@ def erase_customer_data(
     if is_unfulfilled and not request.force:
         raise InvalidInputError("This order still needs the customer's address. Ship or cancel it first.")
     retained = {} if order is None else archive.list_retained(mailbox, order)
-    tx.orders.erase_customer(row.thread_id)
+    tx.table(OrderTable).erase_customer(row.thread_id)
     erased = tx.messages.erase_private_parts(row.thread_id, retained)
     until_ms = max(retained.values(), default=None)
     return schemas.CustomerErasure(row.number or row.thread_id.hex(), erased, until_ms)
@@ -226,7 +229,7 @@ def erase_customer_data(
 def mark_order_read(tx: Transaction, _: NodeContext, request: schemas.MarkOrderRead) -> schemas.MarkedRead:
     """Mark an order's notifications as read."""
     row = find_order(tx, request.order, request.side)
-    return schemas.MarkedRead(tx.notifications.mark_seen(row.thread_id, row.side))
+    return schemas.MarkedRead(tx.table(NotificationTable).mark_seen(row.thread_id, row.side))
 
 
 def list_outbox(tx: Transaction, context: NodeContext, _: schemas.ListOutbox) -> schemas.OutboxView:
@@ -246,8 +249,8 @@ def list_outbox(tx: Transaction, context: NodeContext, _: schemas.ListOutbox) ->
 
 def find_order(tx: Transaction, text: str, side: str) -> OrderRow:
     """Find an order by number, invoice number or ID prefix. Raises NotFoundError, or InvalidInputError if ambiguous."""
-    matches = [row for row in tx.orders.find_by_reference(text.strip()) if side in ("", row.side)]
-    if not matches and side != OrderSide.BUYER and (issued := tx.issued_invoices.find(text.strip())):
+    matches = [row for row in tx.table(OrderTable).find_by_reference(text.strip()) if side in ("", row.side)]
+    if not matches and side != OrderSide.BUYER and (issued := tx.table(IssuedInvoiceTable).find(text.strip())):
         bodies = (decode_direct_message(data).body for data in tx.messages.list_thread(issued.thread_id))
         if any("collective" in body and body.get("number") == issued.number for body in bodies):
             raise InvalidInputError("{number} is a monthly invoice. Enter an order number.", number=issued.number)

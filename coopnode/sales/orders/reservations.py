@@ -35,6 +35,7 @@ from coopnode.sales.payments.status import iter_events
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import ReservationRow
+from coopnode.storage.tables.orders import OrderTable
 
 RESERVATION_TTL_MS = 20 * 60 * 1000
 """How long a quote reserves its stock."""
@@ -55,7 +56,7 @@ def get_available_quantity(
     if "quantity_milli" not in stock:
         return None if stock.get("available", True) else 0
     reserved_milli = (
-        tx.orders.get_reserved_milli(sku, DEFAULT_LOCATION, context.env.now_ms(), exclude_thread_id=thread_id)
+        tx.table(OrderTable).get_reserved_milli(sku, DEFAULT_LOCATION, context.env.now_ms(), exclude_thread_id=thread_id)
         if terms.is_own
         else 0
     )
@@ -78,14 +79,14 @@ def reserve_for_quote(
         stock = terms.get_stock(sku)
         if "quantity_milli" not in stock:
             continue
-        quoted_milli = tx.orders.get_reserved_milli(
+        quoted_milli = tx.table(OrderTable).get_reserved_milli(
             sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=thread_id, before_ms=MAX_TIME_MS
         )
-        reserved_milli = tx.orders.get_reserved_milli(sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=thread_id)
+        reserved_milli = tx.table(OrderTable).get_reserved_milli(sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=thread_id)
         stock_milli = stock["quantity_milli"] - reserved_milli + quoted_milli
         if quoted_milli + quantity_milli > max(stock_milli // 2, 1_000):
             return None
-        if (previous_ms := tx.orders.get_quote_reservation_expiry_ms(requester, sku)) is None:
+        if (previous_ms := tx.table(OrderTable).get_quote_reservation_expiry_ms(requester, sku)) is None:
             continue
         if previous_ms > now_ms:  # asking again does not extend the reservation
             expires_at_ms = min(expires_at_ms, previous_ms)
@@ -94,7 +95,7 @@ def reserve_for_quote(
     if not guest_limits.is_within_limit(tx, terms, thread_id, requested):
         return None
     for sku in requested:
-        tx.orders.set_quote_reservation_expiry(requester, sku, expires_at_ms)
+        tx.table(OrderTable).set_quote_reservation_expiry(requester, sku, expires_at_ms)
     return expires_at_ms
 
 
@@ -102,7 +103,7 @@ def can_hold(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: O
     """Return whether a placed order may hold its goods, day and discount code, and be accepted without review."""
     return (
         not guest_limits.is_unsecured(mailbox.tx, thread_id, order)
-        or any(row.expires_at_ms == MAX_TIME_MS for row in mailbox.tx.orders.list_reservations(thread_id))
+        or any(row.expires_at_ms == MAX_TIME_MS for row in mailbox.tx.table(OrderTable).list_reservations(thread_id))
         or (
             guest_limits.is_within_limit(mailbox.tx, terms, thread_id, _get_quoted_quantities(order))
             and delivery_days.is_within_limit(mailbox, thread_id, order)
@@ -115,7 +116,7 @@ def has_quote_reservations(mailbox: MessageBox, skus: Iterable[str]) -> bool:
     """Return whether quotes are temporarily reserving any of these SKUs."""
     now_ms = mailbox.context.env.now_ms()
     return any(
-        mailbox.tx.orders.get_reserved_milli(
+        mailbox.tx.table(OrderTable).get_reserved_milli(
             sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=b"", before_ms=MAX_TIME_MS
         )
         for sku in skus
@@ -125,12 +126,12 @@ def has_quote_reservations(mailbox: MessageBox, skus: Iterable[str]) -> bool:
 def clear_cooldown(mailbox: MessageBox, order: OrderState) -> None:
     """Lift the anti-hoarding cooldown once a buyer orders, so that they can reserve the same SKUs again."""
     for sku in _get_quoted_quantities(order):
-        mailbox.tx.orders.set_quote_reservation_expiry(_get_requester(order), sku, None)
+        mailbox.tx.table(OrderTable).set_quote_reservation_expiry(_get_requester(order), sku, None)
 
 
 def purge_cooldowns(mailbox: MessageBox) -> None:
     """Delete expired cooldowns, which stop a buyer from repeatedly reserving a SKU without ordering."""
-    mailbox.tx.orders.prune_quote_reservations(mailbox.context.env.now_ms() - RESERVATION_COOLDOWN_MS)
+    mailbox.tx.table(OrderTable).prune_quote_reservations(mailbox.context.env.now_ms() - RESERVATION_COOLDOWN_MS)
 
 
 def _get_requester(order: OrderState) -> bytes:
@@ -167,7 +168,7 @@ def record_as_deducted(
     """Record that another copy has deducted what an order sold between two of its states. Changes no stock level."""
     deducted = Counter(_load_deducted(mailbox.tx, thread_id))
     deducted.update(_compare_sold(before, after))
-    mailbox.tx.orders.set_reservations(thread_id, _build_rows(deducted, 0))
+    mailbox.tx.table(OrderTable).set_reservations(thread_id, _build_rows(deducted, 0))
 
 
 def _compare_sold(before: OrderState | None, after: OrderState | None) -> dict[str, int]:
@@ -218,11 +219,11 @@ def sync_order_stock(
     reservations = _build_rows(_get_quoted_quantities(order) if expires_at_ms else sold, expires_at_ms)
     if reservations or deducted or order.status not in (OrderStatus.NEW, OrderStatus.REQUESTED):
         is_unsecured = expires_at_ms not in (0, MAX_TIME_MS) or guest_limits.is_unsecured(tx, thread_id, order)
-        tx.orders.set_reservations(thread_id, reservations, is_unsecured=is_unsecured)
+        tx.table(OrderTable).set_reservations(thread_id, reservations, is_unsecured=is_unsecured)
 
 
 def _load_deducted(tx: Transaction, thread_id: bytes) -> dict[str, int]:
-    return {row.sku: row.quantity_milli for row in tx.orders.list_reservations(thread_id) if not row.expires_at_ms}
+    return {row.sku: row.quantity_milli for row in tx.table(OrderTable).list_reservations(thread_id) if not row.expires_at_ms}
 
 
 def _build_rows(milli_by_sku: Mapping[str, int], expires_at_ms: int) -> list[ReservationRow]:

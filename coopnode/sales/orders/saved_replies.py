@@ -15,6 +15,7 @@ from coopnode.sales.orders.rpc_schemas import (
     SetSavedReply,
 )
 from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import NotificationTable
 
 MAX_SAVED_REPLIES = 100
 MAX_REPLY_NAME_CHARS = 60
@@ -22,7 +23,7 @@ MAX_REPLY_NAME_CHARS = 60
 
 def list_saved_replies(tx: Transaction, _context: NodeContext, _: ListSavedReplies) -> SavedReplyList:
     """Return the seller's saved replies."""
-    return SavedReplyList([SavedReply(name, text) for name, text in tx.notifications.get_replies().items()])
+    return SavedReplyList([SavedReply(name, text) for name, text in tx.table(NotificationTable).get_replies().items()])
 
 
 def set_saved_reply(tx: Transaction, context: NodeContext, request: SetSavedReply) -> SavedReplyList:
@@ -32,16 +33,16 @@ def set_saved_reply(tx: Transaction, context: NodeContext, request: SetSavedRepl
         raise InvalidInputError("Enter a name of at most {limit} characters.", limit=MAX_REPLY_NAME_CHARS)
     if not text or len(text.encode()) > MAX_TEXT_BYTES:
         raise InvalidInputError("The reply is empty or too long.")
-    replies = tx.notifications.get_replies()
+    replies = tx.table(NotificationTable).get_replies()
     if name not in replies and len(replies) >= MAX_SAVED_REPLIES:
         raise InvalidInputError("You already have {limit} saved replies. Remove one first.", limit=MAX_SAVED_REPLIES)
-    tx.notifications.save_reply(name, text)
+    tx.table(NotificationTable).save_reply(name, text)
     return list_saved_replies(tx, context, ListSavedReplies())
 
 
 def remove_saved_reply(tx: Transaction, context: NodeContext, request: RemoveSavedReply) -> SavedReplyList:
     """Delete a saved reply. Raises NotFoundError."""
-    if not tx.notifications.delete_reply(request.name):
+    if not tx.table(NotificationTable).delete_reply(request.name):
         raise NotFoundError("There is no saved reply named '{name}'.", name=truncate_input(request.name))
     return list_saved_replies(tx, context, ListSavedReplies())
 

@@ -54,6 +54,8 @@ from coopnode.sales.payments.methods import choose_payment_method
 from coopnode.sales.taxes.decision import get_vat_territory
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 
 def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) -> OrderView:
@@ -164,7 +166,7 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
                 mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.CORRECT_CUSTOMER.value}, private
             )
     if "email" in changed and (checkout_id := loading.find_own_checkout(mailbox, order)):
-        tx.email_subscriptions.delete(checkout_id)  # The consent was that of the old address.
+        tx.table(EmailSubscriptionTable).delete(checkout_id)  # The consent was that of the old address.
         email_consent.request_consent(tx, context, checkout_id, after.email, thread_id, GUEST_SIDE)
     return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
@@ -202,7 +204,7 @@ def _check_destination(terms: SellerTerms, order: OrderState, before: CustomerDe
 
 def list_customers(tx: Transaction, context: NodeContext, request: ListCustomers) -> CustomerPage:
     """Return one page of this member's customers, as far as their data has not been erased."""
-    rows, total = tx.orders.list_customers(request.q.strip(), request.limit, request.offset)
+    rows, total = tx.table(OrderTable).list_customers(request.q.strip(), request.limit, request.offset)
     catalog, summaries = CatalogReader(tx, context), []
     for row in rows:
         is_member = bool(re.fullmatch("[0-9a-f]{40}", row.contact))

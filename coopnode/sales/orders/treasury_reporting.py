@@ -25,6 +25,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.treasury import sales, sales_reports
 from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.storage import Transaction
+from coopnode.storage.tables.own_trades import TreasurySaleTable
 
 PUBLISH_INTERVAL_MS = 3_600_000
 LAST_PUBLISHED_KEY = "accounts_published_at_ms"
@@ -47,7 +48,7 @@ def check_message_date(mailbox: MessageBox, message: DirectMessage) -> None:
 
 def save_sales(mailbox: MessageBox, thread_id: bytes, thread_sales: Iterable[RecognizedSale]) -> None:
     """Store the sales derived from one order's or commission's messages, from this member's point of view."""
-    membership, table = mailbox.context.require_membership(), mailbox.tx.treasury_sales
+    membership, table = mailbox.context.require_membership(), mailbox.tx.table(TreasurySaleTable)
     if membership.genesis.predecessors:
         stored_ids = table.list_sale_ids(thread_id)  # These stay if a reinstatement changes the seller's `since_ms`.
         thread_sales = [
@@ -74,7 +75,7 @@ def publish_accounts(mailbox: MessageBox) -> None:
     tx, now_ms, own_id = mailbox.tx, mailbox.context.env.now_ms(), mailbox.context.member_id
     is_due = abs(now_ms - tx.meta.get_int(LAST_PUBLISHED_KEY)) >= PUBLISH_INTERVAL_MS
     rows = []
-    for month, currency, counterparty in tx.treasury_sales.list_unpublished_accounts():
+    for month, currency, counterparty in tx.table(TreasurySaleTable).list_unpublished_accounts():
         account_key = sales_reports.AccountKey(month, currency, counterparty)
         claim = None if is_due else _load_new_claim(tx, own_id, account_key)
         if not is_due and claim is None:
@@ -83,7 +84,7 @@ def publish_accounts(mailbox: MessageBox) -> None:
         if claim is not None and not _do_agree(entry, claim):
             continue
         rows.append((sales_reports.ACCOUNT_COLLECTION, account_key.to_key(), entry.to_value()))
-        tx.treasury_sales.mark_published(month, currency, counterparty)
+        tx.table(TreasurySaleTable).mark_published(month, currency, counterparty)
     if rows:
         if is_due:
             tx.meta.set_int(LAST_PUBLISHED_KEY, now_ms)
@@ -92,7 +93,7 @@ def publish_accounts(mailbox: MessageBox) -> None:
 
 def build_own_entry(tx: Transaction, own_id: bytes, key: sales_reports.AccountKey) -> sales_reports.AccountEntry:
     """Total this member's recorded sales and purchases for one account, published or not."""
-    rows = tx.treasury_sales.list_by_account(key.month, key.currency, key.counterparty)
+    rows = tx.table(TreasurySaleTable).list_by_account(key.month, key.currency, key.counterparty)
     return sales_reports.build_account(own_id, (sale for _, sale in rows)).get(key, sales_reports.NO_ENTRY)
 
 

@@ -51,6 +51,7 @@ from coopnode.sales.schemas import DeliveryDaysSchema, QuoteSchema, ShipmentSche
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage.tables.messages import OutboxEntry
 from coopnode.storage.tables.orders import OrderRow
+from coopnode.storage.tables.orders import OrderTable
 
 
 def build_order_summary(
@@ -166,7 +167,7 @@ def _iter_warnings(
     if side is OrderSide.SELLER:
         yield from repricing.list_unmet_minimums(mailbox, order)
     elif order.status is transitions.QUOTED and buyer_automation.has_limit_lapsed(
-        order, mailbox.tx.orders.get_price_limit(thread_id), mailbox.context.env.now_ms()
+        order, mailbox.tx.table(OrderTable).get_price_limit(thread_id), mailbox.context.env.now_ms()
     ):
         yield buyer_automation.describe_lapsed_limit(catalog.get_member_name(get_party_member_id(order.seller)))
 

@@ -27,6 +27,7 @@ from coopnode.sales.payments import methods, status, views
 from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
+from coopnode.storage.tables.orders import OrderTable
 
 _UNPAID_SALES = OrderFilter(OrderSide.SELLER.value, payment_statuses=status.OPEN_STATUSES)
 _QUOTES = OrderFilter(OrderSide.SELLER.value, statuses=(OrderStatus.QUOTED.value,))
@@ -93,7 +94,7 @@ def send_withheld_details(tx: Transaction, context: NodeContext) -> None:
 
 def _list_open_sales(mailbox: MessageBox, is_selected: Callable[[OrderState], bool]) -> list[bytes]:
     """Return the IDs of the selected sales among those that may still be paid, quotes included."""
-    orders = mailbox.tx.orders
+    orders = mailbox.tx.table(OrderTable)
     rows = (row for kind in (_UNPAID_SALES, _QUOTES) for row in orders.search(kind, orders.count(kind)))
     states = {row.thread_id: loading.reduce_thread(mailbox.load_thread(row.thread_id)) for row in rows}
     return [thread_id for thread_id, order in states.items() if order is not None and is_selected(order)]

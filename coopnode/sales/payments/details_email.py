@@ -20,6 +20,7 @@ from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.sales.orders import loading
 from coopnode.sales.payments import views
 from coopnode.sales.payments.schemas import OrderPaymentSchema
+from coopnode.storage.tables.orders import OrderTable
 
 
 def queue_details(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
@@ -32,7 +33,7 @@ def queue_details(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> N
         return
     # The orders on a collective invoice share a reference, so each of their buyers gets one email.
     details = f"{site.hex()} {address} {payment.account and payment.account.iban} {payment.url} {payment.reference}"
-    if not tx.orders.add_payment_email(hashlib.sha256(details.encode()).digest(), thread_id):
+    if not tx.table(OrderTable).add_payment_email(hashlib.sha256(details.encode()).digest(), thread_id):
         return
     tag = str((order.request or {}).get("language", "")).partition("-")[0].lower()
     with i18n.use_locale(language := i18n.find_supported_locale([tag]) or i18n.ENGLISH):

@@ -17,6 +17,7 @@ from coopnode.sales.payments import rpc_schemas as schemas
 from coopnode.sales.payments.destinations import send_withheld_details
 from coopnode.sales.payments.providers import PROVIDERS, find_order_provider, is_test_method
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 
 MAX_LISTED_PROBLEMS = 20
 
@@ -56,7 +57,7 @@ def list_payment_methods(
         schemas.StripeProblem(row.number or row.thread_id.hex(), message)
         for provider in providers
         for thread_id, message in provider.list_problems(tx)[:MAX_LISTED_PROBLEMS]
-        if (row := tx.orders.get(thread_id, OrderSide.SELLER))
+        if (row := tx.table(OrderTable).get(thread_id, OrderSide.SELLER))
     ]
     return schemas.PaymentMethodList(
         get_publication_status(tx, context),

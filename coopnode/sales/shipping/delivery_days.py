@@ -28,6 +28,7 @@ from coopnode.sales.guests import limits
 from coopnode.sales.schemas import DeliveryDaysSchema
 from coopnode.sales.shipping.schedules import DeliverySchedule
 from coopnode.storage import Transaction
+from coopnode.storage.tables.delivery_bookings import DeliveryBookingTable
 
 DELIVERY_DAYS_KIND = "delivery_days"
 _WITHOUT_PLACE = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.REJECTED, OrderStatus.CANCELED)
@@ -114,7 +115,7 @@ def has_place(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
     if get_quoted_days(order.quote, (order.placement or {})["shipping_method"]) is None:
         return True
     tx, booking = mailbox.tx, _get_booking(order)
-    if booking is None or tx.delivery_bookings.get(thread_id) == booking:
+    if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:
         return booking is not None
     terms = SellerTerms(tx, mailbox.context, mailbox.context.member_id)
     schedule = _load_current_schedules(tx, terms).get(booking[0])
@@ -127,14 +128,14 @@ def is_within_limit(mailbox: MessageBox, thread_id: bytes, order: OrderState) ->
     Where the share is less than one place, a day's first order gets it, within the share of all offered days together.
     """
     tx, booking = mailbox.tx, _get_booking(order)
-    if booking is None or tx.delivery_bookings.get(thread_id) == booking:
+    if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:
         return True
     (method, day), terms = booking, SellerTerms(tx, mailbox.context, mailbox.context.member_id)
     schedule, percent = load_schedules(terms).get(method), limits.get_share_percent(tx, thread_id)
     if schedule is None or not schedule.capacity:
         return True
     days = replace(schedule, full=()).list_open_days(terms.now_ms)
-    counts = tx.delivery_bookings.count_by_day(method, str(min(days, default=day)), only_unsecured=True)
+    counts = tx.table(DeliveryBookingTable).count_by_day(method, str(min(days, default=day)), only_unsecured=True)
     if places := schedule.capacity * percent // 100:
         return counts.get(day, 0) < places
     return day not in counts and 100 * sum(counts.values()) < percent * schedule.capacity * len(days)
@@ -143,13 +144,13 @@ def is_within_limit(mailbox: MessageBox, thread_id: bytes, order: OrderState) ->
 def take_place(tx: Transaction, thread_id: bytes, order: OrderState) -> None:
     """Book an order's day, if it has one. For an order that is not yet accepted, call `has_place` first."""
     if (booking := _get_booking(order)) is not None:
-        tx.delivery_bookings.save(thread_id, *booking, is_unsecured=limits.is_unsecured(tx, thread_id, order))
+        tx.table(DeliveryBookingTable).save(thread_id, *booking, is_unsecured=limits.is_unsecured(tx, thread_id, order))
 
 
 def sync_booking(tx: Transaction, thread_id: bytes, order: OrderState, status: OrderStatus) -> None:
     """Release the place of a sale that has ended, and book that of an accepted one, which a restore may have lost."""
     if status in _WITHOUT_PLACE:
-        tx.delivery_bookings.delete(thread_id)
+        tx.table(DeliveryBookingTable).delete(thread_id)
     elif order.number:
         take_place(tx, thread_id, order)
 
@@ -180,7 +181,7 @@ def _load_current_schedules(tx: Transaction, terms: SellerTerms) -> dict[str, De
 
 
 def _mark_full_days(tx: Transaction, method: str, schedule: DeliverySchedule, now_ms: int) -> DeliverySchedule:
-    counts = tx.delivery_bookings.count_by_day(method, str(schedule.get_today(now_ms)))
+    counts = tx.table(DeliveryBookingTable).count_by_day(method, str(schedule.get_today(now_ms)))
     full = (day for day, count in counts.items() if schedule.capacity and count >= schedule.capacity)
     return replace(schedule, full=tuple(map(date.fromisoformat, full)))
 

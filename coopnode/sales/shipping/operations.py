@@ -30,6 +30,7 @@ from coopnode.sales.shipping import delivery_days, schedules
 from coopnode.sales.shipping import rpc_schemas as schemas
 from coopnode.sales.shipping.schedules import DeliverySchedule
 from coopnode.storage import Transaction
+from coopnode.storage.tables.delivery_bookings import DeliveryBookingTable
 
 MAX_CAPACITY = 1_000_000
 
@@ -157,7 +158,7 @@ def list_delivery_days(
     """Return the schedules with the orders booked on each coming day."""
     terms, views = SellerTerms(tx, context, context.member_id), []
     for method, schedule in sorted(delivery_days.load_schedules(terms).items()):
-        counts = tx.delivery_bookings.count_by_day(method, str(schedule.get_today(terms.now_ms)))
+        counts = tx.table(DeliveryBookingTable).count_by_day(method, str(schedule.get_today(terms.now_ms)))
         days = sorted({*schedule.list_open_days(terms.now_ms)[:4], *map(date.fromisoformat, counts)})
         views.append(
             schemas.DeliveryDaysView(

@@ -6,6 +6,7 @@ from msgspec import Struct
 from msgspec.structs import astuple
 
 from coopnode.storage.table import Table
+from coopnode.storage.feature_table import FeatureTable
 
 
 class ApiTokenRow(Struct, frozen=True):
@@ -31,7 +32,7 @@ class IdempotencyRecord(Struct, frozen=True):
     """None if the response was an order, which is not copied because it holds personal data."""
 
 
-class ApiTokenTable(Table):
+class ApiTokenTable(FeatureTable):
     """Access to the `api_tokens` and `idempotency_keys` tables."""
 
     def add(self, token: ApiTokenRow) -> bool:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from coopnode.storage.table import Table
+from coopnode.storage.feature_table import FeatureTable
 
 
-class BuyerAccountTable(Table):
+class BuyerAccountTable(FeatureTable):
     """Access to the `buyer_addresses` and `buyer_checkouts` tables."""
 
     def save_address(self, account_id: int, address_id: int, address: bytes, *, is_default: bool) -> None:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from coopnode.storage.table import Table
+from coopnode.storage.feature_table import FeatureTable
 
 
-class DeliveryBookingTable(Table):
+class DeliveryBookingTable(FeatureTable):
     """Access to the `delivery_bookings` table. Days are YYYY-MM-DD in the seller's time zone."""
 
     def save(self, thread_id: bytes, method: str, day: str, *, is_unsecured: bool) -> None:

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from enum import IntEnum
 
 from coopnode.storage.table import Table
+from coopnode.storage.feature_table import FeatureTable
 
 
 class EmailConsent(IntEnum):
@@ -22,7 +23,7 @@ class EmailConsent(IntEnum):
     """The guest confirmed the address and later unsubscribed."""
 
 
-class EmailSubscriptionTable(Table):
+class EmailSubscriptionTable(FeatureTable):
     """Access to the `email_subscriptions`, `email_reservations` and `email_blocks` tables."""
 
     def add(self, subscription_id: bytes, address_key: str, consent: EmailConsent) -> None:

@@ -6,6 +6,7 @@ from msgspec import Struct
 from msgspec.structs import astuple
 
 from coopnode.storage.table import Table
+from coopnode.storage.feature_table import FeatureTable
 
 
 class IssuedInvoiceRow(Struct, frozen=True):
@@ -21,7 +22,7 @@ class IssuedInvoiceRow(Struct, frozen=True):
     currency: str
 
 
-class IssuedInvoiceTable(Table):
+class IssuedInvoiceTable(FeatureTable):
     """Access to the `issued_invoices` table."""
 
     def add(self, invoice: IssuedInvoiceRow) -> None:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from coopnode.storage.table import Table
+from coopnode.storage.feature_table import FeatureTable
 
 GROUP_CHARS = 4
 """Carts whose tokens share this many first characters form a group."""
 
 
-class LargeCartTable(Table):
+class LargeCartTable(FeatureTable):
     """Access to the `large_carts` table."""
 
     def get(self, token: str) -> str | None:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from coopnode.storage.table import Table
+from coopnode.storage.feature_table import FeatureTable
 
 
-class LegalTextTable(Table):
+class LegalTextTable(FeatureTable):
     """Access to the `legal_texts` table. `digest` is the SHA-256 of the text."""
 
     def add(self, member_id: bytes, kind: str, digest: bytes, language: str, text: str) -> None:

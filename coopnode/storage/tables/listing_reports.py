@@ -6,6 +6,7 @@ from msgspec import Struct
 from msgspec.structs import astuple
 
 from coopnode.storage.table import Table
+from coopnode.storage.feature_table import FeatureTable
 
 
 class ReportRow(Struct, frozen=True):
@@ -26,7 +27,7 @@ class ReportRow(Struct, frozen=True):
     decision_reason: str = ""
 
 
-class ListingReportTable(Table):
+class ListingReportTable(FeatureTable):
     """Access to the `listing_reports` table."""
 
     def save(self, report: ReportRow) -> None:

@@ -14,6 +14,7 @@ import msgspec
 
 from coopnode.storage.table import Table
 from coopnode.storage.tables.jobs import JobRow, JobStatus, JobTable
+from coopnode.storage.feature_table import FeatureTable
 
 
 class DeliveryChannel(StrEnum):
@@ -48,12 +49,8 @@ def decode_notification(job: JobRow) -> NotificationRow:
     return msgspec.json.decode(job.payload, type=NotificationRow)
 
 
-class NotificationTable(Table):
+class NotificationTable(FeatureTable):
     """Access to the `notifications`, `guest_links` and `saved_replies` tables."""
-
-    def __init__(self, connection: sqlite3.Connection, jobs: JobTable) -> None:
-        super().__init__(connection)
-        self._jobs = jobs
 
     def add(
         self,

@@ -6,6 +6,7 @@ from msgspec import Struct
 from msgspec.structs import astuple
 
 from coopnode.storage.table import Table
+from coopnode.storage.feature_table import FeatureTable
 
 
 class OfferRow(Struct, frozen=True):
@@ -21,7 +22,7 @@ class OfferRow(Struct, frozen=True):
     order_thread: bytes | None = None
 
 
-class OfferTable(Table):
+class OfferTable(FeatureTable):
     """Access to the `offers` table."""
 
     def add(self, offer: OfferRow) -> None:

@@ -15,6 +15,7 @@ from msgspec import Struct
 from msgspec.structs import astuple, replace
 
 from coopnode.storage.table import SEARCH_CONDITION, Table, to_search_pattern
+from coopnode.storage.feature_table import FeatureTable
 
 _THREAD_HEX_LENGTH = 32
 _THREAD_PREFIX = re.compile(r"[0-9a-fA-F]{1,32}")
@@ -158,7 +159,7 @@ class DeferredOrder(Struct, frozen=True):
     """If lost messages were delivered again, the sequence number of the first one (see `MessageTable.add`)."""
 
 
-class OrderTable(Table):
+class OrderTable(FeatureTable):
     """Access to orders, deferred orders, stock and quote reservations, and price limits."""
 
     # Orders

@@ -12,13 +12,14 @@ import msgspec
 
 from coopnode.protocol.treasury.models import RecognizedSale, to_month
 from coopnode.storage.table import Table
+from coopnode.storage.feature_table import FeatureTable
 
 _DECODER = msgspec.msgpack.Decoder(RecognizedSale)
 _REMOVED = b""
 """The thread of a sale that no longer exists. The row remains so that even an emptied account is reported again."""
 
 
-class TreasurySaleTable(Table):
+class TreasurySaleTable(FeatureTable):
     """Access to the `treasury_sales` table."""
 
     def list_sale_ids(self, thread_id: bytes) -> set[bytes]:

@@ -6,6 +6,7 @@ from msgspec import Struct
 from msgspec.structs import astuple
 
 from coopnode.storage.table import Table
+from coopnode.storage.feature_table import FeatureTable
 
 
 class SessionRow(Struct, frozen=True):
@@ -21,7 +22,7 @@ class SessionRow(Struct, frozen=True):
     """The browser's description of itself."""
 
 
-class SessionTable(Table):
+class SessionTable(FeatureTable):
     """Access to the `sessions` and `login_links` tables."""
 
     def add(self, session: SessionRow) -> None:

@@ -22,6 +22,7 @@ from coopnode.protocol.treasury.sales_reports import (
     parse_account_entry,
 )
 from coopnode.storage.table import Table
+from coopnode.storage.feature_table import FeatureTable
 
 _TOTAL_COLUMNS = tuple(field.name for field in fields(MemberTotals))
 _BY_KEY = "member_id = ? AND month = ? AND currency = ? AND counterparty = ?"
@@ -39,7 +40,7 @@ class AuditRow(Struct, frozen=True):
     """The seller's and the buyer's entry according to the evidence; None while responses are awaited."""
 
 
-class TreasuryTotalsTable(Table):
+class TreasuryTotalsTable(FeatureTable):
     """Access to the members' reported accounts, their reconciled totals, discrepancies and audits."""
 
     # Records as reported by members

@@ -6,6 +6,7 @@ from msgspec import Struct
 from msgspec.structs import astuple
 
 from coopnode.storage.table import Table
+from coopnode.storage.feature_table import FeatureTable
 
 
 class UserRow(Struct, frozen=True):
@@ -42,7 +43,7 @@ class PasskeyRow(Struct, frozen=True):
     """When the last accepted challenge was issued."""
 
 
-class PasskeyTable(Table):
+class PasskeyTable(FeatureTable):
     """Access to the passkeys of one kind of user."""
 
     _passkey_table: str

@@ -15,6 +15,7 @@ from msgspec.structs import astuple
 
 from coopnode.storage.table import Table
 from coopnode.storage.tables.jobs import JobRow, JobStatus, JobTable
+from coopnode.storage.feature_table import FeatureTable
 
 WEBHOOK_JOB = "webhook"
 NOTIFICATION_EVENT = "notification"
@@ -54,12 +55,8 @@ def decode_event(job: JobRow) -> WebhookEvent:
     return msgspec.json.decode(job.payload, type=WebhookEvent)
 
 
-class WebhookTable(Table):
+class WebhookTable(FeatureTable):
     """Access to the `webhook_endpoints` table and its jobs."""
-
-    def __init__(self, connection: sqlite3.Connection, jobs: JobTable) -> None:
-        super().__init__(connection)
-        self._jobs = jobs
 
     # Endpoints
 

@@ -23,6 +23,8 @@ from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import flash
 from coopnode.web.rendering.templates import SESSION_TOKEN_KEY
+from coopnode.storage.tables.sessions import SessionTable
+from coopnode.storage.tables.users import UserTable
 
 PATH = "/admin/account"
 CredentialChange = Callable[[Transaction, UserRow], list[str] | None]
@@ -46,7 +48,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             password = form.get("new_password", "")
             password_hash = await asyncio.to_thread(passwords.hash_new_password, context.env, password, words)
             return await _change_credentials(
-                admin, request, lambda tx, user: tx.users.update(replace(user, password_hash=password_hash))
+                admin, request, lambda tx, user: tx.table(UserTable).update(replace(user, password_hash=password_hash))
             )
         except NodeError as error:
             return await _render_account(admin, request, FormErrors({"new_password": error.message}))
@@ -55,9 +57,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Remove the password, and with it the authenticator app, of a user who has a passkey."""
 
         def remove(tx: Transaction, user: UserRow) -> None:
-            if not tx.users.list_passkeys(user.user_id):
+            if not tx.table(UserTable).list_passkeys(user.user_id):
                 raise NodeError("This is your only way to log in. Add another one first.")
-            tx.users.update(replace(user, password_hash="", totp_secret=b"", recovery_codes=""))
+            tx.table(UserTable).update(replace(user, password_hash="", totp_secret=b"", recovery_codes=""))
 
         return await _change_credentials(admin, request, remove)
 
@@ -76,9 +78,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             )
 
             def add(tx: Transaction, _user: UserRow) -> None:
-                if tx.users.get_passkey(passkey.credential_id) is not None:
+                if tx.table(UserTable).get_passkey(passkey.credential_id) is not None:
                     raise InvalidInputError("This passkey has already been added.")
-                tx.users.save_passkey(passkey)
+                tx.table(UserTable).save_passkey(passkey)
 
             return await _change_credentials(admin, request, add)
         except NodeError as error:
@@ -88,8 +90,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Remove one of the user's passkeys."""
 
         def remove(tx: Transaction, user: UserRow) -> None:
-            tx.users.delete_passkey(user.user_id, _parse_id(form))
-            if not user.password_hash and not tx.users.list_passkeys(user.user_id):
+            tx.table(UserTable).delete_passkey(user.user_id, _parse_id(form))
+            if not user.password_hash and not tx.table(UserTable).list_passkeys(user.user_id):
                 raise NodeError("This is your only way to log in. Add another one first.")
 
         return await _change_credentials(admin, request, remove)
@@ -98,10 +100,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """End one of the user's sessions."""
 
         def end(tx: Transaction) -> None:
-            session = tx.sessions.get(_parse_id(form))
+            session = tx.table(SessionTable).get(_parse_id(form))
             if session is None or session.user_id != admin.get_user(request).user_id:
                 raise NodeError("This session has already ended.")
-            tx.sessions.delete(session.token_hash)
+            tx.table(SessionTable).delete(session.token_hash)
 
         await admin.node.write(end)
         return see_other(PATH, done=flash("ended", "That browser has been logged out."))
@@ -139,7 +141,7 @@ def _create_totp_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def disable_totp(request: web.Request, _form: Form) -> web.StreamResponse:
         """Stop requiring codes."""
         return await _change_credentials(
-            admin, request, lambda tx, user: tx.users.update(replace(user, totp_secret=b"", recovery_codes=""))
+            admin, request, lambda tx, user: tx.table(UserTable).update(replace(user, totp_secret=b"", recovery_codes=""))
         )
 
     async def replace_recovery_codes(request: web.Request, _form: Form) -> web.StreamResponse:
@@ -190,13 +192,13 @@ async def _render_account(admin: AdminAuth, request: web.Request, errors: FormEr
                 "created_at_ms": session.created_at_ms,
                 "is_current": session == current.session,
             }
-            for session in tx.sessions.list_all()
+            for session in tx.table(SessionTable).list_all()
             if session.user_id == user.user_id and not admin_sessions.is_expired(session, now_ms)
         ]
         return {
             "sessions": sessions,
             "needs_second_factor": current.needs_second_factor,
-            "passkeys": tx.users.list_passkeys(user.user_id),
+            "passkeys": tx.table(UserTable).list_passkeys(user.user_id),
             "user_handle": passkeys.get_user_handle(context, user.user_id).hex(),
             "recovery_code_count": len(user.recovery_codes.split()),
             "errors": errors,

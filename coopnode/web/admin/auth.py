@@ -37,6 +37,8 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
 from coopnode.web.rendering.headers import mark_no_store
 from coopnode.web.request_bodies import MAX_BODY_BYTES, read_posted_form
+from coopnode.storage.tables.sessions import SessionTable
+from coopnode.storage.tables.users import UserTable
 
 Form = Mapping[str, str]
 PageHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]
@@ -264,7 +266,7 @@ class AdminAuth:
         old_token, user_agent = self.get_session_token(request), request.headers.get(hdrs.USER_AGENT, "")
 
         def start(tx: Transaction) -> str:
-            stored = tx.users.get(user.user_id)
+            stored = tx.table(UserTable).get(user.user_id)
             if stored is None or stored.is_disabled or stored.password_hash != user.password_hash:  # changed meanwhile
                 raise admin_sessions.session_expired_error()
             admin_sessions.end_session(tx, old_token)
@@ -297,7 +299,7 @@ class AdminAuth:
         token, now_ms = self.get_session_token(request), self.node.context.env.now_ms()
         current = await self.node.read(admin_sessions.find_session, token, now_ms) if token else None
         if current is not None and now_ms - current.session.last_seen_ms > admin_sessions.LAST_SEEN_INTERVAL_MS:
-            await self.node.write(lambda tx: tx.sessions.touch(current.session.token_hash, now_ms))
+            await self.node.write(lambda tx: tx.table(SessionTable).touch(current.session.token_hash, now_ms))
         return current
 
     # Fresh authentication
@@ -311,7 +313,7 @@ class AdminAuth:
             return {
                 "next_path": next_path,
                 "saved_form": saved_form,
-                "passkeys": tx.users.list_passkeys(self.get_user(request).user_id),
+                "passkeys": tx.table(UserTable).list_passkeys(self.get_user(request).user_id),
                 "errors": FormErrors.of(error),
                 **self.build_credential_context(self.get_session_token(request)),
             }

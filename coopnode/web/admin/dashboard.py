@@ -49,6 +49,7 @@ from coopnode.web.monitoring import peer_status
 from coopnode.web.monitoring.readiness import READINESS_KEY
 from coopnode.web.rendering import panels
 from coopnode.web.rendering.flash import flash
+from coopnode.storage.tables.orders import OrderTable
 
 MAX_DASHBOARD_ITEMS = 5
 """Pending items shown on the dashboard. The rest are on their own pages."""
@@ -145,7 +146,7 @@ def list_tasks(tx: Transaction, context: NodeContext) -> list[MemberTask]:
 
 def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTask]:
     roster, member_id = context.require_roster(), context.member_id
-    count = tx.orders.count(OrderFilter("buyer", needs_action=True))
+    count = tx.table(OrderTable).count(OrderFilter("buyer", needs_action=True))
     path = "/admin/orders?side=buyer&status=needs_action"
     yield MemberTask(_("Purchases that need your attention"), count, path, "purchasing:read")
     count = sum(is_test_method(tx, context, method) for method in load_payment_methods(tx))

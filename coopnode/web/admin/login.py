@@ -34,6 +34,7 @@ from coopnode.web.middleware.login_throttle import LoginThrottle
 from coopnode.web.middleware.rate_limit import get_client_address, get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.headers import mark_no_store
+from coopnode.storage.tables.users import UserTable
 
 ADMIN_HOME = "/admin"
 DEVICE_COOKIE_MAX_AGE_S = 365 * 86_400
@@ -136,9 +137,9 @@ def create_routes(admin: auth.AdminAuth) -> Iterator[web.RouteDef]:
 
 def _needs_credentials(tx: Transaction, user_id: int) -> bool:
     """Return whether a user depends on links, unless they are the first owner, who can create links themselves."""
-    first, *others = tx.users.list_all()
+    first, *others = tx.table(UserTable).list_all()
     user = next((user for user in others if user.user_id == user_id), first)
-    return user is not first and not user.password_hash and not tx.users.list_passkeys(user_id)
+    return user is not first and not user.password_hash and not tx.table(UserTable).list_passkeys(user_id)
 
 
 def _get_safe_next_path(path: str) -> str:
@@ -222,13 +223,13 @@ class Authenticator:
     async def _check_passkey(self, request: web.Request, response: str, purpose: str) -> Authentication:
         node, origin = self._node, request.headers.get("Origin", "")
         passkey = await node.read(
-            lambda tx: passkeys.verify_assertion(tx.users, node.context, response, purpose=purpose, origin=origin)
+            lambda tx: passkeys.verify_assertion(tx.table(UserTable), node.context, response, purpose=purpose, origin=origin)
         )
 
         def accept(tx: Transaction) -> UserRow | None:
             assert passkey is not None
             _require_confirmed(tx, get_passkey_key(passkey))
-            return tx.users.get(passkey.user_id) if passkeys.record_use(tx.users, passkey) else None
+            return tx.table(UserTable).get(passkey.user_id) if passkeys.record_use(tx.table(UserTable), passkey) else None
 
         user = None if passkey is None else await node.write(accept)
         if user is None or user.is_disabled:
@@ -262,7 +263,7 @@ class Authenticator:
             return ""
 
         def consume(tx: Transaction) -> str:
-            current = tx.users.get(user.user_id)
+            current = tx.table(UserTable).get(user.user_id)
             if current is None or current.password_hash != user.password_hash:  # changed while it was being checked
                 return ""
             if not current.totp_secret or totp.consume_code(tx, context, current, code):

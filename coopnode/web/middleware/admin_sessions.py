@@ -26,6 +26,8 @@ from coopnode.protocol.durations import DAY_MS, MINUTE_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.sessions import SessionRow
 from coopnode.storage.tables.users import UserRow
+from coopnode.storage.tables.sessions import SessionTable
+from coopnode.storage.tables.users import UserTable
 
 LOGIN_LINK_TTL_MS = 10 * MINUTE_MS
 """Validity of a link from `coopnode login`."""
@@ -103,18 +105,18 @@ def create_login_token(
     if user.is_disabled:
         raise NodeError("The user '{name}' is disabled. Enable them first.", name=user.username)
     token = env.random_bytes(TOKEN_BYTES).hex()
-    tx.sessions.add_login_link(_hash_token(token), user.user_id, env.now_ms() + ttl_ms)
+    tx.table(SessionTable).add_login_link(_hash_token(token), user.user_id, env.now_ms() + ttl_ms)
     return token
 
 
 def find_login_user(tx: Transaction, token: str, now_ms: int) -> UserRow | None:
     """Return the user of a valid login token without consuming it, or None."""
-    return _get_enabled_user(tx, tx.sessions.find_login_link(_hash_token(token), now_ms))
+    return _get_enabled_user(tx, tx.table(SessionTable).find_login_link(_hash_token(token), now_ms))
 
 
 def consume_login_token(tx: Transaction, token: str, now_ms: int) -> UserRow | None:
     """Consume a login token and return its user, or None if it is invalid."""
-    return _get_enabled_user(tx, tx.sessions.consume_login_link(_hash_token(token), now_ms))
+    return _get_enabled_user(tx, tx.table(SessionTable).consume_login_link(_hash_token(token), now_ms))
 
 
 # Sessions
@@ -125,17 +127,17 @@ def create_session(
 ) -> str:
     """Create a session for an authenticated user, by default the owner, and return its token, which is always new."""
     user, now_ms = user or users.ensure_owner(tx), env.now_ms()
-    tx.sessions.delete_expired(now_ms - SESSION_MAX_AGE_MS, now_ms - SESSION_IDLE_TIMEOUT_MS, now_ms)
+    tx.table(SessionTable).delete_expired(now_ms - SESSION_MAX_AGE_MS, now_ms - SESSION_IDLE_TIMEOUT_MS, now_ms)
     token = env.random_bytes(SESSION_ID_BYTES + TOKEN_BYTES).hex()
     fresh_until_ms = now_ms + FRESH_MS if is_fresh else 0
-    tx.sessions.add(SessionRow(_hash_token(token), user.user_id, now_ms, now_ms, fresh_until_ms, user_agent[:200]))
-    tx.users.record_login(user.user_id, now_ms)
+    tx.table(SessionTable).add(SessionRow(_hash_token(token), user.user_id, now_ms, now_ms, fresh_until_ms, user_agent[:200]))
+    tx.table(UserTable).record_login(user.user_id, now_ms)
     return token
 
 
 def find_session(tx: Transaction, token: str, now_ms: int) -> UserSession | None:
     """Return the unexpired session for a token, or None. The user is read each time, so changes apply at once."""
-    session = tx.sessions.get(_hash_token(token)) if token else None
+    session = tx.table(SessionTable).get(_hash_token(token)) if token else None
     if session is None or is_expired(session, now_ms):
         return None
     user = _get_enabled_user(tx, session.user_id)
@@ -167,20 +169,20 @@ def is_expired(session: SessionRow, now_ms: int) -> bool:
 def refresh_session(tx: Transaction, env: Environment, token: str) -> str:
     """Mark a session as freshly authenticated and return the token that replaces *token*."""
     session = require_session(tx, token, env.now_ms()).session
-    tx.sessions.delete(session.token_hash)
+    tx.table(SessionTable).delete(session.token_hash)
     return reissue_session(tx, env, token, replace(session, fresh_until_ms=env.now_ms() + FRESH_MS))
 
 
 def end_other_sessions(tx: Transaction, env: Environment, token: str) -> str:
     """End the user's other sessions and login links, and return the token that replaces *token*."""
     session = require_session(tx, token, env.now_ms()).session
-    tx.sessions.delete_for_user(session.user_id)
+    tx.table(SessionTable).delete_for_user(session.user_id)
     return reissue_session(tx, env, token, session)
 
 
 def end_session(tx: Transaction, token: str) -> None:
     """End the session with this token."""
-    tx.sessions.delete(_hash_token(token))
+    tx.table(SessionTable).delete(_hash_token(token))
 
 
 def get_session_id(session_token: str) -> str:
@@ -201,12 +203,12 @@ def is_valid_csrf_token(session_token: str, candidate: str) -> bool:
 def reissue_session(tx: Transaction, env: Environment, token: str, session: SessionRow) -> str:
     """Store a session that has been deleted, and return the token that replaces *token*."""
     new_token = get_session_id(token) + env.random_bytes(TOKEN_BYTES).hex()
-    tx.sessions.add(replace(session, token_hash=_hash_token(new_token)))
+    tx.table(SessionTable).add(replace(session, token_hash=_hash_token(new_token)))
     return new_token
 
 
 def _get_enabled_user(tx: Transaction, user_id: int | None) -> UserRow | None:
-    user = None if user_id is None else tx.users.get(user_id)
+    user = None if user_id is None else tx.table(UserTable).get(user_id)
     return None if user is None or user.is_disabled else user
 
 

@@ -22,6 +22,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.web.monitoring.readiness import ReadinessChecker
 from coopnode.web.monitoring.request_metrics import RequestMetrics
+from coopnode.storage.tables.orders import OrderTable
 
 
 class MetricsCollector:
@@ -100,7 +101,7 @@ def _read_database_metrics(tx: Transaction, context: NodeContext) -> metric_defi
         unpublished_records=tx.pending_edits.count(),
         outbox_messages=message_count,
         oldest_message_age_s=max(0, context.env.now_ms() - since_ms) / 1000 if message_count else 0,
-        orders_awaiting_action=tx.orders.count(OrderFilter("seller", needs_action=True)),
+        orders_awaiting_action=tx.table(OrderTable).count(OrderFilter("seller", needs_action=True)),
     )
 
 

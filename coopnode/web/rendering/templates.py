@@ -49,6 +49,7 @@ from coopnode.web.rendering.frames import get_referral
 from coopnode.web.rendering.headers import CACHEABLE_KEY, mark_no_store, mark_private
 from coopnode.web.rendering.panels import PanelPage, render_panels
 from coopnode.web.shop import json_ld
+from coopnode.storage.tables.orders import OrderTable
 
 SESSION_TOKEN_KEY = web.RequestKey("session_token", str)
 """Request key for a session token that has replaced the one in the cookie."""
@@ -283,7 +284,7 @@ async def render_page(
             "list_security_changes": lambda: audit.list_recent_changes(
                 tx, node.context.env.now_ms(), MAX_DASHBOARD_CHANGES
             ),
-            "orders_waiting": tx.orders.count(OrderFilter(OrderSide.SELLER, needs_action=True))
+            "orders_waiting": tx.table(OrderTable).count(OrderFilter(OrderSide.SELLER, needs_action=True))
             if can(Permission.ORDERS_READ)
             else 0,
             "form_token": admin_sessions.get_csrf_token(visitor.session_token) if is_logged_in else "",

@@ -36,6 +36,7 @@ from coopnode.storage import Transaction
 from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.services.guest_quota import GuestQuota
+from coopnode.storage.tables.orders import OrderTable
 
 SELLER_WAIT_MS, POLL_INTERVAL_S = 4_000, 0.1
 """How long checkout waits for sellers to respond. Most do within a second."""
@@ -137,7 +138,7 @@ class CheckoutService:
                 verified_email=verified_email,
             )
 
-        if await node.read(lambda tx: tx.orders.list_by_cart(checkout.hash_access_token(access_token))):
+        if await node.read(lambda tx: tx.table(OrderTable).list_by_cart(checkout.hash_access_token(access_token))):
             return
         if seat != buyer_automation.GUEST_SEAT:
             await self._run_checkout(access_token, place, nullcontext())

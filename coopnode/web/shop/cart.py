@@ -37,6 +37,7 @@ from coopnode.web.services.checkout import wait_for_payment_links
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import LocationLookup, has_geographic_data, look_up_location
 from coopnode.web.shop.catalog import find_alternatives
+from coopnode.storage.tables.large_carts import LargeCartTable
 
 CHECKOUT_PATH = f"{templates.CART_PATH}/checkout"
 
@@ -183,7 +184,7 @@ async def save_cart(
         is_guest = await templates.find_customer_id(node, request) is None
         cookie = await node.write(large_carts.save_large_cart, node.context, cart, token, is_guest=is_guest)
     elif token:
-        await node.write(lambda tx: tx.large_carts.delete(token))
+        await node.write(lambda tx: tx.table(LargeCartTable).delete(token))
     response.set_cookie(
         templates.get_cart_cookie_name(node.context.member_id),
         cookie,

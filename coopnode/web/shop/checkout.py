@@ -57,6 +57,7 @@ from coopnode.web.shop.account.saved_pages import get_checkout_defaults
 from coopnode.web.shop.account.session import BuyerAuth
 from coopnode.web.shop.cart import CHECKOUT_PATH, load_cart, parse_shipping_methods, prepare_payment, save_cart
 from coopnode.web.shop.checkout_form import CheckoutReview, ContractPartner
+from coopnode.storage.tables.orders import OrderTable
 
 _ACCESS_TOKEN = re.compile("[A-Za-z0-9_-]{28}")
 
@@ -144,7 +145,7 @@ class _CheckoutPage:
         def load_review(tx: Transaction) -> CheckoutReview | None:
             # In the same snapshot, or the second click of a double click would find the first one's goods sold out.
             cart_id = cart_checkout.hash_access_token(form["access_token"])
-            if tx.orders.list_by_cart(cart_id) or guest_hooks.find_business_checkout.run_until_result(tx, cart_id):
+            if tx.table(OrderTable).list_by_cart(cart_id) or guest_hooks.find_business_checkout.run_until_result(tx, cart_id):
                 return None
             customer_id = templates.load_customer_id(tx, node, templates.get_visitor(request, node))
             return self._build_review(tx, open_catalog(tx, node.context, node.catalog_cache, customer_id), state)

@@ -23,6 +23,8 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.headers import mark_no_store
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services.container import WebServices
+from coopnode.storage.tables.listing_reports import ListingReportTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
@@ -59,7 +61,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
 def _confirm(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> str:
     path = _get_private_path(tx, context, subscription)
-    if tx.email_subscriptions.get_consent(subscription.subscription_id) is EmailConsent.PENDING:
+    if tx.table(EmailSubscriptionTable).get_consent(subscription.subscription_id) is EmailConsent.PENDING:
         order_notifications.queue_missed_confirmations(tx, context, subscription.subscription_id)
     email_consent.confirm_subscription(tx, subscription)
     order_notifications.review_confirmed_checkout(tx, subscription.subscription_id)
@@ -69,11 +71,11 @@ def _confirm(tx: Transaction, context: NodeContext, subscription: EmailSubscript
 def _get_private_path(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> str:
     """Return the path of the order, room or report that a subscription is about. Raises NotFoundError."""
     subscription_id = subscription.subscription_id
-    if tx.email_subscriptions.has_address(*subscription):  # The shop may have corrected a mistyped one.
+    if tx.table(EmailSubscriptionTable).has_address(*subscription):  # The shop may have corrected a mistyped one.
         if token := order_notifications.get_access_token(tx, context, subscription_id):
             return f"/order/{token}"
         if path := next(filter(None, find_subscription_page.run_with_disabled(tx, context, subscription_id)), None):
             return path
-        if tx.listing_reports.get(subscription_id) is not None:
+        if tx.table(ListingReportTable).get(subscription_id) is not None:
             return f"/report/{reports.make_token(context, subscription_id)}"
     raise NotFoundError("This link is invalid or has expired.")

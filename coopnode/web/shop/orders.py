@@ -46,6 +46,8 @@ from coopnode.web.shop import invoices
 from coopnode.web.shop.account.session import SIGN_IN_PATH, BuyerAuth
 from coopnode.web.shop.cart import prepare_payment
 from coopnode.web.shop.catalog import find_alternatives
+from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 BUYER_EVENT_KINDS = frozenset(
     (
@@ -97,9 +99,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "is_guest": checkout.list_checkout_orders(tx, access_token)[0].side == GUEST_SIDE and purchase is None,
                 "purchase": purchase,
                 "remaining": int(left_in_cart) if re.fullmatch("[0-9]{1,3}", left_in_cart) else None,
-                "is_in_account": tx.buyer_accounts.has_checkout(checkout_id),
+                "is_in_account": tx.table(BuyerAccountTable).has_checkout(checkout_id),
                 "retention_days": node.context.config.guest_retention_days,
-                "is_email_unconfirmed": tx.email_subscriptions.get_consent(checkout_id) is EmailConsent.PENDING,
+                "is_email_unconfirmed": tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.PENDING,
                 "errors": FormErrors.of(error_message),
             }
 

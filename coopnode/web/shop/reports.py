@@ -23,6 +23,7 @@ from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.guest_quota import GuestQuota
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 PATH = "/report"
 REPORTS_PER_HOUR = Quota(total=200, per_client=10)
@@ -76,7 +77,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             row = reports.require_report(tx, node.context, request.match_info["token"])
             return {
                 "report": reports.serialize_report(node.open_catalog(tx), row),
-                "email_consent": tx.email_subscriptions.get_consent(row.report_id).name,
+                "email_consent": tx.table(EmailSubscriptionTable).get_consent(row.report_id).name,
                 "page_path": request.path,
             }
 

@@ -38,6 +38,7 @@ from coopnode.storage import Transaction
 from tests.support.members import FakeClock, InMemoryCoop
 from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
+from coopnode.storage.tables.orders import OrderTable
 
 SHOP_NAMES = ("anna", "bert", "cora", "dora")
 INITIAL_STOCK = {"last": 2, "some": 12}
@@ -277,7 +278,7 @@ class SimulatedMarket:
 
         def crash_in_transaction(tx: Transaction) -> None:
             box = MessageBox(tx, context)
-            for deferred in tx.orders.list_deferred():
+            for deferred in tx.table(OrderTable).list_deferred():
                 order_handlers.handle_order_thread(box, deferred.thread_id)
             if before_commit:
                 raise KeyboardInterrupt
@@ -385,7 +386,7 @@ class SimulatedMarket:
         """Return whether a shop is, or may be, waiting for messages that it lost."""
         context = self.net[name].context
         return context.database.read(
-            lambda tx: not MessageBox(tx, context).can_auto_reply or bool(tx.orders.list_deferred())
+            lambda tx: not MessageBox(tx, context).can_auto_reply or bool(tx.table(OrderTable).list_deferred())
         )
 
     def is_awaiting_resend(self, name: str) -> bool:

@@ -46,6 +46,7 @@ from tests.support.members import seeded_random_bytes
 from tests.support.network import LiveCluster, LiveNode, run_canary, run_cluster, wait_until
 from tests.support.stripe_server import API_KEY, running_stripe
 from tests.unit.cli.runner import NodeCli
+from coopnode.storage.tables.users import UserTable
 
 pytestmark = pytest.mark.on_file
 
@@ -399,7 +400,7 @@ async def test_request_that_a_recovery_overtakes_returns_no_secret(
 
     monkeypatch.setattr(node, "transact", transact_after_recovery)
     answer = await scene.submit(thief, page, "/admin/users", ("username", "mallory"), ("role", "owner"))
-    assert await node.read(lambda tx: tx.users.find("mallory"))
+    assert await node.read(lambda tx: tx.table(UserTable).find("mallory"))
     assert "Your session has expired" in answer
     assert not re.search("/login/[0-9a-f]{64}", answer)
 

@@ -39,6 +39,7 @@ from tests.unit.web.admin.test_users import coop, log_in, node, owner
 from tests.unit.web.buyer_browser import BuyerBrowser, find_path
 from tests.unit.web.harness import HttpResponse, RunningNode, running_node
 from tests.unit.web.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 __all__ = ["coop", "harness", "node", "owner", "smtp"]
 
@@ -262,7 +263,7 @@ async def test_old_disk_blocks_no_address(shop: RunningNode, smtp: FakeSmtpServe
     await shop.node.execute(RotateKey())
     await follow_unsubscribe_link(shop, old_disk, "gil@example.org")
     key = email_quotas.hash_address(old_disk, "gil@example.org")
-    assert not await shop.node.read(lambda tx: tx.email_subscriptions.is_blocked(key, 0))
+    assert not await shop.node.read(lambda tx: tx.table(EmailSubscriptionTable).is_blocked(key, 0))
 
 
 async def test_confirmation_link_works_only_for_the_address_that_the_order_has(

@@ -7,6 +7,9 @@ that run both with and without their defense need no mutant.
 from __future__ import annotations
 
 from dataclasses import dataclass
+from coopnode.storage.tables.sessions import SessionTable
+from coopnode.storage.tables.api_tokens import ApiTokenTable
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +55,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "faults/quiet/test_former_employee.py::test_thief_can_neither_confirm_in_advance_nor_redirect_the_database",
         ),
         (
-            "    tx.sessions.delete_all()\n",
+            "    tx.table(SessionTable).delete_all()\n",
             "",
             "faults/quiet/test_former_employee.py::test_hosted_owner_recovers_in_the_browser_and_the_thief_stays_out",
         ),
@@ -1370,7 +1373,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/accounts/buyers/sign_in.py",
         (
-            "    tx.buyer_users.revoke_links(link.email)",
+            "    tx.table(BuyerUserTable).revoke_links(link.email)",
             "    pass",
             "unit/web/shop/test_account.py::test_link_works_once_and_only_by_a_click",
         ),
@@ -1486,7 +1489,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/web/middleware/admin_sessions.py",
         (
-            "    tx.sessions.delete_for_user(session.user_id)\n",
+            "    tx.table(SessionTable).delete_for_user(session.user_id)\n",
             "",
             "unit/web/admin/test_users.py::test_changed_password_ends_other_sessions",
         ),
@@ -1517,7 +1520,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         "coopnode/modules/admin_api/api.py",
         (
             "    token = tokens.authorize(tx, request.secret, request.endpoint.scopes, context.env.now_ms())",
-            "    token = tx.api_tokens.list_all()[0]",
+            "    token = tx.table(ApiTokenTable).list_all()[0]",
             "unit/modules/admin_api/test_api_access.py::test_token_revoked_in_mid_request_changes_nothing",
         ),
         (
@@ -1805,8 +1808,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/web/middleware/admin_sessions.py",
         (
-            "    session = tx.sessions.get(_hash_token(token)) if token else None",
-            '    session = tx.sessions.get(_hash_token(token)) or SessionRow(b"", 1, now_ms, now_ms, 0, "")',
+            "    session = tx.table(SessionTable).get(_hash_token(token)) if token else None",
+            '    session = tx.table(SessionTable).get(_hash_token(token)) or SessionRow(b"", 1, now_ms, now_ms, 0, "")',
             "unit/web/admin/test_admin_pages.py::test_session_fixation_is_prevented",
         ),
         (

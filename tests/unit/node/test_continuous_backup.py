@@ -63,6 +63,7 @@ from tests.system.network import find_free_port
 from tests.system.trade import BILLING
 from tests.unit.cli.runner import NodeCli
 from tests.unit.sales.order_environment import FLOUR, INVOICE_SETTINGS
+from coopnode.storage.tables.orders import OrderTable
 
 pytestmark = pytest.mark.on_file
 
@@ -126,7 +127,7 @@ class BackedUpShop:
 
     def list_restored_orders(self) -> set[str]:
         with open_read_only(self.target.database) as tx:
-            return {row.thread_id.hex() for row in tx.orders.search(OrderFilter("seller"))}
+            return {row.thread_id.hex() for row in tx.table(OrderTable).search(OrderFilter("seller"))}
 
     def get_report(self) -> BackupReport:
         return self.anna.context.database.read(build_backup_report, self.anna.data_dir, self.anna.context.env.now_ms())

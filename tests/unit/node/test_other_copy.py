@@ -35,6 +35,7 @@ from tests.support.backups import get_sheet, write_file, write_old_file
 from tests.support.members import seeded_random_bytes, sign_head
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import CUSTOMER, FLOUR, OrderEnvironment, create_environment
+from coopnode.storage.tables.orders import OrderTable
 
 pytestmark = pytest.mark.on_file
 
@@ -265,7 +266,7 @@ def test_orders_invoices_and_links_are_added_once(market: OrderEnvironment, has_
     after = market.view_order("anna", lost)
     assert (after["history"], after["invoices"]) == (before["history"], before["invoices"])
     cart_id = checkout.hash_access_token("the guest's token")
-    rows = market.net["anna"].context.database.read(lambda tx: tx.orders.list_by_cart(cart_id))
+    rows = market.net["anna"].context.database.read(lambda tx: tx.table(OrderTable).list_by_cart(cart_id))
     assert {row.thread_id.hex() for row in rows} == {lost}
     assert (get_stock(market)["flour"], list_alerts(market)) == (43, {"conflicting_orders"})
     act(market, lost, "cancel")

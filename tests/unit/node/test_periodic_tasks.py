@@ -12,6 +12,7 @@ from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.treasury.test_reports import buy_flour, publish_all_accounts
 from tests.unit.treasury.test_reports import transport as transport
+from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
 
 
 class StopLoopError(Exception):
@@ -47,7 +48,7 @@ async def test_totals_are_stored_in_background(transport: FakeTransport, monkeyp
     membership = host.context.require_membership()
 
     def count_stored(tx: Any) -> tuple[int, int]:
-        return len(tx.treasury_totals.get_roots()), len(
+        return len(tx.table(TreasuryTotalsTable).get_roots()), len(
             LedgerSnapshot(tx, membership).reconcile(AccountingPeriod(0, 999_912)).totals
         )
 

@@ -25,7 +25,7 @@ from coopnode.common.i18n import Message
 from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Database, RejectedValueError, StorageError, Transaction, open_database
 from coopnode.storage.import_draft import ImportDraft
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 from coopnode.storage.tables import inventory, orders
 from coopnode.storage.tables.messages import MAX_INT64
 from coopnode.storage.tables.pending_edits import EditBlock
@@ -72,7 +72,7 @@ SORT_ORDERS = {"orders.search": orders.SORT_ORDERS, "inventory.search": inventor
 def list_tables(tx: Transaction) -> dict[str, object]:
     """Return the base's table accessors by attribute name, and those of the modules by class name."""
     tables = {name: table for name, table in vars(tx).items() if type(table).__name__.endswith("Table")}
-    return tables | {kind.__name__: tx.table(kind) for kind in sorted(ModuleTable.__subclasses__(), key=str)}
+    return tables | {kind.__name__: tx.table(kind) for kind in sorted(FeatureTable.__subclasses__(), key=str)}
 
 
 def list_table_methods(tx: Transaction) -> dict[str, Callable[..., Any]]:

@@ -30,6 +30,7 @@ from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_poll, open_poll, sync_all
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
+from coopnode.storage.tables.own_trades import TreasurySaleTable
 
 FLOUR = {"title": "Flour 1 kg", "price_minor": 1_070, "currency": "EUR", "tax_bp": 700}
 PRICE_LIMIT = {"max_total_minor": 100_000, "currency": "EUR"}
@@ -166,7 +167,7 @@ def test_fee_is_owed_even_if_the_quote_omits_it(transport: FakeTransport, monkey
 
 def test_unreported_sale_is_detected(transport: FakeTransport) -> None:
     thread_id = bytes.fromhex(buy_flour(transport, "cara", 1))
-    transport.net["anna"].context.write(lambda tx: tx.treasury_sales.set_order_sales(thread_id, [], b""))
+    transport.net["anna"].context.write(lambda tx: tx.table(TreasurySaleTable).set_order_sales(thread_id, [], b""))
     publish_all_accounts(transport)
     report = transport.net.run_operation("cara", rpc(GetTreasuryReport))
     assert [(item["seller_name"], item["sold"]) for item in report["discrepancies"]] == [("anna", None)]

@@ -31,6 +31,7 @@ from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.buyer_browser import BuyerBrowser, find_path
 from tests.unit.web.harness import RunningNode, running_node, wait_until
 from tests.unit.web.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
+from coopnode.storage.tables.notifications import NotificationTable
 
 __all__ = ["smtp"]
 
@@ -71,7 +72,7 @@ async def test_bad_email_delays_no_other(shop: RunningNode, smtp: FakeSmtpServer
     assert await check_out(shop, odd) == 400
     await queue(shop, odd)
     await shop.node.write(
-        lambda tx: tx.notifications.add(b"", "email_limit", "?", now_ms, frozenset({DeliveryChannel.EMAIL}))
+        lambda tx: tx.table(NotificationTable).add(b"", "email_limit", "?", now_ms, frozenset({DeliveryChannel.EMAIL}))
     )
     await queue(shop, "a@example.org")
     await check_out(shop, "Gil@Mühle.example")

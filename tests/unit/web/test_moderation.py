@@ -44,6 +44,7 @@ from tests.unit.web.guest_browser import GuestBrowser
 from tests.unit.web.harness import HttpResponse, RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
 from tests.unit.web.test_members_only import find_secrets, serve_unlimited
+from coopnode.storage.tables.listing_reports import ListingReportTable
 
 LISTING_MARKER, MEMBER_MARKER = "qqbanned", "zzbarred"
 GTIN, IMAGE_URL = "4006381333931", "https://bert.example/knife.jpg"
@@ -377,7 +378,7 @@ async def test_report_reaches_the_operator_and_the_decision_reaches_the_reporter
         assert (await node.perform(rpc(EraseGuestData), email="Never@example.org"))["reports"] == 1
         assert (await node.request("POST", f"{path}/erase")).status == 200
         assert (await node.get(path)).status == 404
-        assert "example.org" not in await node.node.read(lambda tx: repr(tx.listing_reports.list_page(9, 0)))
+        assert "example.org" not in await node.node.read(lambda tx: repr(tx.table(ListingReportTable).list_page(9, 0)))
 
 
 async def test_reports_are_validated_limited_and_expire(market: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from coopnode.common.i18n import Message
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 from coopnode.storage.tables.jobs import JobRow, decode_error, encode_error
 
 WRITEBACK_JOB = "stock_writeback"
@@ -47,7 +47,7 @@ class FeedSaleRow:
     """The last error, or a note for the operator."""
 
 
-class FeedSaleTable(ModuleTable):
+class FeedSaleTable(FeatureTable):
     """Access to the `feed_sales` table."""
 
     def add(self, reference: str, sku: str, location: str, quantity_change: int, now_ms: int) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 
 
 class ReorderRuleRow(Struct, frozen=True):
@@ -17,7 +17,7 @@ class ReorderRuleRow(Struct, frozen=True):
     """What to buy, as a shopping list line."""
 
 
-class ReorderRuleTable(ModuleTable):
+class ReorderRuleTable(FeatureTable):
     """Access to the `reorder_rules` table, which has one rule per SKU."""
 
     def save(self, rule: ReorderRuleRow) -> None:

@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.protocol.orders.price_lists import MAX_LINES_PER_SKU, MAX_PRICE_LINES
-from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.feature_table import FeatureTable
 
 _LINE_COLUMNS = ", ".join(PriceLine._fields)
 
@@ -38,7 +38,7 @@ class PriceListMessageRow(NamedTuple):
     part: int
 
 
-class PriceListTable(ModuleTable):
+class PriceListTable(FeatureTable):
     """Access to `price_lists` and the `price_list_*` tables."""
 
     def get(self, seller: bytes, name: str) -> PriceListRow | None:

@@ -20,6 +20,7 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.services.container import WebServices
 from coopnode.web.shop.account import saved_pages, settings_pages, sign_in_pages
 from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
+from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
 
 PAGE_SIZE, MAX_PAGE = 10, 10_000
 
@@ -56,7 +57,7 @@ def _create_order_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             if session is not None:
                 account_id, rows = session.user.account_id, slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE)
                 tokens = order_history.list_access_tokens(tx, node.context, account_id, rows)
-                total = len(tx.buyer_accounts.list_checkouts(account_id))
+                total = len(tx.table(BuyerAccountTable).list_checkouts(account_id))
             return {
                 "account_checkouts": build_checkouts(tx, catalog, tokens),
                 "browser_checkouts": build_checkouts(tx, catalog, auth.load_browser_checkouts(request)),

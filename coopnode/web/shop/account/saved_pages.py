@@ -21,6 +21,7 @@ from coopnode.web.api.catalog import parse_int_param
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import ACCOUNT_SAVED
 from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
+from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
 
 ADDRESSES_PATH = f"{ACCOUNT_PATH}/addresses"
 _MAX_ID = 10**9
@@ -86,7 +87,7 @@ def create_address_routes(
         """Delete the address with the URL's `id`."""
         address_id = _get_id(request)
         await auth.node.write(
-            lambda tx: tx.buyer_accounts.delete_address(open_book(tx, session).account_id, address_id)
+            lambda tx: tx.table(BuyerAccountTable).delete_address(open_book(tx, session).account_id, address_id)
         )
         return see_other(path)
 

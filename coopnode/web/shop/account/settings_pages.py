@@ -25,6 +25,7 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import ACCOUNT_SAVED, flash
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 PATH = f"{ACCOUNT_PATH}/settings"
 MAX_NAME_CHARS, MAX_PHONE_CHARS, MAX_PASSKEYS = 100, 40, 10
@@ -42,7 +43,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             return {
-                "passkeys": tx.buyer_users.list_passkeys(session.user.user_id),
+                "passkeys": tx.table(BuyerUserTable).list_passkeys(session.user.user_id),
                 "challenge": passkeys.create_challenge(node.context, _get_purpose(session)).hex(),
                 "user_handle": passkeys.get_user_handle(node.context, session.user.user_id).hex(),
                 "is_fresh": session.is_fresh,
@@ -56,8 +57,8 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         name, phone = (sanitize_text(form.get(field, "").strip()) for field in ("name", "phone"))
 
         def save(tx: Transaction) -> None:
-            if user := tx.buyer_users.get(session.user.user_id):
-                tx.buyer_users.save(replace(user, name=name[:MAX_NAME_CHARS], phone=phone[:MAX_PHONE_CHARS]))
+            if user := tx.table(BuyerUserTable).get(session.user.user_id):
+                tx.table(BuyerUserTable).save(replace(user, name=name[:MAX_NAME_CHARS], phone=phone[:MAX_PHONE_CHARS]))
 
         await node.write(save)
         return see_other(PATH, done=ACCOUNT_SAVED)
@@ -66,11 +67,11 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         """Add the passkey that the browser has created."""
 
         def save(tx: Transaction) -> None:
-            if tx.buyer_users.get_passkey(passkey.credential_id) is not None:
+            if tx.table(BuyerUserTable).get_passkey(passkey.credential_id) is not None:
                 raise InvalidInputError("This passkey has already been added.")
-            if len(tx.buyer_users.list_passkeys(passkey.user_id)) >= MAX_PASSKEYS:
+            if len(tx.table(BuyerUserTable).list_passkeys(passkey.user_id)) >= MAX_PASSKEYS:
                 raise InvalidInputError("You can add up to {limit} passkeys. Remove one first.", limit=MAX_PASSKEYS)
-            tx.buyer_users.save_passkey(passkey)
+            tx.table(BuyerUserTable).save_passkey(passkey)
 
         try:
             passkey = await asyncio.to_thread(
@@ -91,9 +92,9 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         """Remove one of the buyer's passkeys."""
 
         def remove(tx: Transaction) -> None:
-            for passkey in tx.buyer_users.list_passkeys(session.user.user_id):
+            for passkey in tx.table(BuyerUserTable).list_passkeys(session.user.user_id):
                 if passkey.credential_id.hex() == form.get("id"):
-                    tx.buyer_users.delete_passkey(passkey.user_id, passkey.credential_id)
+                    tx.table(BuyerUserTable).delete_passkey(passkey.user_id, passkey.credential_id)
 
         await node.write(remove)
         return see_other(PATH, done=ACCOUNT_SAVED)

@@ -18,6 +18,7 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import flash
 from coopnode.web.services.guest_quota import GuestQuota
 from coopnode.web.shop.account.session import ACCOUNT_PATH, SIGN_IN_PATH, SIGN_IN_PURPOSE, BuyerAuth
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 _NO_LINKS = Message("This site cannot send sign-in links. You can still order as a guest.")
 _SIGNED_OUT = flash("signed_out", "You have signed out.", for_buyers=True)
@@ -55,7 +56,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         origin = request.headers.get("Origin", "")
         passkey = await node.read(
             lambda tx: passkeys.verify_assertion(
-                tx.buyer_users, node.context, form["passkey"], purpose=SIGN_IN_PURPOSE, origin=origin
+                tx.table(BuyerUserTable), node.context, form["passkey"], purpose=SIGN_IN_PURPOSE, origin=origin
             )
         )
         rejection = NodeError(
@@ -65,8 +66,8 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             raise rejection
 
         def authenticate(tx: Transaction) -> tuple[BuyerUserRow, str]:
-            user = tx.buyer_users.get(passkey.user_id)
-            if user is None or not passkeys.record_use(tx.buyer_users, passkey):
+            user = tx.table(BuyerUserTable).get(passkey.user_id)
+            if user is None or not passkeys.record_use(tx.table(BuyerUserTable), passkey):
                 raise rejection
             return user, form.get("next", "")
 
@@ -111,7 +112,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     async def sign_out(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """End this session, or with `everywhere` all of the buyer's sessions."""
         if "everywhere" in form:
-            await node.write(lambda tx: tx.buyer_users.delete_user_sessions(session.user.user_id))
+            await node.write(lambda tx: tx.table(BuyerUserTable).delete_user_sessions(session.user.user_id))
         else:
             await node.write(sign_in.end_session, session.token)
         response = see_other(ACCOUNT_PATH, done=_SIGNED_OUT)

@@ -17,6 +17,7 @@ from tests.support.photos import get_phone_photo
 from tests.unit.integrations.shop import read_database, serve_shop
 from tests.unit.sales.order_environment import OrderEnvironment
 from tests.unit.web.harness import wait_until
+from coopnode.storage.tables.api_tokens import ApiTokenTable
 
 STAFF = "fulfillment catalog accountant"
 SCRIPT: list[tuple[str, Any, str]] = [
@@ -118,7 +119,7 @@ async def test_token_revoked_in_mid_request_changes_nothing(market: OrderEnviron
         node, token = shop.server.node, await shop.add_token("till", scopes=["stock:write"])
 
         def is_admitted() -> bool:
-            return any(row.last_used_ms for row in node.context.database.read(lambda tx: tx.api_tokens.list_all()))
+            return any(row.last_used_ms for row in node.context.database.read(lambda tx: tx.table(ApiTokenTable).list_all()))
 
         async def send_slowly() -> AsyncIterator[bytes]:
             yield b'{"changes": [{"sku": "flour", '

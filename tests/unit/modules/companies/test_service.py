@@ -39,6 +39,9 @@ from tests.unit.modules.companies.company_environment import (
     create_company_environment,
 )
 from tests.unit.sales.order_environment import FLOUR
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
 
 
 @pytest.fixture
@@ -106,7 +109,7 @@ def test_higher_price_after_approval_needs_another_approval(env: CompanyEnvironm
     context.config = replace(context.config, smtp_server="127.0.0.1:1")
     env.shop.net.run_operation("anna", rpc(AddListing), sku="flour", listing=FLOUR | {"price_minor": 300})
     env.decide(ABE, request)
-    (row,) = env.call(lambda tx, _context: tx.orders.list_by_cart(request.cart_id))
+    (row,) = env.call(lambda tx, _context: tx.table(OrderTable).list_by_cart(request.cart_id))
     assert row.status == "quoted"
     emails = env.call(lambda tx, _context: list_queued_emails(tx))
     assert sorted(str(email.address) for email in emails if "other prices" in email.text) == [ABE, ADMIN]
@@ -128,7 +131,7 @@ def request_quote(env: CompanyEnvironment, email: str, token: str) -> tuple[Any,
     """Check out EUR 10 of flour without a price, and return the arguments of `accept_change` for the quote."""
     draft = SellerOrderDraft(env.shop.net["anna"].member_id, (("flour", 4),), None)
     purchase = env.act(purchases.submit_purchase, env.user_ids[email], token * 28, PurchaseRequest((draft,), ADDRESS))
-    (row,) = env.call(lambda tx, _context: tx.orders.list_by_cart(purchase.cart_id))
+    (row,) = env.call(lambda tx, _context: tx.table(OrderTable).list_by_cart(purchase.cart_id))
     quote_id = env.call(lambda tx, context: load_order(MessageBox(tx, context), row.thread_id)).quote_id
     assert quote_id is not None
     fields = {"quote": quote_id.hex(), "shipping_method": 0, "total_minor": 1_000}
@@ -161,13 +164,13 @@ def test_closing_cancels_quotes_and_revives_no_former_users_link(env: CompanyEnv
     request_quote(env, ADMIN, "q")
     anna = env.shop.net["anna"].member_id
     rfq_id = env.act(rfqs.send_rfq, env.user_ids[ADMIN], SendRfq((), "Spring", ["Flour"]), [anna], 0)
-    (rfq,) = env.call(lambda tx, _context: tx.orders.list_by_cart(rfq_id))
+    (rfq,) = env.call(lambda tx, _context: tx.table(OrderTable).list_by_cart(rfq_id))
     env.call(users.remove_user, env.company.account_id, RITA)
     env.act(transfer.close_company, env.user_ids[ADMIN])
     assert sorted(sale["status"] for sale in env.list_sales()) == ["accepted", "accepted", "canceled", "canceled"]
-    assert env.call(lambda tx, _context: tx.orders.get_price_limit(rfq.thread_id)) is None  # it held the address
+    assert env.call(lambda tx, _context: tx.table(OrderTable).get_price_limit(rfq.thread_id)) is None  # it held the address
     links = [checkout.hash_access_token(token * 28) for token in "raq"]
-    assert env.call(lambda tx, _context: [len(tx.orders.list_by_cart(link)) for link in links]) == [0, 1, 0]
+    assert env.call(lambda tx, _context: [len(tx.table(OrderTable).list_by_cart(link)) for link in links]) == [0, 1, 0]
 
 
 def test_removed_user_cannot_order_and_the_last_administrator_stays(env: CompanyEnvironment) -> None:
@@ -189,8 +192,8 @@ def test_operator_erases_a_user_without_the_company_and_can_close_it(env: Compan
     assert execute("bert", rpc(EraseGuestData), email=RITA)["checkouts"] == 0
     with pytest.raises(NodeError, match="needs an administrator"):
         execute("bert", rpc(EraseGuestData), email=ADMIN)
-    assert env.call(lambda tx, _context: [bool(tx.buyer_users.find(email)) for email in (RITA, ABE)]) == [False, True]
-    assert env.call(lambda tx, _context: tx.buyer_accounts.has_checkout(purchase.cart_id))
+    assert env.call(lambda tx, _context: [bool(tx.table(BuyerUserTable).find(email)) for email in (RITA, ABE)]) == [False, True]
+    assert env.call(lambda tx, _context: tx.table(BuyerAccountTable).has_checkout(purchase.cart_id))
     (hosted,) = execute("bert", rpc(ListCompanies))["companies"]
     assert (hosted["administrators"], hosted["purchase_count"]) == ([ADMIN], 1)
     assert execute("bert", rpc(CloseCompany), company=hosted["id"])["companies"] == []
@@ -206,6 +209,6 @@ def test_company_keeps_the_module_enabled_and_its_users_from_expiring(
     env.call(users.remove_user, env.company.account_id, RITA)
     monkeypatch.setattr(guest_retention, "ACCOUNT_INACTIVE_DAYS", -1)
     env.act(lambda tx, _: guest_retention.purge_expired_guests(MessageBox(tx, context)))
-    assert env.call(lambda tx, _: [email for email in (ADMIN, ABE, RITA) if tx.buyer_users.find(email)]) == [ADMIN, ABE]
+    assert env.call(lambda tx, _: [email for email in (ADMIN, ABE, RITA) if tx.table(BuyerUserTable).find(email)]) == [ADMIN, ABE]
     env.act(transfer.close_company, env.user_ids[ADMIN])
     assert list_obligations(context, "companies") == []

@@ -20,6 +20,7 @@ from coopnode.storage.image_store import ImageStore
 from coopnode.web.middleware import admin_sessions
 from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop
+from coopnode.storage.tables.sessions import SessionTable
 
 ENV = Environment()
 IMAGE_HASH = "0a" * 32
@@ -59,7 +60,7 @@ def test_import_restores_data_without_sessions(exported: tuple[DataDirectory, Pa
     assert file.stat().st_mode & 0o077 == 0
     context, lock = open_context(new, ENV, None)
     try:
-        assert context.database.read(lambda tx: tx.sessions.list_all()) == []
+        assert context.database.read(lambda tx: tx.table(SessionTable).list_all()) == []
         before = context.database.read(context.publisher.get_own_head)
         context.write(context.process_pending)
         after = context.database.read(context.publisher.get_own_head)

@@ -32,6 +32,7 @@ from tests.unit.modules.shopping.builders import product_records
 from tests.unit.web.buyer_browser import BuyerBrowser, enable_email
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node, wait_until
 from tests.unit.web.shop.test_catalog import parse_page
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 pytestmark = cxml.needs_cxml_files
 PATH = "/account/company/punchout"
@@ -69,7 +70,7 @@ async def change_connection(shop: RunningNode, identity: str = cxml.IDENTITY, **
     """Store settings that the form would refuse."""
 
     def change(tx: Transaction) -> None:
-        company = tx.table(CompanyTable).get_user(tx.buyer_users.find("admin@canteen.example").user_id)  # type: ignore[union-attr]
+        company = tx.table(CompanyTable).get_user(tx.table(BuyerUserTable).find("admin@canteen.example").user_id)  # type: ignore[union-attr]
         connection = tx.table(PunchOutTable).get_connection(company.account_id)  # type: ignore[union-attr]
         assert connection is not None
         tx.table(PunchOutTable).save_connection(replace(connection, identity=identity, **fields))

@@ -34,6 +34,7 @@ from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import AdminSession, coop, log_in_admin, member, node
 from tests.unit.web.admin.test_settings import cheap_key_derivation
 from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode, running_node, wait_until
+from coopnode.storage.tables.users import UserTable
 
 __all__ = ["cheap_key_derivation", "coop", "member", "node"]
 PASSWORD = "oven thistle ladder quartz"
@@ -136,7 +137,7 @@ async def test_founder_is_set_up_across_restarts_and_logged_in(home: DataDirecto
         assert keystore.is_current_recovery_key(context.keys, keystore.parse_recovery_key(key))
         assert (context.require_membership().roster.name, context.config.currency) == ("Valley", "CHF")
         assert not context.config.discovery
-        (owner,) = await running.node.read(lambda tx: tx.users.list_all())
+        (owner,) = await running.node.read(lambda tx: tx.table(UserTable).list_all())
         assert owner.username == "mia"
         assert passwords.verify_password(owner.password_hash, PASSWORD)
         assert (await running.json("/api/v1/members"))["members"][0]["name"] == "Mill"

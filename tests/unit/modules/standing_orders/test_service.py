@@ -52,6 +52,7 @@ from tests.unit.modules.companies.company_environment import (
 )
 from tests.unit.sales.order_environment import CUSTOMER, FLOUR, OrderEnvironment
 from tests.unit.sales.shipping.test_delivery_days import set_days, set_time
+from coopnode.storage.tables.orders import OrderTable
 
 CLARA = "clara@example.org"
 
@@ -263,7 +264,7 @@ def test_restore_from_backup_does_not_order_twice(site: Site, is_recovered: bool
     post.run_maintenance("bert", "anna")
     assert site.list_sales() == [FIRST, SECOND]
     assert (site.view().history, site.count_checkouts()) == ([("2027-03-29", "ordered")], 2)
-    assert site.company.call(lambda tx, _: len(tx.orders.list_guest_checkout_ids())) == 2
+    assert site.company.call(lambda tx, _: len(tx.table(OrderTable).list_guest_checkout_ids())) == 2
 
 
 def test_after_a_restore_an_order_from_the_operator_waits_for_the_buyer(site: Site) -> None:

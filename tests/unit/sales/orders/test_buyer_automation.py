@@ -12,6 +12,7 @@ from coopnode.inventory.rpc_schemas import AddListing
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import CUSTOMER, FLOUR, OrderEnvironment
+from coopnode.storage.tables.orders import OrderTable
 
 
 @pytest.fixture
@@ -86,7 +87,7 @@ def test_customer_details_are_sent_only_with_the_order(order_env: OrderEnvironme
         "pickup orders need no address"
     )
     stored_limit = order_env.net["bert"].context.database.read(
-        lambda tx: tx.orders.get_price_limit(bytes.fromhex(order))
+        lambda tx: tx.table(OrderTable).get_price_limit(bytes.fromhex(order))
     )
     assert stored_limit is None
 

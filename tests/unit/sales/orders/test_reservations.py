@@ -21,6 +21,7 @@ from coopnode.storage import Transaction
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
+from coopnode.storage.tables.orders import OrderTable
 
 MINUTE_MS = 60_000
 
@@ -221,6 +222,6 @@ def test_each_sale_is_reported_to_the_source_feed_once(order_env: OrderEnvironme
     assert get_stock_changes() == [-5]
     order_env.send_event("bert", order, "cancel", lines=[[0, 2]])
     order_env.post.run_maintenance()
-    context.write(lambda tx: tx.orders.defer(bytes.fromhex(order), 0))
+    context.write(lambda tx: tx.table(OrderTable).defer(bytes.fromhex(order), 0))
     order_env.post.run_maintenance()
     assert get_stock_changes() == [-5, 2]

@@ -17,6 +17,7 @@ from coopnode.sales.manifest import MANIFEST
 from coopnode.sales.orders import handlers, loading
 from coopnode.storage import Transaction
 from tests.unit.sales.order_environment import OrderEnvironment, create_environment
+from coopnode.storage.tables.large_carts import LargeCartTable
 
 MAX_SELLER_STATEMENTS = 150
 
@@ -62,7 +63,7 @@ def test_manifest_names_every_table_that_the_periodic_tasks_purge(shop: OrderEnv
 
     def run(tx: Transaction) -> None:
         assert not tx.modules.needs_maintenance(MANIFEST)
-        tx.large_carts.save("token", "", 0, is_guest=True, max_carts=1)
+        tx.table(LargeCartTable).save("token", "", 0, is_guest=True, max_carts=1)
         assert tx.modules.needs_maintenance(MANIFEST)
         tx.connection.set_authorizer(record)
         handlers.run_order_tasks(MessageBox(tx, context))

@@ -9,6 +9,7 @@ import pytest
 
 from coopnode.storage import Database, Transaction, open_database
 from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.notifications import NotificationTable
 
 ALL_CHANNELS = frozenset(DeliveryChannel)
 
@@ -26,7 +27,7 @@ def count_rows(tx: Transaction) -> int:
 
 def test_notification_is_delivered_once_per_channel(store: Database) -> None:
     def deliver(tx: Transaction) -> None:
-        notifications = tx.notifications
+        notifications = tx.table(NotificationTable)
         notifications.add(b"a", "seller", "order", 5, ALL_CHANNELS)
         notifications.add(b"b", "seller", "comment", 6, frozenset({DeliveryChannel.WEB}))
         notifications.add(b"c", "guest", "comment", 7, frozenset())

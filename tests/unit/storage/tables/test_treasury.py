@@ -11,6 +11,8 @@ from msgspec.structs import replace
 from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import MemberTotals
 from coopnode.storage import Database, open_database
+from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
+from coopnode.storage.tables.own_trades import TreasurySaleTable
 
 ANNA, THREAD = b"a" * 20, b"t" * 16
 OWN = b"o" * 20
@@ -25,33 +27,33 @@ def db(tmp_path: Path) -> Iterator[Database]:
 
 
 def test_late_group_buy_fee_marks_report_as_unpublished(db: Database) -> None:
-    db.write(lambda tx: tx.treasury_sales.set_order_sales(THREAD, [SALE], OWN))
-    db.write(lambda tx: tx.treasury_sales.mark_published(202612, "EUR", ANNA))
-    db.write(lambda tx: tx.treasury_sales.set_order_sales(THREAD, [SALE], OWN))
-    assert db.read(lambda tx: tx.treasury_sales.list_unpublished_accounts()) == []
+    db.write(lambda tx: tx.table(TreasurySaleTable).set_order_sales(THREAD, [SALE], OWN))
+    db.write(lambda tx: tx.table(TreasurySaleTable).mark_published(202612, "EUR", ANNA))
+    db.write(lambda tx: tx.table(TreasurySaleTable).set_order_sales(THREAD, [SALE], OWN))
+    assert db.read(lambda tx: tx.table(TreasurySaleTable).list_unpublished_accounts()) == []
     updated = replace(SALE, group_buy_fee_minor=20)
-    db.write(lambda tx: tx.treasury_sales.set_order_sales(THREAD, [updated], OWN))
-    assert db.read(lambda tx: tx.treasury_sales.list_unpublished_accounts()) == [(202612, "EUR", ANNA)]
-    assert db.read(lambda tx: tx.treasury_sales.list_by_account(202612, "EUR", ANNA)) == [(THREAD, updated)]
+    db.write(lambda tx: tx.table(TreasurySaleTable).set_order_sales(THREAD, [updated], OWN))
+    assert db.read(lambda tx: tx.table(TreasurySaleTable).list_unpublished_accounts()) == [(202612, "EUR", ANNA)]
+    assert db.read(lambda tx: tx.table(TreasurySaleTable).list_by_account(202612, "EUR", ANNA)) == [(THREAD, updated)]
 
 
 def test_group_buy_totals_cover_all_months(db: Database) -> None:
     bert, cara = b"b" * 20, b"c" * 20
     group_buy, plain = MemberTotals(shares_fee_minor=20), MemberTotals(supplier_fee_minor=5)
     db.write(
-        lambda tx: tx.treasury_totals.add_totals(202611, {(member, "EUR"): plain for member in (ANNA, bert, cara)})
+        lambda tx: tx.table(TreasuryTotalsTable).add_totals(202611, {(member, "EUR"): plain for member in (ANNA, bert, cara)})
     )
-    db.write(lambda tx: tx.treasury_totals.add_totals(202612, {(ANNA, "EUR"): group_buy}))
+    db.write(lambda tx: tx.table(TreasuryTotalsTable).add_totals(202612, {(ANNA, "EUR"): group_buy}))
     totals = db.read(
-        lambda tx: [tx.treasury_totals.list_carried_totals(202612, extra_members) for extra_members in ((), [bert])]
+        lambda tx: [tx.table(TreasuryTotalsTable).list_carried_totals(202612, extra_members) for extra_members in ((), [bert])]
     )
     assert totals[0] == [(202611, ANNA, "EUR", plain), (202612, ANNA, "EUR", group_buy)]
     assert totals[1] == [(202611, ANNA, "EUR", plain), (202611, bert, "EUR", plain), (202612, ANNA, "EUR", group_buy)]
 
 
 def test_account_is_reported_again_when_its_last_sale_is_removed(db: Database) -> None:
-    db.write(lambda tx: tx.treasury_sales.set_order_sales(THREAD, [SALE], OWN))
-    db.write(lambda tx: tx.treasury_sales.mark_published(202612, "EUR", ANNA))
-    db.write(lambda tx: tx.treasury_sales.set_order_sales(THREAD, [], OWN))
-    assert db.read(lambda tx: tx.treasury_sales.list_unpublished_accounts()) == [(202612, "EUR", ANNA)]
-    assert db.read(lambda tx: tx.treasury_sales.list_by_account(202612, "EUR", ANNA)) == []
+    db.write(lambda tx: tx.table(TreasurySaleTable).set_order_sales(THREAD, [SALE], OWN))
+    db.write(lambda tx: tx.table(TreasurySaleTable).mark_published(202612, "EUR", ANNA))
+    db.write(lambda tx: tx.table(TreasurySaleTable).set_order_sales(THREAD, [], OWN))
+    assert db.read(lambda tx: tx.table(TreasurySaleTable).list_unpublished_accounts()) == [(202612, "EUR", ANNA)]
+    assert db.read(lambda tx: tx.table(TreasurySaleTable).list_by_account(202612, "EUR", ANNA)) == []

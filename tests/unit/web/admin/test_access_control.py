@@ -20,6 +20,7 @@ from tests.unit.sales.order_environment import create_environment
 from tests.unit.web.admin.test_admin_pages import AdminSession
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import HttpResponse, LocalCoop, RunningNode, running_node
+from coopnode.storage.tables.users import UserTable
 
 USERS = {
     "O": (Role.OWNER, False),
@@ -174,7 +175,7 @@ async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
 async def start_session(node: RunningNode, username: str, *, is_fresh: bool = False) -> AdminSession:
     env = node.node.context.env
     token = await node.node.write(
-        lambda tx: admin_sessions.create_session(tx, env, "test", tx.users.find(username), is_fresh=is_fresh)
+        lambda tx: admin_sessions.create_session(tx, env, "test", tx.table(UserTable).find(username), is_fresh=is_fresh)
     )
     return AdminSession(node, token, admin_sessions.get_csrf_token(token))
 

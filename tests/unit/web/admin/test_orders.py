@@ -26,6 +26,7 @@ from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
+from coopnode.storage.tables.orders import OrderTable
 
 ORDERS = "/admin/orders"
 
@@ -259,11 +260,11 @@ async def test_dashboard_sums_sales_by_period_and_currency(anna: AdminSession, o
     now_ms, day_ms = anna.node.node.context.env.now_ms(), 86_400_000
 
     def add_orders(tx: Transaction) -> None:
-        template = tx.orders.get(bytes.fromhex(orders[1]), "seller")
+        template = tx.table(OrderTable).get(bytes.fromhex(orders[1]), "seller")
         assert template is not None
         for days, currency, status in ((6, "CHF", "completed"), (7, "EUR", "completed"), (1, "EUR", "canceled")):
             order = replace(template, thread_id=bytes([days]) * 16, total_minor=10_000, next_action="")
-            tx.orders.save(replace(order, currency=currency, status=status, created_at_ms=now_ms - days * day_ms))
+            tx.table(OrderTable).save(replace(order, currency=currency, status=status, created_at_ms=now_ms - days * day_ms))
 
     await anna.node.node.write(add_orders)
     text = parse_page(await anna.get("/admin")).text

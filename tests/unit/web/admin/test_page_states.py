@@ -32,6 +32,7 @@ from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
+from coopnode.storage.tables.users import UserTable
 
 Event = tuple[str, str, dict[str, Any]]
 """(member, action, fields)"""
@@ -149,7 +150,7 @@ async def log_in_as(node: RunningNode, role: Role) -> AdminSession:
     await node.perform(rpc(AddUser), username=f"a-{role}", role=role, can_vote=role is Role.OWNER)
     env = node.node.context.env
     token = await node.node.write(
-        lambda tx: admin_sessions.create_session(tx, env, "test", tx.users.find(f"a-{role}"), is_fresh=True)
+        lambda tx: admin_sessions.create_session(tx, env, "test", tx.table(UserTable).find(f"a-{role}"), is_fresh=True)
     )
     return AdminSession(node, token, admin_sessions.get_csrf_token(token))
 

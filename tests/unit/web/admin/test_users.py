@@ -39,6 +39,7 @@ from tests.unit.web.admin.test_admin_pages import (
 )
 from tests.unit.web.harness import HttpResponse, LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
+from coopnode.storage.tables.users import UserTable
 
 PASSWORD, NEW_PASSWORD = "seven brown loaves", "nine purple kettles"
 IBAN = "DE89370400440532013000"
@@ -139,7 +140,7 @@ async def test_required_second_factor_limits_a_user_to_adding_one(owner: AdminSe
 
 async def test_password_does_not_bypass_a_required_passkey(owner: AdminSession) -> None:
     passkey = PasskeyRow(b"id", 1, "localhost", "Phone", b"key", 0, 0)
-    await owner.node.node.write(lambda tx: tx.users.save_passkey(passkey))
+    await owner.node.node.write(lambda tx: tx.table(UserTable).save_passkey(passkey))
     earlier = to_session(owner.node, await log_in(owner.node))
     await submit(owner, "/admin/users/second-factor", is_required="1")
     assert not await is_logged_in(earlier)
@@ -287,7 +288,7 @@ async def test_confirmation_accepts_only_the_users_own_link(node: RunningNode) -
     prompt = await submit(ida, "/admin/users", username="tom", role="catalog")
     assert "another user" in parse_page(await confirm(ida, prompt, token=await new_login_token(node)), 403).text
     env = node.node.context.env
-    token = await node.node.write(lambda tx: admin_sessions.create_login_token(tx, env, tx.users.find("ida")))
+    token = await node.node.write(lambda tx: admin_sessions.create_login_token(tx, env, tx.table(UserTable).find("ida")))
     assert "Link for tom" in parse_page(await confirm(ida, prompt, token=f"{node.url}/login/{token}")).text
 
 

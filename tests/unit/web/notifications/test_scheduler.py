@@ -20,6 +20,7 @@ from tests.support.voting import cast_ballots, open_poll
 from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
 from tests.unit.web.api.test_governance import MEMBER_NAMES, four_members, serve_member
 from tests.unit.web.harness import RunningNode, wait_until
+from coopnode.storage.tables.webhooks import WebhookTable
 
 __all__ = ["MEMBER_NAMES", "four_members", "inbox"]
 HOUR_MINUTES = 60.0
@@ -98,7 +99,7 @@ async def test_delivered_reminder_is_not_resent_after_restart(four_members: InMe
         await wait_until(
             lambda: database.read(lambda tx: tx.meta.get(scheduler.SENT_META_KEYS[DeliveryChannel.WEBHOOK])) is not None
         )
-        await wait_until(lambda: database.read(lambda tx: tx.webhooks.count_undelivered("chat")) == (0, 0))
+        await wait_until(lambda: database.read(lambda tx: tx.table(WebhookTable).count_undelivered("chat")) == (0, 0))
     four_members["anna"].lock.release()
     four_members.start("anna")
     async with running_reminders(four_members, inbox.url) as node:

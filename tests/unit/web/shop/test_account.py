@@ -19,6 +19,7 @@ from tests.unit.web.guest_browser import hidden_fields, input_elements
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 from tests.unit.web.shop.test_orders import run_retention
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 GIL, EVE = "gil@example.org", "eve@example.org"
 MINUTE_MS, DAY_MS = 60_000, 86_400_000
@@ -141,7 +142,7 @@ async def test_account_takes_over_only_its_own_orders(coop: LocalCoop, shop: Run
     coop.clock.ahead_ms += 2 * DAY_MS
     await run_retention(shop)
     assert (await phone.get(own)).status == 404
-    assert await shop.node.read(lambda tx: tx.buyer_users.find(GIL)) is None
+    assert await shop.node.read(lambda tx: tx.table(BuyerUserTable).find(GIL)) is None
 
 
 async def test_only_the_accounts_own_address_needs_no_confirmation(shop: RunningNode) -> None:

@@ -17,6 +17,7 @@ from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_cart import MILL
 from tests.unit.web.shop.test_cart import shop as shop
 from tests.unit.web.shop.test_catalog import parse_page
+from coopnode.storage.tables.orders import OrderTable
 
 GIL = {"name": "Gil Guest", "email": "gil@example.org"}
 
@@ -119,7 +120,7 @@ async def test_number_and_email_only_send_the_buyer_a_link(shop: RunningNode) ->
     assert 429 in [(await stranger.post(path, lookup)).status for _ in range(20)]
     assert len(await take_emails(shop)) == 1
 
-    (row,) = await shop.node.read(lambda tx: tx.orders.list_guest_orders_by_number(order["number"]))
+    (row,) = await shop.node.read(lambda tx: tx.table(OrderTable).list_guest_orders_by_number(order["number"]))
     link_count = 2
     for _request in range(8):
         await shop.node.write(withdrawals.queue_link_email, shop.node.context, row, GIL["email"])

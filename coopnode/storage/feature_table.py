@@ -1,4 +1,4 @@
-"""The base class for a module's table accessors."""
+"""The base class for the table accessors of shop features and modules."""
 
 from __future__ import annotations
 
@@ -11,26 +11,27 @@ from coopnode.storage.database import Transaction
 from coopnode.storage.table import Table
 
 
-class ModuleTable(Table):
-    """Access to tables of a module, through `tx.table(TheTable)`.
+class FeatureTable(Table):
+    """Access to a feature's tables, through `tx.table(TheTable)`.
 
-    Inserting a row enables the module, so that no hook or erasure can miss its data.
+    Inserting a row enables the table's module, if any, so that no hook or erasure can miss its data.
     """
 
     def __init__(self, tx: Transaction) -> None:
-        module = find_owner(type(self))
-        assert module is not None, "the base's tables are attributes of Transaction"
         super().__init__(tx.connection)
-        self._module, self._states, self._jobs = module, tx.modules, tx.jobs
+        self._module = find_owner(type(self))
+        self._states = tx.modules
+        self._jobs = tx.jobs
 
     def _execute(self, sql: str, values: Any = ()) -> sqlite3.Cursor:
         cursor = self._db.execute(sql, values)
-        if sql.startswith("INSERT") and (cursor.rowcount or "RETURNING" in sql):  # counted only once fetched
+        # Returned rows are counted only once they are fetched.
+        if self._module and sql.startswith("INSERT") and (cursor.rowcount or "RETURNING" in sql):
             self._states.enable(self._module)
         return cursor
 
     def _execute_many(self, sql: str, rows: Iterable[Sequence[Any]]) -> None:
         changes_before = self._db.total_changes
         self._db.executemany(sql, rows)
-        if sql.startswith("INSERT") and self._db.total_changes != changes_before:
+        if self._module and sql.startswith("INSERT") and self._db.total_changes != changes_before:
             self._states.enable(self._module)
