@@ -17,10 +17,9 @@ from pathlib import Path
 from benchmarks.results import BenchmarkResult
 from coopnode.core.context import NodeContext
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow
+from coopnode.storage.tables.orders import OrderRow, OrderTable
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.harness import LocalCoop, listing_record, running_node, stock_record
-from coopnode.storage.tables.orders import OrderTable
 
 TARGET_MS = 100
 REPEATS = 7

@@ -29,11 +29,11 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.orders.price_lists import MAX_PRICE_LINES
 from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 from coopnode.web.rendering.templates import get_buyer_cookie_name
 from coopnode.web.shop.catalog import PRODUCTS_PER_PAGE
 from tests.support.companies import create_company
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node, stock_record
-from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 COMPANY_COUNT, QUERY_COUNT, ORDER_LINES, ORDER_COUNT = 1_000, 150, 500, 9
 MAX_SEARCH_RATIO, MAX_ORDER_MS = 1.3, 500

@@ -24,7 +24,7 @@ from coopnode.common.environment import Environment
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
-from coopnode.inventory.rpc_schemas import (
+from coopnode.inventory.importers.rpc_schemas import (
     AddImportRows,
     BeginImport,
     CommitImport,

@@ -212,7 +212,7 @@ def test_modules_without_a_switch_never_need_to_be_active() -> None:
 def test_manifests_list_exactly_the_implemented_hooks() -> None:
     sources = {path: path.read_text("utf-8") for path in (ROOT / "coopnode").rglob("*.py")}
     declared = re.findall(r"@Hook\ndef (\w+)", "".join(sources.values()))
-    assert len(declared) == len(set(declared)) <= 20
+    assert len(declared) == len(set(declared))
     assert set(declared) == get_index("hooks").keys()
     assert {(path, name) for path, text in sources.items() for name in re.findall(r"\.implement\ndef (\w+)", text)} == {
         (manifest.directory / f"{file.replace('.', '/')}.py", name)

@@ -10,7 +10,7 @@ import msgspec
 from msgspec import Struct
 
 from coopnode.accounts.audit import IDENTIFYING_FIELDS, AuditEvent, describe_target
-from coopnode.accounts.rpc_schemas import AuditChannel, AuditOutcome
+from coopnode.accounts.audit_schemas import AuditChannel, AuditOutcome
 from coopnode.common.errors import truncate_input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest, get_operation_name

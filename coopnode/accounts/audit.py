@@ -11,7 +11,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from coopnode.accounts.rpc_schemas import AuditChannel, AuditEntry, AuditOutcome, AuditPage, ListAuditEntries
+from coopnode.accounts.audit_schemas import AuditChannel, AuditEntry, AuditOutcome, AuditPage, ListAuditEntries
 from coopnode.common.errors import truncate_input
 from coopnode.common.inputs import parse_date_ms
 from coopnode.core.context import NodeContext

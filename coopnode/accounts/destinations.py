@@ -14,8 +14,7 @@ from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.storage import Transaction
-from coopnode.storage.tables.users import PasskeyRow, UserRow
-from coopnode.storage.tables.users import UserTable
+from coopnode.storage.tables.users import PasskeyRow, UserRow, UserTable
 
 
 def get_password_key(user: UserRow) -> DestinationKey:

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from coopnode.core.context import NodeContext
-from coopnode.core.hooks import Hook
 from coopnode.storage import Transaction
+from coopnode.storage.hooks import Hook
 from coopnode.storage.tables.buyer_users import BuyerUserRow
 
 

@@ -14,8 +14,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.storage import Transaction
-from coopnode.storage.tables.users import UserRow
-from coopnode.storage.tables.users import UserTable
+from coopnode.storage.tables.users import UserRow, UserTable
 
 STEP_MS = 30_000
 MAX_DRIFT_STEPS = 1

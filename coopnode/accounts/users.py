@@ -15,9 +15,8 @@ from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance.members import founding
 from coopnode.storage import Transaction
-from coopnode.storage.tables.users import UserRow
 from coopnode.storage.tables.sessions import SessionTable
-from coopnode.storage.tables.users import UserTable
+from coopnode.storage.tables.users import UserRow, UserTable
 
 log = logging.getLogger(__name__)
 DEFAULT_OWNER_NAME = "owner"

@@ -74,6 +74,13 @@ MANIFEST = Manifest(
         ),
         "restore": Command("commands.backup:restore", "Administration", "Restore a backup into a data directory."),
         "key": Command("commands.key:key", "Administration", "Rotate, encrypt and inspect this member's keys."),
-        "notify": Command("commands.status:notify", "Administration", "Send a test email."),
+        "notify": Command("commands.notify:notify", "Administration", "Send a test email."),
+    },
+    providers={
+        "stock_command": {
+            "export": "commands.inventory_import:export_inventory",
+            "import": "commands.inventory_import:import_inventory",
+            "undo": "commands.inventory_import:undo_import",
+        }
     },
 )

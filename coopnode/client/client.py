@@ -44,6 +44,7 @@ from coopnode.sales.schemas import (
     OrderEventRequest,
 )
 from coopnode.web.api import endpoints
+from coopnode.web.api.cart_endpoints import CART_ESTIMATE, CHECKOUT, CHECKOUT_ORDERS, LEGAL_TEXTS, ORDER_EVENT
 
 RETRY_DELAY_S = 5.0
 _MAX_RETRIES = 5
@@ -87,7 +88,7 @@ class ApiClient(HttpTransport):
 
     def get_legal_texts(self, member: str) -> LegalTextsResponse:
         """Return a member's imprint, terms, privacy notice and withdrawal policy."""
-        return self.get(endpoints.LEGAL_TEXTS, member=member)
+        return self.get(LEGAL_TEXTS, member=member)
 
     def list_storefronts(self, member: str) -> StorefrontListResponse:
         """Return a member's storefronts (curated shop pages that can include other members' products)."""
@@ -107,19 +108,19 @@ class ApiClient(HttpTransport):
 
     def estimate_cart(self, request: CartEstimateRequest) -> CartEstimateResponse:
         """Estimate the cost of a multi-seller cart."""
-        return self.post(endpoints.CART_ESTIMATE, request)
+        return self.post(CART_ESTIMATE, request)
 
     def check_out(self, request: CheckoutRequest) -> CheckoutResponse:
         """Order a cart as a guest. Save the returned `access_token`: it is the only way to access the orders."""
-        return self.post(endpoints.CHECKOUT, request)
+        return self.post(CHECKOUT, request)
 
     def get_orders(self, access_token: str) -> CheckoutResponse:
         """Return the current state of the orders that `check_out` placed."""
-        return self.get(endpoints.CHECKOUT_ORDERS, access_token=access_token)
+        return self.get(CHECKOUT_ORDERS, access_token=access_token)
 
     def submit_order_event(self, access_token: str, request: OrderEventRequest) -> CheckoutResponse:
         """Act on an order from `check_out` as its buyer, for example to cancel it."""
-        return self.post(endpoints.ORDER_EVENT, request, access_token=access_token)
+        return self.post(ORDER_EVENT, request, access_token=access_token)
 
     def open_room(self, request: OpenRoomRequest) -> OpenRoomResponse:
         """Open a goal room (a private space to plan a project with sellers) as a guest.

@@ -63,6 +63,8 @@ class Manifest:
     commands: Mapping[str, Command] = field(default_factory=dict)
     routes: NamesByFile = field(default_factory=dict)
     """Prefixes of public paths. The file has `create_routes(services: WebServices)`."""
+    tunnel_routes: Sequence[str] = ()
+    """The files in `routes` with paths that other nodes request through the HTTP tunnel."""
     admin_routes: NamesByFile = field(default_factory=dict)
     """Prefixes of admin paths. The file has `create_routes(admin: AdminAuth)`."""
     admin_api: Sequence[str] = ()
@@ -73,8 +75,10 @@ class Manifest:
     """Tables of the base whose rows need the periodic work of those handlers, even before their first message."""
     jobs: NamesByFile = field(default_factory=dict)
     """Kinds of background jobs. The file has `JOB_KINDS`."""
+    tasks: Mapping[str, str] = field(default_factory=dict)
+    """`file:attribute` of background loops by name. Each takes the `NodeRuntime`, and restarts if a setting changes."""
     hooks: NamesByFile = field(default_factory=dict)
-    """Names of `core.hooks.Hook`s. The file has a function of each name."""
+    """Names of `storage.hooks.Hook`s. The file has a function of each name."""
     priority: int = 0
     """Hooks and panels run by ascending priority, then by package name."""
     providers: Mapping[str, Mapping[str, str]] = field(default_factory=dict)

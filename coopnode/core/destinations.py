@@ -25,9 +25,7 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, 
 from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.core.keystore import MemberKeys
-from coopnode.storage import Transaction
-from coopnode.storage.tables.sessions import SessionTable
-from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.storage import Transaction, hooks
 
 PAUSED = Message("This is paused since the recovery, until the shop's owner confirms it with `coopnode recover`.")
 _REVIEW_KEY = "destination_review"
@@ -99,8 +97,7 @@ class _Review(Struct):
 
 def start_review(tx: Transaction, shop: ShopFiles, env: Environment) -> None:
     """Pause every destination, whatever the database says about earlier reviews, and end all sessions."""
-    tx.table(SessionTable).delete_all()
-    tx.table(BuyerUserTable).sign_out_all()
+    hooks.end_sessions.run(tx)
     tx.meta.set(_RECOVERY_KEY, env.random_bytes(_SALT_BYTES))
     try:
         is_needed = any(_iter_all(tx, shop))

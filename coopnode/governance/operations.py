@@ -12,6 +12,7 @@ from coopnode.governance import (
     audit,
     ballot_status,
     calendar,
+    hooks,
     labels,
     minutes,
     parsing,
@@ -234,6 +235,14 @@ def verify_minutes(
     return audit.audit_chain(tx, context).to_result()
 
 
+def get_spending_cover(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.GetSpendingCover
+) -> rpc_schemas.SpendingCover:
+    """Return whether the treasury covers a spending proposal. Empty on a node without a treasury."""
+    proposal = find_proposal(tx, context, request.proposal)
+    return hooks.get_spending_cover.run_until_result(tx, context, proposal) or rpc_schemas.SpendingCover()
+
+
 OPERATIONS = (
     mutation(rpc_schemas.CreateProposal, create_proposal),
     mutation(rpc_schemas.SecondProposal, second_proposal),
@@ -242,6 +251,7 @@ OPERATIONS = (
     mutation(rpc_schemas.ConcludeProposal, conclude_proposal),
     query(rpc_schemas.ConfirmBallot, get_ballot_status),
     query(rpc_schemas.GetProposal, get_proposal),
+    query(rpc_schemas.GetSpendingCover, get_spending_cover),
     query(rpc_schemas.ListProposals, list_proposals),
     query(rpc_schemas.ExportSecretPoll, export_secret_poll),
     query(rpc_schemas.ExportVoteCalendar, export_vote_calendar),

@@ -479,3 +479,19 @@ class VerifyMinutes(RpcRequest[MinutesVerification], tag="minutes.verify"):
 
     permission = Permission.GOVERNANCE_READ
     is_long_running = True
+
+
+class SpendingCover(Struct):
+    """What voters are told about the funds for a proposed expense."""
+
+    text: str = ""
+    """States the treasury's balance; empty if it is unknown or irrelevant."""
+    warning: str = ""
+    """Empty if the expense is known to be covered."""
+
+
+class GetSpendingCover(RpcRequest[SpendingCover], tag="vote.cover"):
+    """Return whether the treasury covers a spending proposal. `proposal` is a prefix of its ID."""
+
+    permission = Permission.TREASURY_READ
+    proposal: str

@@ -13,8 +13,7 @@ from msgspec import Struct
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.storage import Transaction
-from coopnode.storage.tables.api_tokens import IdempotencyRecord
-from coopnode.storage.tables.api_tokens import ApiTokenTable
+from coopnode.storage.tables.api_tokens import ApiTokenTable, IdempotencyRecord
 
 IDEMPOTENCY_KEY_PATTERN = "^[!-~]{1,255}$"
 KEY_LIFETIME_MS = 7 * 24 * 3_600_000

@@ -6,4 +6,5 @@ MANIFEST = Manifest(
     "coopnode.integrations",
     operations={"webhooks": ["webhook"]},
     providers={"destinations": {"webhooks": "webhooks:list_destinations"}},
+    tasks={"integration expiry": "tasks:expire_idempotency_keys"},
 )

@@ -13,8 +13,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders.operations import load_order_view
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderRow, OrderTable
 
 
 def find_sale(tx: Transaction, reference: str) -> OrderRow:

@@ -29,9 +29,9 @@ from coopnode.storage.tables.webhooks import (
     WEBHOOK_JOB,
     WebhookEndpointRow,
     WebhookEvent,
+    WebhookTable,
     decode_event,
 )
-from coopnode.storage.tables.webhooks import WebhookTable
 
 EVENT_TYPES = (*ORDER_EVENT_TYPES.values(), OTHER_ORDER_EVENT_TYPE, NOTIFICATION_EVENT)
 TEST_EVENT = "test"
@@ -58,7 +58,11 @@ def list_webhooks(tx: Transaction, _: NodeContext, __: schemas.ListWebhooks) -> 
     """Return all endpoints."""
     endpoints = [
         schemas.WebhookEndpointView(
-            row.name, row.url, row.events.split(), bool(row.is_paused), *tx.table(WebhookTable).count_undelivered(row.name)
+            row.name,
+            row.url,
+            row.events.split(),
+            bool(row.is_paused),
+            *tx.table(WebhookTable).count_undelivered(row.name),
         )
         for row in tx.table(WebhookTable).list_endpoints()
     ]
@@ -101,7 +105,9 @@ def rotate_secret(tx: Transaction, context: NodeContext, request: schemas.Rotate
     """Replace an endpoint's signing secret and return the new one."""
     row, (secret, encrypted) = _require_endpoint(tx, request.name), _generate_secret(context)
     until_ms = context.env.now_ms() + ROTATION_OVERLAP_MS
-    tx.table(WebhookTable).save_endpoint(replace(row, secret=encrypted, previous_secret=row.secret, previous_until_ms=until_ms))
+    tx.table(WebhookTable).save_endpoint(
+        replace(row, secret=encrypted, previous_secret=row.secret, previous_until_ms=until_ms)
+    )
     return schemas.IssuedSecret(row.name, secret)
 
 

@@ -1,11 +1,12 @@
-"""The hooks for products whose stock another system keeps."""
+"""The hooks for imports, and for products whose stock another system keeps."""
 
 from __future__ import annotations
 
 from typing import Protocol
 
-from coopnode.core.hooks import Hook
+from coopnode.core.context import NodeContext
 from coopnode.storage import Transaction
+from coopnode.storage.hooks import Hook
 
 
 class ReportSale(Protocol):
@@ -22,3 +23,8 @@ def find_stock_source(tx: Transaction, sku: str) -> ReportSale | None:
 @Hook
 def deduct_unreported_sales(tx: Transaction, source: bytes, stock: dict[bytes, bytes | None]) -> None:
     """Adjust encoded *stock* records by key for the sales that their `CommitImport.source` did not know of."""
+
+
+@Hook
+def advance_import(tx: Transaction, context: NodeContext) -> None:
+    """Take one short step toward completing an interrupted import, or cleaning up after a complete one."""

@@ -12,4 +12,5 @@ MANIFEST = Manifest(
     },
     admin_api=["rpc_schemas"],
     jobs={"product_states": ["price_change"]},
+    hooks={"importers.journal": ["advance_import"]},
 )

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 from coopnode.core.context import PUBLISHING_PAUSED_KEY, NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.supervision import idle, report_progress
+from coopnode.inventory.hooks import advance_import
 from coopnode.storage import Transaction
 from coopnode.storage.tables.imports import GARBAGE_KEY
 
@@ -16,23 +17,22 @@ MAX_WAIT_S = 2.0
 
 def get_wait_s(tx: Transaction, context: NodeContext) -> float:
     """Return the time until `run_due_work` has something to do, up to `MAX_WAIT_S`. Zero means now."""
-    due_ms = (
-        0 if tx.meta.get(PUBLISHING_PAUSED_KEY) or tx.meta.get(GARBAGE_KEY) else tx.imports.get_next_price_change_ms()
-    )
+    due_ms = 0 if _has_import_work(tx) else tx.imports.get_next_price_change_ms()
     return MAX_WAIT_S if due_ms is None else min(MAX_WAIT_S, max(0, due_ms - context.env.now_ms()) / 1_000)
 
 
 def run_due_work(tx: Transaction, context: NodeContext) -> None:
     """Do as much of the work that is due as fits in a short transaction."""
     from coopnode.inventory import product_states
-    from coopnode.inventory.importers import journal
 
-    if journal.is_applying(tx):
-        journal.apply_next_batches(tx, context)
-    else:
+    if tx.meta.get(PUBLISHING_PAUSED_KEY) is None:
         product_states.apply_due_prices(tx, context)
-        if tx.meta.get(GARBAGE_KEY):
-            journal.collect_garbage(tx)
+    if _has_import_work(tx):
+        advance_import.run(tx, context)
+
+
+def _has_import_work(tx: Transaction) -> bool:
+    return bool(tx.meta.get(PUBLISHING_PAUSED_KEY) or tx.meta.get(GARBAGE_KEY)) and advance_import.is_implemented
 
 
 def catch_up(context: NodeContext) -> None:

@@ -12,7 +12,9 @@ from msgspec import Struct
 
 from coopnode.common.inputs import FOREVER_MS
 from coopnode.common.schemas import Json
-from coopnode.inventory.importers.models import PRICE_FIELDS
+
+PRICE_FIELDS = frozenset({"price_minor", "currency", "price_tiers", "tax_included", "base_quantity"})
+"""The listing fields that make up a price."""
 
 REGULAR_PRICE = "regular_price_minor"
 """The listing field that buyers see crossed out during a sale. It is derived, and not part of any stored price."""

@@ -26,11 +26,9 @@ from coopnode.protocol.catalog.moderation import MAX_REASON_BYTES
 from coopnode.protocol.errors import ProtocolError
 from coopnode.sales.cart import guest_retention
 from coopnode.storage import Transaction
-from coopnode.storage.tables.listing_reports import ReportRow
-from coopnode.storage.tables.notifications import DeliveryChannel
-from coopnode.storage.tables.listing_reports import ListingReportTable
-from coopnode.storage.tables.notifications import NotificationTable
 from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.storage.tables.listing_reports import ListingReportTable, ReportRow
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
 
 OPERATOR_SCOPE, REPORTER_SCOPE = "report", "reporter"
 """Who a notification about a report is for."""
@@ -168,7 +166,9 @@ def close_hidden_reports(tx: Transaction, context: NodeContext, member_id: bytes
 def dismiss_report(tx: Transaction, context: NodeContext, request: rpc_schemas.DismissReport) -> rpc_schemas.ReportView:
     """Close a report without hiding anything. Raises NodeError."""
     reason, prefix = parse_text(request.reason, "reason", is_required=True), request.report.strip().lower()
-    rows = [row for row in tx.table(ListingReportTable).list_open() if prefix and row.report_id.hex().startswith(prefix)]
+    rows = [
+        row for row in tx.table(ListingReportTable).list_open() if prefix and row.report_id.hex().startswith(prefix)
+    ]
     if not rows:
         raise NotFoundError("No open report has the ID '{text}'.", text=truncate_input(prefix))
     if len(rows) > 1:

@@ -16,8 +16,7 @@ from coopnode.integrations.deliveries import RETRY_DELAYS_S, SignedRequest, buil
 from coopnode.p2p.address_policy import AddressNotAllowedError, AddressPolicy, open_client
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow
-from coopnode.storage.tables.webhooks import WEBHOOK_JOB, decode_event
-from coopnode.storage.tables.webhooks import WebhookTable
+from coopnode.storage.tables.webhooks import WEBHOOK_JOB, WebhookTable, decode_event
 
 REQUEST_TIMEOUT_S = 15.0
 PAUSE_CHECK_MS = 300_000

@@ -5,15 +5,13 @@ from __future__ import annotations
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.core.context import NodeContext
+from coopnode.core.hooks import find_order
 from coopnode.core.jobs import JobKind
 from coopnode.core.rpc import mutation, query
 from coopnode.node.registry import get_job_kind
 from coopnode.node.rpc_schemas import ChangedJobs, DiscardJobs, FailedJobList, FailedJobView, ListFailedJobs, RetryJobs
-from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow, JobStatus
-from coopnode.storage.tables.orders import GUEST_SIDE
-from coopnode.storage.tables.orders import OrderTable
 
 MAX_LISTED_PER_KIND = 50
 """So that a flood of one kind hides no other."""
@@ -54,8 +52,7 @@ def _require_jobs(tx: Transaction, text: str) -> list[JobRow]:
 
 def _build_view(tx: Transaction, catalog: CatalogReader, kind: JobKind, job: JobRow) -> FailedJobView:
     assert job.cause is not None, "the job has failed"
-    orders = (tx.table(OrderTable).get(job.subject_id, side) for side in (OrderSide.SELLER, OrderSide.BUYER, GUEST_SIDE))
-    order = next(filter(None, orders), None)
+    order = find_order.run_until_result(tx, job.subject_id)
     member_id = job.member_id or (order.member_id if order and not job.origin else b"")
     return FailedJobView(
         id=job.job_id,
@@ -64,7 +61,7 @@ def _build_view(tx: Transaction, catalog: CatalogReader, kind: JobKind, job: Job
         key=job.key,
         origin=", ".join(filter(None, (catalog.get_member_name(member_id) if member_id else "", job.origin))),
         member=member_id.hex(),
-        order="" if order is None else order.number or order.thread_id.hex()[:8],
+        order="" if order is None else order.number or job.subject_id.hex()[:8],
         cause=job.cause,
         attempts=job.attempts,
         last_attempt_ms=job.last_attempt_ms or job.created_ms,

@@ -10,6 +10,7 @@ MANIFEST = Manifest(
         "feature_operations": ["feature"],
         "backups.other_copy": ["other_copy"],
         "backups.own_backup": ["sheet"],
+        "notifications.operations": ["notify"],
         "job_operations": ["job"],
         "recovery.diagnosis": ["recover"],
         "recovery.destination_operations": ["destination"],
@@ -24,4 +25,5 @@ MANIFEST = Manifest(
         "notifications.delivery": ["alert", "email", "notification_email", "notification_webhook", "sign_in_email"],
         "http_jobs": ["webhook"],
     },
+    tasks={"notifications": "notifications.tasks:run_notifications"},
 )

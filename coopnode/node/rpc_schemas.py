@@ -303,26 +303,6 @@ class CreateLoginLink(RpcRequest[LoginLink], tag="login"):
     """Whether the link is sent to someone else, who gets days instead of minutes to open it."""
 
 
-class ChannelTestResult(Struct):
-    """The outcome of a test notification on one channel."""
-
-    channel: str
-    error: str
-    """Empty if the notification was sent."""
-
-
-class NotificationTestReport(Struct):
-    """The outcome of a test notification on every configured channel."""
-
-    channels: list[ChannelTestResult]
-
-
-class SendTestNotification(RpcRequest[NotificationTestReport], tag="notify"):
-    """Send the operator a test notification."""
-
-    permission = Permission.SECURITY_WRITE
-
-
 class CopyShop(RpcRequest[BackupInfo], tag="backup.snapshot"):
     """Write an encrypted copy of the shop to a fixed path in the data directory, from which a file is then made."""
 

@@ -22,9 +22,9 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.setting_changes import validate_changes
 from coopnode.common.setting_definitions import SettingEditor, SettingValue
+from coopnode.common.smtp_server import parse_smtp_server
 from coopnode.core.context import NodeContext
 from coopnode.core.destination_settings import apply_config
-from coopnode.node.notifications.channels import parse_smtp_server
 
 log = logging.getLogger(__name__)
 TRIAL_MINUTES = 10

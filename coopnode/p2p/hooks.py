@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from coopnode.common.features import Module
-from coopnode.core.hooks import Hook
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.storage import Transaction
+from coopnode.storage.hooks import Hook
 
 
 @Hook

@@ -13,7 +13,6 @@ from msgspec import Struct
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
-from coopnode.core.hooks import Hook
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.discounts import DiscountRule
 from coopnode.protocol.catalog.listings import ListingDetails
@@ -21,6 +20,7 @@ from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
+from coopnode.storage.hooks import Hook
 
 
 class CustomerTerms(Struct, frozen=True):

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from coopnode.core.hooks import Hook
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
+from coopnode.storage.hooks import Hook
 from coopnode.storage.tables.orders import OrderRow
 
 if TYPE_CHECKING:

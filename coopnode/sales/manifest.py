@@ -41,4 +41,12 @@ MANIFEST = Manifest(
         "email_reservations",
         "email_blocks",
     ],
+    hooks={
+        "orders.node_hooks": ["count_sales", "find_order"],
+        "orders.merging": ["merge_orders"],
+        "orders.repair": ["schedule_reprocessing"],
+        "guests.recovery": ["adopt_private_state"],
+        "invoices.recovery": ["adopt_private_state"],
+        "payments.recovery": ["adopt_private_state", "check_recovery"],
+    },
 )

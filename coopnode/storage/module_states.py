@@ -10,7 +10,7 @@ from __future__ import annotations
 import sqlite3
 from functools import cache
 
-from coopnode.common.features import Manifest, get_modules
+from coopnode.common.features import Manifest, Module, get_modules
 
 _DISABLED, _ENABLED, _PUBLISHED = range(3)
 
@@ -31,12 +31,14 @@ class ModuleStateTable:
         return (module.name, _ENABLED) in self._load()
 
     def is_active(self, module: Manifest) -> bool:
-        """Return whether the module's hooks run."""
+        """Return whether a feature's hooks run. Only a module can be inactive."""
+        if not isinstance(module, Module):
+            return True
         return self.is_enabled(module) or (module.name, _PUBLISHED) in self._load()
 
     def was_used(self, module: Manifest) -> bool:
         """Return whether the module is active or has been disabled, and so may have data."""
-        return self.is_active(module) or (module.name, _DISABLED) in self._load()
+        return self.was_enabled(module) or (module.name, _PUBLISHED) in self._load()
 
     def needs_maintenance(self, feature: Manifest) -> bool:
         """Return whether a feature may have periodic work. If not, its code need not be loaded."""

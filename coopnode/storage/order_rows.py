@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import sqlite3
-from collections.abc import Iterable
-
 from coopnode.storage.database import Transaction
+from coopnode.storage.row_copies import copy_rows
 from coopnode.storage.tables.orders import OrderTable
 
 _THREAD_TABLES = (
@@ -18,7 +16,6 @@ _THREAD_TABLES = (
     "discount_uses",
 )
 _CHECKOUT_COLUMNS = {"guest_links": "cart_id", "email_subscriptions": "id", "buyer_checkouts": "cart_id"}
-_MESSAGE_COLUMNS = "thread, author, number, message_id, data, private, at_ms, erase_at_ms"
 
 
 def list_threads_with_missing_messages(tx: Transaction, source: Transaction) -> list[bytes]:
@@ -29,27 +26,10 @@ def list_threads_with_missing_messages(tx: Transaction, source: Transaction) -> 
     return [thread_id for thread_id in threads if not tx.messages.is_thread_deleted(thread_id)]
 
 
-def copy_message(tx: Transaction, source: Transaction, message_id: bytes) -> None:
-    """Copy a message with its receipts and pending deliveries. Its position in its thread must be free."""
-    row = source.connection.execute(f"SELECT {_MESSAGE_COLUMNS} FROM messages WHERE message_id = ?", (message_id,))
-    tx.connection.execute(f"INSERT INTO messages ({_MESSAGE_COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, ?, ?)", row.fetchone())
-    for table in ("receipts", "outbox"):
-        _insert_missing(tx, table, _select(source, table, "message_id", message_id))
-
-
-def copy_private_part(tx: Transaction, source: Transaction, message_id: bytes) -> bool:
-    """Give a message its private part back, and return whether *source* has it."""
-    stored = source.messages.get(message_id)
-    if stored is None or stored.private is None:
-        return False
-    tx.connection.execute("UPDATE messages SET private = ? WHERE message_id = ?", (stored.private, message_id))
-    return True
-
-
 def copy_order_rows(tx: Transaction, source: Transaction, thread_id: bytes) -> None:
     """Copy what cannot be derived from the messages of an order that *tx* lacks, such as the guest's link."""
     for table in _THREAD_TABLES:
-        _insert_missing(tx, table, _select(source, table, "thread", thread_id))
+        copy_rows(tx, source, table, "thread", thread_id)
     sql = "SELECT DISTINCT cart_id FROM orders WHERE thread = ? AND cart_id IS NOT NULL"
     for (cart_id,) in source.connection.execute(sql, (thread_id,)).fetchall():
         _copy_checkout(tx, source, cart_id)
@@ -65,7 +45,7 @@ def link_checkouts(tx: Transaction, source: Transaction) -> list[bytes]:
             continue
         sql = "UPDATE orders SET cart_id = ? WHERE thread = ? AND side = ?"
         tx.connection.execute(sql, (original.cart_id, thread_id, side))
-        _insert_missing(tx, "price_limits", _select(source, "price_limits", "thread", thread_id))
+        copy_rows(tx, source, "price_limits", "thread", thread_id)
         _copy_checkout(tx, source, original.cart_id)
         linked.append(thread_id)
     return linked
@@ -73,13 +53,4 @@ def link_checkouts(tx: Transaction, source: Transaction) -> list[bytes]:
 
 def _copy_checkout(tx: Transaction, source: Transaction, cart_id: bytes) -> None:
     for table, column in _CHECKOUT_COLUMNS.items():
-        _insert_missing(tx, table, _select(source, table, column, cart_id))
-
-
-def _select(source: Transaction, table: str, column: str, value: bytes) -> sqlite3.Cursor:
-    return source.connection.execute(f"SELECT * FROM {table} WHERE {column} = ?", (value,))
-
-
-def _insert_missing(tx: Transaction, table: str, rows: Iterable[tuple[object, ...]]) -> None:
-    for row in rows:
-        tx.connection.execute(f"INSERT OR IGNORE INTO {table} VALUES ({', '.join('?' * len(row))})", row)
+        copy_rows(tx, source, table, column, cart_id)

@@ -18,8 +18,8 @@ from typing import Any
 from coopnode.common.features import get_index, get_modules
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.messaging import messages
-from coopnode.protocol.orders import events
 from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import hooks
 from coopnode.storage._sqlite_utils import Database
 from coopnode.storage.database import Transaction
 from coopnode.storage.engines import open_database, open_read_only
@@ -27,7 +27,6 @@ from coopnode.storage.integrity import MODULE_SIGNED_TABLES, iter_signed_rows
 from coopnode.storage.migrations import build_migrations
 from coopnode.storage.table_layouts import get_table_layouts
 from coopnode.storage.versions import list_newer_migrations
-from coopnode.storage.tables.orders import OrderTable
 
 MIN_ROWID, MAX_ROWID = -(2**63), 2**63 - 1
 SQLITE_MAGIC, HEADER_BYTES = b"SQLite format 3\0", 100
@@ -103,8 +102,7 @@ def schedule_reprocessing(tx: Transaction, now_ms: int) -> None:
         message = messages.decode_direct_message(row.data)
         for owner, _file in get_index("messages").get(message.kind, ()):
             tx.modules.enable(owner)
-        if message.kind == events.ORDER_MESSAGE_KIND:
-            tx.table(OrderTable).defer(message.thread_id, now_ms)
+    hooks.schedule_reprocessing.run(tx, now_ms)
     for table in MODULE_SIGNED_TABLES.load_all():
         table.reprocess(tx, now_ms)
 

@@ -28,11 +28,10 @@ from coopnode.protocol.treasury import audits
 from coopnode.protocol.treasury.audits import AUDIT, MAX_MESSAGES_PER_SIDE, RESPONSE_PERIOD_MS, EvidenceItem
 from coopnode.protocol.treasury.sales_reports import AccountEntry, TradeKey, parse_account_entry
 from coopnode.sales.orders import treasury_reporting
-from coopnode.storage.tables.treasury_totals import AuditRow
+from coopnode.storage.tables.own_trades import TreasurySaleTable
+from coopnode.storage.tables.treasury_totals import AuditRow, TreasuryTotalsTable
 from coopnode.treasury import reports
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
-from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
-from coopnode.storage.tables.own_trades import TreasurySaleTable
 
 RETRY_INTERVAL_MS = 3_600_000
 """How often a member checks again whether it can respond, for example once it has received the disputed record."""
@@ -179,7 +178,9 @@ def _evaluate(mailbox: MessageBox, audit: AuditRow, thread_id: bytes) -> None:
         missing = sorted({item.message.thread_id for item in evidence} - presented)
         thread = mailbox.load_thread(_get_thread_id(mailbox, audit, member_id))
         if missing and not requests and thread.next_numbers.get(make_party_id(own_id)) == 1:
-            tx.table(TreasuryTotalsTable).save_audit(replace(audit, deadline_ms=now_ms + RESPONSE_PERIOD_MS, proven=None))
+            tx.table(TreasuryTotalsTable).save_audit(
+                replace(audit, deadline_ms=now_ms + RESPONSE_PERIOD_MS, proven=None)
+            )
             _send_request(mailbox, audit, member_id, missing)
             return  # sending triggers this handler again
     fee_at = partial(treasury_reporting.get_lowest_fee_bp, tx, context)

@@ -29,6 +29,7 @@ from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy
 from coopnode.protocol.treasury.statements import StatementDiscrepancy, StatementRun
 from coopnode.sales.orders.treasury_reporting import PUBLISH_INTERVAL_MS
 from coopnode.storage import Transaction
+from coopnode.storage.tables.own_trades import TreasurySaleTable
 from coopnode.treasury import reports
 from coopnode.treasury.rpc_schemas import (
     CurrencyStatementsView,
@@ -41,7 +42,6 @@ from coopnode.treasury.rpc_schemas import (
     TreasuryBankAccount,
 )
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
-from coopnode.storage.tables.own_trades import TreasurySaleTable
 
 STATEMENT_AMOUNTS = ("sold", "sales_credits", "bought", "purchase_credits", "fee", "balance", "outstanding", "rebates")
 """The amount columns of the CSV export."""

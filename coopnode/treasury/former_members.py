@@ -12,8 +12,8 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
 from coopnode.storage import Transaction
-from coopnode.treasury.totals import LedgerSnapshot
 from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
+from coopnode.treasury.totals import LedgerSnapshot
 
 _INPUTS_KEY = "former_accounts_inputs"
 """Key in `meta`: a hash of what the last pass depended on."""

@@ -17,7 +17,6 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, parse_member_id, query
-from coopnode.governance.operations import find_proposal
 from coopnode.governance.proposal_builder import resolve_member
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
@@ -32,7 +31,6 @@ from coopnode.treasury.journal_export import FILE_EXTENSIONS
 from coopnode.treasury.rpc_schemas import (
     ExportJournal,
     ExportStatements,
-    GetSpendingCover,
     GetStatement,
     GetTreasuryReport,
     MarkStatementPaid,
@@ -43,7 +41,6 @@ from coopnode.treasury.rpc_schemas import (
     ReverseJournalEntry,
     SetNodeCost,
     SetTreasuryAccount,
-    SpendingCover,
     StatementReportView,
     StatementSettlement,
     TreasuryExport,
@@ -58,11 +55,6 @@ _MIN_ID_CHARS = 4
 def get_treasury_report(tx: Transaction, context: NodeContext, request: GetTreasuryReport) -> TreasuryReportView:
     """Return the treasury report for a year or month."""
     return views.TreasuryReport(tx, context, parse_period(request.period, context.env.now_ms())).to_view()
-
-
-def get_spending_cover(tx: Transaction, context: NodeContext, request: GetSpendingCover) -> SpendingCover:
-    """Return whether the treasury covers a spending proposal."""
-    return payouts.get_spending_cover(tx, context, find_proposal(tx, context, request.proposal))
 
 
 def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJournalEntry) -> RecordedJournalEntry:
@@ -320,7 +312,6 @@ def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> b
 
 OPERATIONS = (
     query(GetTreasuryReport, get_treasury_report),
-    query(GetSpendingCover, get_spending_cover),
     mutation(RecordJournalEntry, record_journal_entry),
     mutation(ReverseJournalEntry, reverse_journal_entry),
     mutation(SetTreasuryAccount, set_treasury_account),

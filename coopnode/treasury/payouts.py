@@ -9,12 +9,13 @@ from functools import cache
 from coopnode.common.i18n import _
 from coopnode.common.money import format_minor
 from coopnode.core.context import NodeContext
+from coopnode.governance import hooks
+from coopnode.governance.rpc_schemas import SpendingCover
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.statements import MemberStatement
 from coopnode.storage import Transaction
 from coopnode.treasury import billing_statements, reports
-from coopnode.treasury.rpc_schemas import SpendingCover
 from coopnode.treasury.totals import AccountingPeriod
 
 _Claim = tuple[journal.JournalEntryKind, str, bytes, int]
@@ -89,6 +90,7 @@ def _get_claim(entry: journal.JournalEntry) -> _Claim:
     return entry.kind, entry.currency, entry.member_id or b"", 0 if entry.kind in journal.CAPITAL_KINDS else period
 
 
+@hooks.get_spending_cover.implement
 def get_spending_cover(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> SpendingCover:
     """Compare an unfinished spending proposal with the treasury's funds in its currency. Empty for other proposals.
 

@@ -257,22 +257,6 @@ class GetTreasuryReport(RpcRequest[TreasuryReportView], tag="treasury.show"):
     period: Annotated[str, Argument()] = ""
 
 
-class SpendingCover(Struct):
-    """What voters are told about the funds for a proposed expense."""
-
-    text: str = ""
-    """States the treasury's balance; empty if it is unknown or irrelevant."""
-    warning: str = ""
-    """Empty if the expense is known to be covered."""
-
-
-class GetSpendingCover(RpcRequest[SpendingCover], tag="treasury.cover"):
-    """Return whether the treasury covers a spending proposal. `proposal` is a prefix of its ID."""
-
-    permission = Permission.TREASURY_READ
-    proposal: str
-
-
 class RecordJournalEntry(RpcRequest[RecordedJournalEntry], tag="treasury.record"):
     """Record a payment to or from the co-op in the accounting journal. Treasurer only."""
 

@@ -34,8 +34,8 @@ from coopnode.protocol.treasury.sales_reports import (
 )
 from coopnode.sales.orders.treasury_reporting import build_own_entry
 from coopnode.storage import Transaction
-from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
 from coopnode.storage.tables.own_trades import TreasurySaleTable
+from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
 
 MemberAccount = dict[AccountKey, AccountEntry]
 MAX_ACCOUNT_MINOR = 2**60
@@ -83,7 +83,10 @@ class LedgerSnapshot:
 
     def set_account(self, member_id: bytes, root: bytes | None, rows: Iterable[tuple[bytes, bytes]]) -> None:
         """Replace a member's stored account with the (key, value) records that *root* identifies. Once per member."""
-        self._roots[member_id], self._previous[member_id] = root, self._tx.table(TreasuryTotalsTable).get_member_entries(member_id)
+        self._roots[member_id], self._previous[member_id] = (
+            root,
+            self._tx.table(TreasuryTotalsTable).get_member_entries(member_id),
+        )
         self._replace_account(member_id, _parse_account(rows))
 
     def reconcile(self, period: AccountingPeriod) -> AccountReconciliation:
@@ -152,7 +155,9 @@ class LedgerSnapshot:
     def get_accounts(self, period: AccountingPeriod) -> dict[bytes, MemberAccount]:
         """Return every member's reported sales and purchases in a period, by month, currency and trading partner."""
         result: defaultdict[bytes, MemberAccount] = defaultdict(dict)
-        for member_id, account_key, entry in self._tx.table(TreasuryTotalsTable).list_entries(period.first, period.last):
+        for member_id, account_key, entry in self._tx.table(TreasuryTotalsTable).list_entries(
+            period.first, period.last
+        ):
             if member_id not in self._current:
                 result[member_id][account_key] = entry
         for member_id, entries in self._current.items():

@@ -14,7 +14,7 @@ from coopnode.protocol.governance import parameters, scheduled_effects
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy, MemberTotals, TradeKey
 from coopnode.storage import Transaction
-from coopnode.storage.tables.treasury_totals import AuditRow
+from coopnode.storage.tables.treasury_totals import AuditRow, TreasuryTotalsTable
 from coopnode.treasury import reports, rpc_schemas
 from coopnode.treasury.billing_statements import build_discrepancy_view, may_be_delayed
 from coopnode.treasury.payouts import PayoutCheck
@@ -26,7 +26,6 @@ from coopnode.treasury.rpc_schemas import (
     TreasuryMonthView,
 )
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
-from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
 
 
 class TreasuryReport:

@@ -7,15 +7,15 @@ The routes defined here skip Host, Origin and cookie checks. Most are public and
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from importlib import import_module
 from typing import TYPE_CHECKING
 
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from coopnode.common.config import HTTPS_AUTO
+from coopnode.common.features import list_manifests
 from coopnode.common.garbage_collector import reduce_collections
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
@@ -26,8 +26,6 @@ from coopnode.node.disk_full import maintain_reserve
 from coopnode.node.https.router_ports import RouterPorts
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.secure_socket import CHANNEL_PATH, ConnectionOrigin, accept_websocket
-from coopnode.storage import Transaction
-from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
 from coopnode.web import route_groups, tunnel_server
 from coopnode.web.control_socket import ControlServer
 from coopnode.web.listener import PublicListener
@@ -48,12 +46,10 @@ from coopnode.web.shutdown import (
     close_if_shutting_down,
     drain_connections,
 )
-from coopnode.storage.tables.webhooks import WebhookTable
 
 if TYPE_CHECKING:
     from coopnode.web.control_operations import ControlOperations
 
-SUBSCRIBER_CHECK_INTERVAL_S = 5.0
 TUNNEL_APP_KEY = web.AppKey("tunnel_app", web.Application)
 TUNNEL_SERVER_KEY = web.AppKey("tunnel_server", tunnel_server.TunnelServer)
 
@@ -164,9 +160,8 @@ async def serve(
         await node.domains.update()  # or a storefront's domain would get the wrong certificate during the start
         await node.start(url)
         await control.start(context.data_dir)
-        start_notifications = partial(context.tasks.start, "notifications", partial(_run_notifications, node))
         background_tasks += (
-            asyncio.create_task(node.settings.rerun_on_change(start_notifications)),
+            *_start_feature_tasks(node),
             context.tasks.start("settings trial", partial(node.settings.run_trial, shutdown.restart, idle)),
             context.tasks.start("access history", partial(track_access, node)),
             context.tasks.start("backups", node.backups.run, max_round_s=MAX_BACKUP_S),
@@ -197,16 +192,11 @@ async def serve(
     return listener if shutdown.should_restart else None
 
 
-async def _run_notifications(node: NodeRuntime) -> None:
-    """Run the notification scheduler, which loads much code, once it has a recipient or a failed alert to clear."""
-
-    def has_work(tx: Transaction) -> bool:
-        return bool(tx.table(WebhookTable).list_subscribers(NOTIFICATION_EVENT) or tx.jobs.count(kind="alert"))
-
-    while not node.context.config.smtp_server and not await node.read(has_work):
-        await idle(SUBSCRIBER_CHECK_INTERVAL_S)
-    scheduler = await asyncio.to_thread(import_module, "coopnode.node.notifications.scheduler")
-    await scheduler.run_notification_scheduler(node)
+def _start_feature_tasks(node: NodeRuntime) -> Iterator[asyncio.Task[None]]:
+    for manifest in list_manifests():
+        for name, target in manifest.tasks.items():
+            work = partial(manifest.load(target), node)
+            yield asyncio.create_task(node.settings.rerun_on_change(partial(node.context.tasks.start, name, work)))
 
 
 def _create_channel_handler(node: NodeRuntime) -> Handler:

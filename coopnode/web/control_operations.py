@@ -22,7 +22,6 @@ from coopnode.node.ballot_catch_up import fetch_export_records
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
 from coopnode.node.liveness import report as liveness
-from coopnode.node.notifications.channels import send_test_notification
 from coopnode.node.registry import get_operation
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.ballot_confirmation import confirm_ballots
@@ -63,7 +62,6 @@ class ControlOperations:
             rpc_schemas.ListPeers: lambda _: peer_status.list_peers(node),
             rpc_schemas.StartSync: self._start_sync,
             rpc_schemas.GetSyncReport: self._get_sync_report,
-            rpc_schemas.SendTestNotification: self._send_test_notification,
             rpc_schemas.ReloadSettings: self._reload_settings,
             rpc_schemas.StopNode: self._request_stop,
             rpc_schemas.RestartNode: self._request_restart,
@@ -143,11 +141,6 @@ class ControlOperations:
         if set(result.endpoints) <= set(request.endpoints):  # otherwise it also leads to other members
             result.warning = describe_invitation_problem(report.peer_access, result.warning)
         return result
-
-    async def _send_test_notification(
-        self, request: rpc_schemas.SendTestNotification
-    ) -> rpc_schemas.NotificationTestReport:
-        return rpc_schemas.NotificationTestReport(await send_test_notification(self._node))
 
     async def _look_up_barcode(self, request: LookUpBarcode) -> BarcodeSuggestion:
         """Return what other members publish about the product with this barcode."""

@@ -8,10 +8,10 @@ from aiohttp import web
 
 from coopnode.common.features import Providers
 from coopnode.core.context import NodeContext
-from coopnode.core.hooks import Hook
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart.models import StorefrontReferral
 from coopnode.storage import Transaction
+from coopnode.storage.hooks import Hook
 from coopnode.web.rendering.frames import PageFrame
 from coopnode.web.rendering.panels import PanelPage
 

@@ -77,4 +77,10 @@ MANIFEST = Manifest(
         "admin.legal_pages": ["/admin/legal"],
         "admin.onboarding": ["/admin/checklist"],
     },
+    providers={
+        "api_endpoints": {"cart": "api.cart_endpoints:ENDPOINTS"},
+        "admin_auth": {"site": "admin.auth:AdminAuth"},
+        "error_page": {"site": "rendering.templates:render_error_page"},
+    },
+    tunnel_routes=["api.catalog", "api.products", "services.image_proxy"],
 )

@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import cache, partial
 
 from aiohttp import web
 
-from coopnode.common.features import Manifest, Module, find_owner, list_manifests
+from coopnode.common.features import Manifest, Module, Providers, find_owner, get_modules, list_manifests
+from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.peer_client import BACKUPS_PATH
 from coopnode.web import tunnel_server
 from coopnode.web.lazy_routes import LazyRoutes
-from coopnode.web.manifest import MANIFEST
 from coopnode.web.services.container import WebServices
 
-_SHARED_WITH_TUNNEL = ("api.catalog", "api.products", "services.image_proxy")
+ADMIN_AUTH = Providers[Callable[[NodeRuntime], object]]("admin_auth")
+"""Creates what the files in `admin_routes` use to authenticate a request."""
 
 
 def add_route_groups(app: web.Application, tunnel_app: web.Application, services: WebServices) -> None:
@@ -27,9 +28,8 @@ def add_route_groups(app: web.Application, tunnel_app: web.Application, services
         return list(manifest.import_file(file).create_routes(services))
 
     def create_admin_routes(manifest: Manifest, file: str) -> Iterable[web.RouteDef]:
-        from coopnode.web.admin.auth import AdminAuth
-
-        return list(manifest.import_file(file).create_routes(AdminAuth(node)))
+        admin = ADMIN_AUTH.require("site")(node)
+        return list(manifest.import_file(file).create_routes(admin))
 
     async def is_enabled(module: Module) -> bool:
         version = node.context.database.version
@@ -46,7 +46,12 @@ def add_route_groups(app: web.Application, tunnel_app: web.Application, services
 
     def create_tunnel_routes() -> list[web.RouteDef]:
         public, tunnel_only = services.get(_create_peer_routes)
-        shared = (route for file in _SHARED_WITH_TUNNEL for route in create_routes(MANIFEST, file))
+        shared = (
+            route
+            for manifest in list_manifests()
+            for file in manifest.tunnel_routes
+            for route in create_routes(manifest, file)
+        )
         return [*tunnel_only, *tunnel_server.select_shared_routes([*public, *shared])]
 
     def create_backup_routes() -> list[web.RouteDef]:  # apart, because an idle node serves these
@@ -56,7 +61,9 @@ def add_route_groups(app: web.Application, tunnel_app: web.Application, services
 
     add_group = app.router.register_resource
     add_group(LazyRoutes(("/coop/", "/circuit/"), create_plaintext_peer_routes))
-    for manifest in reversed(list_manifests()):  # modules first, as their paths may lie below the base's
+    base = [manifest for manifest in list_manifests() if not isinstance(manifest, Module)]
+    # Modules come first, as their paths may lie below the others'.
+    for manifest in (*reversed([*get_modules().values()]), *base):
         for file, prefixes in manifest.routes.items():
             condition = None
             if isinstance(manifest, Module) and manifest.is_opt_in and file not in manifest.entry_routes:

@@ -12,11 +12,11 @@ from playwright.async_api import Page, expect
 
 from coopnode.core import destinations
 from coopnode.integrations.rpc_schemas import AddWebhook
+from coopnode.storage.tables.users import UserTable
 from tests.browser.conftest import INSECURE_HOST
 from tests.browser.page_checks import check_page
 from tests.unit.web.admin.test_admin_pages import new_login_token
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
-from coopnode.storage.tables.users import UserTable
 
 AUTHENTICATOR = {
     "protocol": "ctap2",

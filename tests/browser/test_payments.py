@@ -21,7 +21,7 @@ from coopnode.sales.cart.checkout import is_link_expected
 from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter
+from coopnode.storage.tables.orders import OrderFilter, OrderTable
 from coopnode.treasury import billing_statements, reports
 from coopnode.treasury.rpc_schemas import SetTreasuryAccount
 from coopnode.web.middleware import admin_sessions
@@ -33,7 +33,6 @@ from tests.support.stripe_server import API_KEY, StripeServer, running_stripe
 from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.buyer_browser import enable_email, get_text, take_emails
 from tests.unit.web.harness import RunningNode, wait_until
-from coopnode.storage.tables.orders import OrderTable
 
 IBAN = "DE89370400440532013000"
 
@@ -78,7 +77,9 @@ async def wait_for_guest_orders(node: RunningNode, payment_statuses: list[str]) 
     """Wait until the guest's node knows that all orders are accepted and have these payment statuses."""
 
     def get_statuses(tx: Transaction) -> list[str]:
-        return sorted(row.payment_status for row in tx.table(OrderTable).search(OrderFilter("guest", statuses=("accepted",))))
+        return sorted(
+            row.payment_status for row in tx.table(OrderTable).search(OrderFilter("guest", statuses=("accepted",)))
+        )
 
     await wait_until(lambda: node.node.context.database.read(get_statuses) == payment_statuses, 60)
 

@@ -17,9 +17,10 @@ from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
+from coopnode.inventory.importers.rpc_schemas import AddImportRows, BeginImport
 from coopnode.inventory.importers.runner import ImportOptions, run_import
 from coopnode.inventory.periodic_tasks import run_due_work
-from coopnode.inventory.rpc_schemas import AddImportRows, AddListing, BeginImport
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.registry import get_operation
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records

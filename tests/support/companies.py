@@ -8,8 +8,7 @@ from coopnode.modules.companies.registration import CompanyDetails
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, CompanyUserRow
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserRow
-from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.storage.tables.buyer_users import BuyerUserRow, BuyerUserTable
 
 ADDRESS = PostalAddress(name="Harbor Canteen GmbH", street="Quay 1", postcode="10115", city="Berlin", country="DE")
 

@@ -8,7 +8,7 @@ from msgspec.structs import asdict
 
 from coopnode.core.context import NodeContext
 from coopnode.inventory.importers import journal, operations
-from coopnode.inventory.rpc_schemas import CommitImport, ImportReport, PreviewImport
+from coopnode.inventory.importers.rpc_schemas import CommitImport, ImportReport, PreviewImport
 from coopnode.storage import Transaction
 
 

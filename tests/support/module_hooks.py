@@ -7,6 +7,7 @@ from unittest.mock import patch
 
 from coopnode.core import hooks
 from coopnode.core.context import NodeContext
+from coopnode.storage.hooks import Hook
 
 
 def list_obligations(context: NodeContext, name: str) -> list[str]:
@@ -17,4 +18,4 @@ def list_obligations(context: NodeContext, name: str) -> list[str]:
 
 def without_hooks() -> AbstractContextManager[object]:
     """Call no module's hooks."""
-    return patch.object(hooks.Hook, "load", return_value=())
+    return patch.object(Hook, "load", return_value=())

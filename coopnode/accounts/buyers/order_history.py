@@ -16,11 +16,9 @@ from coopnode.sales.orders import loading
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserRow
-from coopnode.storage.tables.email_subscriptions import EmailConsent
-from coopnode.storage.tables.buyer_users import BuyerUserTable
 from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.storage.tables.buyer_users import BuyerUserRow, BuyerUserTable
+from coopnode.storage.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 
 
 def add_checkouts(
@@ -49,7 +47,9 @@ def add_checkouts(
         tx.table(BuyerAccountTable).add_checkout(user.account_id, checkout_id, first.created_at_ms)
         if is_own:
             user = _complete_account(tx, user, customer)
-            if tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.PENDING:  # signing in has confirmed it
+            if (
+                tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.PENDING
+            ):  # signing in has confirmed it
                 tx.table(EmailSubscriptionTable).set_consent(checkout_id, EmailConsent.CONFIRMED)
                 order_notifications.review_confirmed_checkout(tx, checkout_id)
     return left_out

@@ -25,11 +25,9 @@ from coopnode.sales.guests.rpc_schemas import ErasedGuestData, EraseGuestData
 from coopnode.sales.orders import loading
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserRow
-from coopnode.storage.tables.orders import OrderRow
+from coopnode.storage.tables.buyer_users import BuyerUserRow, BuyerUserTable
 from coopnode.storage.tables.listing_reports import ListingReportTable
-from coopnode.storage.tables.orders import OrderTable
-from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.storage.tables.orders import OrderRow, OrderTable
 
 _CLOSED_STATUSES = (OrderStatus.RECEIVED, OrderStatus.COMPLETED, OrderStatus.REJECTED, OrderStatus.CANCELED)
 _SETTLED_PAYMENT_STATUSES = ("", "paid", "refunded")
@@ -98,11 +96,15 @@ def erase_guest_by_email(tx: Transaction, context: NodeContext, request: EraseGu
     email, mailbox = parse_email(request.email).casefold(), MessageBox(tx, context)
     checkouts = [
         orders
-        for orders in map(tx.table(OrderTable).list_by_cart, tx.table(OrderTable).list_guest_checkout_ids() if email else ())
+        for orders in map(
+            tx.table(OrderTable).list_by_cart, tx.table(OrderTable).list_guest_checkout_ids() if email else ()
+        )
         if not guest_hooks.find_business_checkout.run_until_result(tx, orders[0].cart_id)
         and any(loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold() == email for row in orders)
     ]
-    report_ids = [report_id for report_id, address in tx.table(ListingReportTable).list_emails() if address.casefold() == email]
+    report_ids = [
+        report_id for report_id, address in tx.table(ListingReportTable).list_emails() if address.casefold() == email
+    ]
     address = parse_email(request.email).lower()
     user = tx.table(BuyerUserTable).find(address)
     erasure = Erasure([user.account_id] if user else [], email=address, includes_guest_data=True)

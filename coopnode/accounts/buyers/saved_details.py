@@ -13,8 +13,8 @@ from coopnode.common.i18n import join_messages
 from coopnode.sales import addresses
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserTable
 from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 MAX_ADDRESSES, MAX_SHARED_ADDRESSES = 10, 200
 MAX_SHARED_LISTS, MAX_LIST_CHARS = 200, 20_000
@@ -59,4 +59,6 @@ def save_address(
             raise InvalidInputError("You can save up to {limit} addresses. Delete one first.", limit=limit)
         address_id = max(saved, default=0) + 1
     is_default = is_default or address_id == next(iter(saved), address_id)
-    tx.table(BuyerAccountTable).save_address(account_id, address_id, msgspec.json.encode(address), is_default=is_default)
+    tx.table(BuyerAccountTable).save_address(
+        account_id, address_id, msgspec.json.encode(address), is_default=is_default
+    )

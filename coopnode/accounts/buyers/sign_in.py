@@ -22,9 +22,8 @@ from coopnode.sales.cart.guest_retention import SESSION_MAX_AGE_MS
 from coopnode.sales.guests import email_quotas, emails
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserRow, SignInLinkRow
+from coopnode.storage.tables.buyer_users import BuyerUserRow, BuyerUserTable, SignInLinkRow
 from coopnode.storage.tables.jobs import JobRow
-from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 LINK_TTL_MINUTES = 15
 LINK_TTL_MS = LINK_TTL_MINUTES * 60_000
@@ -68,7 +67,9 @@ def request_link(tx: Transaction, context: NodeContext, email: str, language: st
     # A refused request is stored too. Otherwise the time of the response could reveal which limit applied.
     if not is_allowed or len(next_path) > MAX_NEXT_PATH_CHARS:
         next_path = ""
-    tx.table(BuyerUserTable).add_link(SignInLinkRow(link_id, address if is_allowed else "", language, next_path, now_ms))
+    tx.table(BuyerUserTable).add_link(
+        SignInLinkRow(link_id, address if is_allowed else "", language, next_path, now_ms)
+    )
     tx.jobs.add(JobRow(emails.SIGN_IN_EMAIL_JOB, link_id.hex(), now_ms))
 
 

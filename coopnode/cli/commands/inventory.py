@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 import click
 
 from coopnode.cli import output
-from coopnode.cli.commands import inventory_import
+from coopnode.cli.command_index import add_module_commands
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
@@ -266,28 +265,7 @@ def _fetch_product_data(state: CliContext, gtin: str | None) -> dict[str, Any]:
     return result.listing
 
 
-@add_command(inventory, "export", "stock.csv", "feed.xml", "hub.jsonld")
-@click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
-@click.option(
-    "--format",
-    "format_name",
-    default="auto",
-    show_default=True,
-    help="auto (by file extension), csv, ndjson, google, google-tsv, dfc or ubl.",
-)
-def export(state: CliContext, file: Path, format_name: str) -> None:
-    """Export all your products, including unpublished ones.
-
-    An existing file is overwritten. `coopnode stock import` reads csv and ndjson exports back without loss.
-    """
-    # The node writes the file and may have a different working directory.
-    result = state.execute(rpc_schemas.ExportInventory(str(file.absolute()), format_name))
-    output.exit_if_json(result)
-    output.print_line(f"{output.pluralize(result.listing_count, 'product')} written to {file}.")
-
-
-inventory.add_command(inventory_import.import_inventory)
-inventory.add_command(inventory_import.undo_import)
+add_module_commands(inventory)
 
 
 add_operation(inventory, rpc_schemas.RemoveListing, "Removed {sku}.", "RYE-1KG")

@@ -20,8 +20,8 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError
 from coopnode.inventory.importers import pipeline as import_pipeline
 from coopnode.inventory.importers import runner
+from coopnode.inventory.importers.rpc_schemas import ExportInventory, GetLastImport, ImportPreview, ListingChange
 from coopnode.inventory.importers.runner import ImportOptions, ImportOutcome
-from coopnode.inventory.rpc_schemas import GetLastImport, ImportPreview, ListingChange
 
 if TYPE_CHECKING:
     from coopnode.inventory.importers.column_mapping import ColumnMapping, ColumnSuggestion
@@ -317,3 +317,25 @@ def _print_mapping(table: TableSource, suggestions: Iterable[ColumnSuggestion], 
         for column, suggestion in zip(table.columns, suggestions, strict=True)
     ]
     output.print_table(("column", "field", "reason", "example"), rows)
+
+
+@define_command(
+    "export", "coopnode stock export stock.csv", "coopnode stock export feed.xml", "coopnode stock export hub.jsonld"
+)
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
+@click.option(
+    "--format",
+    "format_name",
+    default="auto",
+    show_default=True,
+    help="auto (by file extension), csv, ndjson, google, google-tsv, dfc or ubl.",
+)
+def export_inventory(state: CliContext, file: Path, format_name: str) -> None:
+    """Export all your products, including unpublished ones.
+
+    An existing file is overwritten. `coopnode stock import` reads csv and ndjson exports back without loss.
+    """
+    # The node writes the file and may have a different working directory.
+    result = state.execute(ExportInventory(str(file.absolute()), format_name))
+    output.exit_if_json(result)
+    output.print_line(f"{output.pluralize(result.listing_count, 'product')} written to {file}.")

@@ -149,20 +149,6 @@ def _format_peer_row(peer: rpc_schemas.ConnectedPeer) -> tuple[object, ...]:
     return peer.name, peer.member[:12], stores, peer.software, peer.supported_rules, peer.url, since, received, sent
 
 
-@define_command("notify", "coopnode notify")
-def notify(state: CliContext) -> None:
-    """Send a test email."""
-    report = state.execute(rpc_schemas.SendTestNotification())
-    has_failed = any(channel.error for channel in report.channels)
-    output.exit_if_json(report, has_failed=has_failed)
-    if not report.channels:
-        output.print_line("Email is not configured. Set 'email' and 'smtp_server', and restart the node.")
-    for channel in report.channels:
-        output.print_line(f"{channel.channel}: {channel.error or 'sent'}.")
-    if has_failed:
-        raise click.exceptions.Exit(1)
-
-
 def _print_publish_result(result: PublishResult, message: str) -> None:
     output.exit_if_json(result)
     if result.publication.state == "ready":

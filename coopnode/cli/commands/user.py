@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from coopnode.accounts import rpc_schemas
+from coopnode.accounts.audit_schemas import AuditPage, ListAuditEntries
 from coopnode.cli import output
 from coopnode.cli.commands.login import print_login_link
 from coopnode.cli.context import CliContext, add_command, with_examples
@@ -53,7 +54,7 @@ def reset_user(state: CliContext, username: str) -> None:
     _execute_and_invite(state, rpc_schemas.ResetUser(username))
 
 
-def _print_audit_log(page: rpc_schemas.AuditPage) -> None:
+def _print_audit_log(page: AuditPage) -> None:
     rows = [
         (output.format_time(entry.at_ms), entry.actor or "-", entry.channel, entry.action, entry.target, entry.outcome)
         for entry in page.entries
@@ -101,7 +102,7 @@ def _format_row(view: rpc_schemas.UserView) -> tuple[str, ...]:
     )
 
 
-add_operation(user, rpc_schemas.ListAuditEntries, _print_audit_log, "--user ben --since 2026-12-01", "--sensitive")
+add_operation(user, ListAuditEntries, _print_audit_log, "--user ben --since 2026-12-01", "--sensitive")
 add_operation(user, rpc_schemas.ListUsers, _print_users)
 add_operation(user, rpc_schemas.SetUser, _print_changed_user, "ben --role manager --vote", "ben --disable")
 add_operation(

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext
-from coopnode.governance.rpc_schemas import ProposalView
+from coopnode.governance.rpc_schemas import GetSpendingCover, ProposalView, SpendingCover
 from coopnode.governance.schemas import ProposalSchema
 from coopnode.node.rpc_schemas import GetStatus
-from coopnode.treasury.rpc_schemas import GetSpendingCover, SpendingCover
 
 SHORT_ID_LENGTH = 8
 """Length of the ID prefix that is displayed and accepted."""

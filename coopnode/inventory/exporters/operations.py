@@ -10,7 +10,7 @@ from coopnode.common.errors import NodeError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import query
-from coopnode.inventory.rpc_schemas import ExportedFile, ExportInventory
+from coopnode.inventory.importers.rpc_schemas import ExportedFile, ExportInventory
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK

@@ -15,10 +15,10 @@ from coopnode.common import units
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_milli
 from coopnode.inventory.importers.models import with_key
+from coopnode.inventory.importers.rpc_schemas import ImportPreview, ListingChange, ListingChangeKind
 from coopnode.inventory.importers.sku_index import CompactIndex
 from coopnode.inventory.operations import get_listing_price
 from coopnode.inventory.price_schedules import get_basis
-from coopnode.inventory.rpc_schemas import ImportPreview, ListingChange, ListingChangeKind
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.encoding import unpack
 from coopnode.storage.tables.inventory import to_level

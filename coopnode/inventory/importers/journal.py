@@ -17,13 +17,12 @@ import msgspec
 from coopnode.core.context import PUBLISHING_PAUSED_KEY, NodeContext
 from coopnode.core.own_records import INDEX_REBUILT_KEY, load_own_records
 from coopnode.core.publisher import PublisherPhase
-from coopnode.inventory.hooks import deduct_unreported_sales
+from coopnode.inventory import hooks
 from coopnode.inventory.importers.diff import decode_stock
-from coopnode.inventory.importers.models import PRICE_FIELDS
 from coopnode.inventory.importers.plan import BATCH_RECORDS, BLOCKS_PER_BATCH, ChangeBlock, StockChange
-from coopnode.inventory.price_schedules import drop_ended
+from coopnode.inventory.importers.rpc_schemas import ImportPreview, ImportReport, LastImport
+from coopnode.inventory.price_schedules import PRICE_FIELDS, drop_ended
 from coopnode.inventory.product_states import ProductChange, ProductState, Visibility, load_products, save_private_state
-from coopnode.inventory.rpc_schemas import ImportPreview, ImportReport, LastImport
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -242,7 +241,7 @@ def _reconcile_stock(
     now_ms, is_undo, kept_count, unplanned = context.env.now_ms(), undo_since_ms is not None, 0, {}
     values = load_own_records(tx, StreamId(context.member_id, STREAM_PUBLIC), STOCK, block.keys, is_sorted=True)
     if source:
-        deduct_unreported_sales.run(tx, source, edits)
+        hooks.deduct_unreported_sales.run(tx, source, edits)
     bases, targets = (block.values, block.previous) if is_undo else (block.previous, block.values)
     for key, base, target in zip(block.keys, bases, targets, strict=True):
         if is_undo and _get_level(base) == _get_level(target):
@@ -308,3 +307,12 @@ def _merge_stock(
 
 def _get_level(value: bytes | None) -> tuple[int | None, bool | None]:
     return (None, None) if value is None else decode_stock(value).level
+
+
+@hooks.advance_import.implement
+def advance_import(tx: Transaction, context: NodeContext) -> None:
+    """Apply the next batches of a committed import, or else delete some of what no undo needs."""
+    if is_applying(tx):
+        apply_next_batches(tx, context)
+    else:
+        collect_garbage(tx)

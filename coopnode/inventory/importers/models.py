@@ -17,8 +17,6 @@ from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.protocol.catalog.listings import ListingRecord
 
-PRICE_FIELDS = frozenset({"price_minor", "currency", "price_tiers", "tax_included", "base_quantity"})
-"""The listing fields that make up a price."""
 DESCRIPTIVE_FIELDS = frozenset({
     "text", "brand", "gtin", "mpn", "category", "tags", "language", "url", "image_urls", "images", "variant_of",
     "attributes",

@@ -17,10 +17,25 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.inventory import rpc_schemas as schemas
 from coopnode.inventory.importers import journal, patches, reimport_protection
 from coopnode.inventory.importers.journal import KnownFile
 from coopnode.inventory.importers.plan import ImportPlanner
+from coopnode.inventory.importers.rpc_schemas import (
+    AddImportRows,
+    BeginImport,
+    CommitImport,
+    ContinueImport,
+    GetLastImport,
+    ImportPrepared,
+    ImportPreview,
+    ImportProgress,
+    ImportStarted,
+    ImportStatus,
+    LastImport,
+    PrepareImport,
+    PreviewImport,
+    UndoImport,
+)
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.durations import DAY_MS
@@ -38,13 +53,13 @@ _SIZE_BYTES = 4
 class _PlanSummary(msgspec.Struct):
     """What `commit_import` needs to know about the batches in the plan file."""
 
-    preview: schemas.ImportPreview
+    preview: ImportPreview
     batch_count: int
     refresh_due_ms: int
     inventory_version: bytes | None
 
 
-def begin_import(tx: Transaction, context: NodeContext, request: schemas.BeginImport) -> schemas.ImportStarted:
+def begin_import(tx: Transaction, context: NodeContext, request: BeginImport) -> ImportStarted:
     """Start an import. An uncommitted one is discarded, and an interrupted one is completed."""
     journal.complete_import(tx, context)
     context.import_draft.clear()
@@ -58,8 +73,8 @@ def begin_import(tx: Transaction, context: NodeContext, request: schemas.BeginIm
         and context.env.now_ms() < known.valid_until_ms
         and known.inventory_version == journal.get_inventory_version(tx, context)
     ):
-        return schemas.ImportStarted(context.env.now_ms(), known.report, known.preview)
-    return schemas.ImportStarted(context.env.now_ms(), country=get_seller_country(tx, context))
+        return ImportStarted(context.env.now_ms(), known.report, known.preview)
+    return ImportStarted(context.env.now_ms(), country=get_seller_country(tx, context))
 
 
 def get_seller_country(tx: Transaction, context: NodeContext) -> str:
@@ -68,7 +83,7 @@ def get_seller_country(tx: Transaction, context: NodeContext) -> str:
     return "" if profile is None else str(unpack(profile).get("country", ""))
 
 
-def add_import_rows(tx: Transaction, context: NodeContext, request: schemas.AddImportRows) -> schemas.ImportProgress:
+def add_import_rows(tx: Transaction, context: NodeContext, request: AddImportRows) -> ImportProgress:
     """Add records to the draft. Values are validated here, except patches, which `encode_rows` has validated."""
     valid_values: dict[str, set[bytes]] = {LISTING: set(), STOCK: set()}  # stock levels repeat
     for row, (collection, key, value) in enumerate(request.rows, 1):
@@ -84,10 +99,10 @@ def add_import_rows(tx: Transaction, context: NodeContext, request: schemas.AddI
     own_records.check_disk_quota(context)
     with _report_disk_error():
         context.import_draft.add(request.rows)
-    return schemas.ImportProgress(len(request.rows))
+    return ImportProgress(len(request.rows))
 
 
-def preview_import(tx: Transaction, context: NodeContext, request: schemas.PreviewImport) -> schemas.ImportPreview:
+def preview_import(tx: Transaction, context: NodeContext, request: PreviewImport) -> ImportPreview:
     """Return what the draft would change, and save these changes in a file for `commit_import`.
 
     A file, because this takes long and must not hold the database's write lock.
@@ -108,13 +123,13 @@ def preview_import(tx: Transaction, context: NodeContext, request: schemas.Previ
     return preview
 
 
-def prepare_import(tx: Transaction, context: NodeContext, request: schemas.PrepareImport) -> schemas.ImportPrepared:
+def prepare_import(tx: Transaction, context: NodeContext, request: PrepareImport) -> ImportPrepared:
     """Do a short part of the work of committing a plan."""
     path = _require_plan(tx, context, request.plan_id)
-    return schemas.ImportPrepared(_store_batches(tx, path, request.plan_id) is not None)
+    return ImportPrepared(_store_batches(tx, path, request.plan_id) is not None)
 
 
-def commit_import(tx: Transaction, context: NodeContext, request: schemas.CommitImport) -> schemas.ImportStatus:
+def commit_import(tx: Transaction, context: NodeContext, request: CommitImport) -> ImportStatus:
     """Commit a previewed import and apply its first changes. From here on, it is completed even after a crash."""
     path = _require_plan(tx, context, request.plan_id)
     while (blob_ids := _store_batches(tx, path, request.plan_id)) is None:
@@ -122,28 +137,28 @@ def commit_import(tx: Transaction, context: NodeContext, request: schemas.Commit
     plan, now_ms = _read_summary(path), context.env.now_ms()
     preview, summary, known_file = plan.preview, None, None
     if not request.source and (preview.new or preview.changed or preview.withdrawn):
-        summary = schemas.LastImport(request.file_name, now_ms, preview.new, preview.changed, preview.withdrawn)
+        summary = LastImport(request.file_name, now_ms, preview.new, preview.changed, preview.withdrawn)
     is_exact = not (request.report.invalid or preview.unknown_skus)
     if is_exact and plan.inventory_version == journal.get_inventory_version(tx, context):
         unchanged = preview.new + preview.changed + preview.unchanged
-        repeated = schemas.ImportPreview(unchanged=unchanged, missing=preview.missing, scheduled=preview.scheduled)
+        repeated = ImportPreview(unchanged=unchanged, missing=preview.missing, scheduled=preview.scheduled)
         known_file = KnownFile(request.fingerprint, request.report, repeated, plan.refresh_due_ms)
     journal.commit_batches(tx, blob_ids, summary, known_file, request.source)
     path.unlink()
     return _apply_next(tx, context)
 
 
-def continue_import(tx: Transaction, context: NodeContext, request: schemas.ContinueImport) -> schemas.ImportStatus:
+def continue_import(tx: Transaction, context: NodeContext, request: ContinueImport) -> ImportStatus:
     """Apply the next changes of a committed import or undo, if any remain."""
     return _apply_next(tx, context) if journal.is_applying(tx) else _get_status(tx, context)
 
 
-def get_last_import(tx: Transaction, context: NodeContext, request: schemas.GetLastImport) -> schemas.ImportStatus:
+def get_last_import(tx: Transaction, context: NodeContext, request: GetLastImport) -> ImportStatus:
     """Return the last import that changed anything."""
     return _get_status(tx, context)
 
 
-def undo_import(tx: Transaction, context: NodeContext, request: schemas.UndoImport) -> schemas.ImportStatus:
+def undo_import(tx: Transaction, context: NodeContext, request: UndoImport) -> ImportStatus:
     """Start to reverse the last import. Raises NotFoundError if there is none to undo."""
     journal.complete_import(tx, context)
     state = journal.load_journal(tx)
@@ -174,21 +189,21 @@ def _report_disk_error() -> Iterator[None]:
         ) from error
 
 
-def _apply_next(tx: Transaction, context: NodeContext) -> schemas.ImportStatus:
+def _apply_next(tx: Transaction, context: NodeContext) -> ImportStatus:
     journal.apply_next_batches(tx, context)
     return _get_status(tx, context)
 
 
-def _get_status(tx: Transaction, context: NodeContext) -> schemas.ImportStatus:
+def _get_status(tx: Transaction, context: NodeContext) -> ImportStatus:
     state = journal.load_journal(tx)
     can_undo = state.last is not None and _can_undo(state.last, context)
     remaining = state.remaining_steps
     # Counting the pending edits after every batch would take longer than applying it.
     publication = None if remaining else get_publication_status(tx, context)
-    return schemas.ImportStatus(publication, remaining, state.last, can_undo)
+    return ImportStatus(publication, remaining, state.last, can_undo)
 
 
-def _can_undo(last: schemas.LastImport, context: NodeContext) -> bool:
+def _can_undo(last: LastImport, context: NodeContext) -> bool:
     return not last.is_undone and context.env.now_ms() < last.imported_at_ms + UNDO_DAYS * DAY_MS
 
 
@@ -229,12 +244,12 @@ def _store_batches(tx: Transaction, path: Path, plan_id: str) -> list[int] | Non
 
 
 OPERATIONS = (
-    mutation(schemas.BeginImport, begin_import),
-    query(schemas.AddImportRows, add_import_rows),
-    query(schemas.PreviewImport, preview_import),
-    mutation(schemas.PrepareImport, prepare_import),
-    mutation(schemas.CommitImport, commit_import),
-    mutation(schemas.ContinueImport, continue_import),
-    query(schemas.GetLastImport, get_last_import),
-    mutation(schemas.UndoImport, undo_import),
+    mutation(BeginImport, begin_import),
+    query(AddImportRows, add_import_rows),
+    query(PreviewImport, preview_import),
+    mutation(PrepareImport, prepare_import),
+    mutation(CommitImport, commit_import),
+    mutation(ContinueImport, continue_import),
+    query(GetLastImport, get_last_import),
+    mutation(UndoImport, undo_import),
 )

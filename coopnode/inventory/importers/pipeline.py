@@ -15,8 +15,8 @@ from msgspec import Struct
 
 from coopnode.common.data_dir import DataDirectory, DirectoryLock, write_durably
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.inventory.rpc_schemas import MAX_REPORTED_BAD_ROWS as MAX_REPORTED_BAD_ROWS
-from coopnode.inventory.rpc_schemas import ImportReport as ImportReport
+from coopnode.inventory.importers.rpc_schemas import MAX_REPORTED_BAD_ROWS as MAX_REPORTED_BAD_ROWS
+from coopnode.inventory.importers.rpc_schemas import ImportReport as ImportReport
 
 if TYPE_CHECKING:
     from coopnode.inventory.importers import models

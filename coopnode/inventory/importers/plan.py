@@ -24,10 +24,10 @@ from coopnode.inventory.hooks import find_stock_source
 from coopnode.inventory.importers import patches
 from coopnode.inventory.importers.diff import ImportDiff, RecordDiff, decode_stock
 from coopnode.inventory.importers.patch_merging import apply_patch
+from coopnode.inventory.importers.rpc_schemas import ImportPreview
 from coopnode.inventory.importers.sku_index import CompactIndex, normalize_sku, seek_similar_skus
 from coopnode.inventory.price_schedules import find_next_change_ms
 from coopnode.inventory.product_states import ProductChange, ProductState, Visibility, load_products
-from coopnode.inventory.rpc_schemas import ImportPreview
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
 from coopnode.protocol.encoding import unpack

@@ -22,9 +22,10 @@ from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers import column_mapping, models, pipeline, reader
 from coopnode.inventory.importers.patches import encode_rows
+from coopnode.inventory.importers.rpc_schemas import ImportReport, ImportSample
 from coopnode.inventory.importers.tables import RawRow, TableSource
 from coopnode.inventory.importers.unread_columns import ask_about_columns
-from coopnode.inventory.rpc_schemas import ImportReport, ImportSample
+from coopnode.inventory.price_schedules import PRICE_FIELDS
 from coopnode.protocol.catalog.listings import ListingRecord
 
 MAX_UNREAD_COLUMNS = 200
@@ -90,9 +91,9 @@ class FileReading:
                 if (position := position + 1) in _SAMPLE_POSITIONS:
                     self._samples.append(row)
                 if (price := row.listing.get("price_minor")) == 0 and not allow_free:
-                    for name in models.PRICE_FIELDS:
+                    for name in PRICE_FIELDS:
                         row.listing.pop(name, None)  # type: ignore[misc]
-                    row.complete_fields |= models.PRICE_FIELDS - {"tax_included"}
+                    row.complete_fields |= PRICE_FIELDS - {"tax_included"}
                     zero_count, checksum = zero_count + 1, checksum + crc32(row.sku.encode(errors="replace"))
                     self._context.doubts["zero"] = models.with_key(
                         Message(

@@ -19,9 +19,21 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.rpc import ResultT, RpcRequest
-from coopnode.inventory import rpc_schemas
 from coopnode.inventory.importers import pipeline
 from coopnode.inventory.importers.pipeline import ImportOptions as ImportOptions
+from coopnode.inventory.importers.rpc_schemas import (
+    AddImportRows,
+    BeginImport,
+    CommitImport,
+    ContinueImport,
+    ImportPreview,
+    ImportReport,
+    ImportSample,
+    ImportStatus,
+    PrepareImport,
+    PreviewImport,
+    UndoImport,
+)
 
 if TYPE_CHECKING:
     from coopnode.inventory.importers.review import FileReading
@@ -37,14 +49,14 @@ class RpcExecutor(Protocol):
 class ImportOutcome:
     """What an import did, or would have done."""
 
-    report: rpc_schemas.ImportReport = field(default_factory=rpc_schemas.ImportReport)
-    preview: rpc_schemas.ImportPreview | None = None
+    report: ImportReport = field(default_factory=ImportReport)
+    preview: ImportPreview | None = None
     """None if invalid rows stopped the import."""
     questions: list[Message] = field(default_factory=list)
     """What the seller had to confirm."""
-    samples: list[rpc_schemas.ImportSample] = field(default_factory=list)
+    samples: list[ImportSample] = field(default_factory=list)
     """Only for a dry run, or if there are questions."""
-    status: rpc_schemas.ImportStatus | None = None
+    status: ImportStatus | None = None
     """None if nothing was imported."""
 
     @property
@@ -73,9 +85,9 @@ def run_import(
         NodeError: The node rejected the import, or the file changed while it was being read.
     """
     fingerprint = _compute_fingerprint(data_dir, file, options)
-    started = execute(rpc_schemas.BeginImport(b"" if options.dry_run else fingerprint))
+    started = execute(BeginImport(b"" if options.dry_run else fingerprint))
     if started.report is not None:
-        return ImportOutcome(started.report, started.preview, status=execute(rpc_schemas.ContinueImport()))
+        return ImportOutcome(started.report, started.preview, status=execute(ContinueImport()))
     from coopnode.inventory.importers.review import FileReading
 
     try:
@@ -88,23 +100,23 @@ def run_import(
         if outcome.preview and has_rows and not options.dry_run and (not outcome.questions or confirm(outcome)):
             reading.remember_layout()
             name = "".join(filter(str.isprintable, file.name))
-            while not execute(rpc_schemas.PrepareImport(outcome.preview.plan_id)).is_ready:
+            while not execute(PrepareImport(outcome.preview.plan_id)).is_ready:
                 pass
-            status = execute(rpc_schemas.CommitImport(outcome.preview.plan_id, name, outcome.report, fingerprint))
+            status = execute(CommitImport(outcome.preview.plan_id, name, outcome.report, fingerprint))
             outcome.status = _wait_until_applied(execute, status)
             return outcome
     except Exception:
         # Preserve the original error. A leftover draft is discarded by the next start or import.
         with suppress(Exception):
-            execute(rpc_schemas.BeginImport())
+            execute(BeginImport())
         raise
-    execute(rpc_schemas.BeginImport())
+    execute(BeginImport())
     return outcome
 
 
-def undo_import(execute: RpcExecutor, imported_at_ms: int | None = None) -> rpc_schemas.ImportStatus:
+def undo_import(execute: RpcExecutor, imported_at_ms: int | None = None) -> ImportStatus:
     """Reverse the last import; see `UndoImport`. The caller holds `pipeline.acquire_import_lock`."""
-    return _wait_until_applied(execute, execute(rpc_schemas.UndoImport(imported_at_ms)))
+    return _wait_until_applied(execute, execute(UndoImport(imported_at_ms)))
 
 
 def _preview(
@@ -125,25 +137,25 @@ def _preview(
             wait_until_stored()
             if can_skip or not report.invalid:  # otherwise keep reading only to report all errors at once
                 if is_remote:
-                    wait_until_stored = sender.submit(execute, rpc_schemas.AddImportRows(batch)).result
+                    wait_until_stored = sender.submit(execute, AddImportRows(batch)).result
                 else:
-                    execute(rpc_schemas.AddImportRows(batch))
+                    execute(AddImportRows(batch))
             on_rows(report.imported + report.invalid + report.skipped - row_count)
             row_count = report.imported + report.invalid + report.skipped
         wait_until_stored()
     outcome.questions = reading.ask()
     if can_skip or not report.invalid:
         is_complete = options.is_complete and report.imported > 0
-        outcome.preview = execute(rpc_schemas.PreviewImport(reading.format_name, is_complete))
+        outcome.preview = execute(PreviewImport(reading.format_name, is_complete))
         outcome.questions += outcome.preview.warnings
     if outcome.questions or options.dry_run:
         outcome.samples = reading.build_samples()
 
 
-def _wait_until_applied(execute: RpcExecutor, status: rpc_schemas.ImportStatus) -> rpc_schemas.ImportStatus:
+def _wait_until_applied(execute: RpcExecutor, status: ImportStatus) -> ImportStatus:
     try:
         while status.remaining_batches:
-            status = execute(rpc_schemas.ContinueImport())
+            status = execute(ContinueImport())
     except NodeError as error:
         raise NodeError(
             "The import was accepted but interrupted, and will be completed automatically. {reason}",

@@ -18,7 +18,7 @@ from aiohttp.typedefs import Handler
 
 from coopnode.accounts import audit
 from coopnode.accounts.actors import Actor
-from coopnode.accounts.rpc_schemas import AuditChannel
+from coopnode.accounts.audit_schemas import AuditChannel
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
@@ -34,7 +34,7 @@ from coopnode.modules.admin_api.schemas import ImageInput
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.invoices.rpc_schemas import OrderDocumentFile
 from coopnode.storage import StorageError, Transaction
-from coopnode.storage.tables.api_tokens import IdempotencyRecord
+from coopnode.storage.tables.api_tokens import ApiTokenTable, IdempotencyRecord
 from coopnode.web.admin.images import ImageUploader
 from coopnode.web.api.endpoints import JSON
 from coopnode.web.api.routing import parse_json_body, parse_query
@@ -42,7 +42,6 @@ from coopnode.web.middleware import responses
 from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_address
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.services.container import WebServices
-from coopnode.storage.tables.api_tokens import ApiTokenTable
 
 LAST_USED_INTERVAL_MS = 60_000
 
@@ -152,7 +151,9 @@ def _write(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> we
     if fingerprint:
         # A copy of an order would outlive the customer's erasure.
         stored = result.id.encode() if isinstance(result, AdminOrder) else body
-        tx.table(ApiTokenTable).save_request(IdempotencyRecord(fingerprint.key_hash, fingerprint.request_hash, now_ms, stored))
+        tx.table(ApiTokenTable).save_request(
+            IdempotencyRecord(fingerprint.key_hash, fingerprint.request_hash, now_ms, stored)
+        )
     for event in call.actor.events:
         audit.record_event(tx, now_ms, event)
     return web.Response(body=body, content_type=JSON)

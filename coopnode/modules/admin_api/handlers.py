@@ -52,8 +52,8 @@ from coopnode.sales.orders.rpc_schemas import CorrectCustomer, CreateOrder, List
 from coopnode.sales.payments.rpc_schemas import RefundCardPayment
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderTable
 from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
+from coopnode.storage.tables.orders import OrderTable
 
 T = TypeVar("T")
 _LISTING_FIELDS = frozenset(schemas.ListingFields.__struct_fields__)

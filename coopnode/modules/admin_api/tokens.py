@@ -21,8 +21,7 @@ from coopnode.integrations.rpc_schemas import IssuedSecret
 from coopnode.modules.admin_api import rpc_schemas as schemas
 from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import Transaction
-from coopnode.storage.tables.api_tokens import ApiTokenRow
-from coopnode.storage.tables.api_tokens import ApiTokenTable
+from coopnode.storage.tables.api_tokens import ApiTokenRow, ApiTokenTable
 
 TOKEN_PREFIX = "coopnode_"  # noqa: S105
 """Lets secret scanners and the log formatter recognize a token."""
@@ -73,7 +72,9 @@ def add_token(tx: Transaction, context: NodeContext, request: schemas.AddApiToke
         raise InvalidInputError("Enter 1 to {limit} days.", limit=MAX_EXPIRY_DAYS).for_field("expires_days")
     expires_at_ms = None if request.expires_days is None else now_ms + request.expires_days * DAY_MS
     secret = TOKEN_PREFIX + context.env.random_bytes(32).hex()
-    if not tx.table(ApiTokenTable).add(ApiTokenRow(_hash_secret(secret), name, " ".join(scopes), now_ms, expires_at_ms, None)):
+    if not tx.table(ApiTokenTable).add(
+        ApiTokenRow(_hash_secret(secret), name, " ".join(scopes), now_ms, expires_at_ms, None)
+    ):
         raise InvalidInputError("The name '{name}' is in use. Choose another.", name=name).for_field("name")
     return IssuedSecret(name, secret)
 

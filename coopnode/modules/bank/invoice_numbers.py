@@ -20,11 +20,9 @@ from coopnode.sales.customer_accounts import get_accounts
 from coopnode.sales.orders.operations import find_order
 from coopnode.sales.payments import status
 from coopnode.sales.payments.recording import load_sale
-from coopnode.storage.tables.issued_invoices import IssuedInvoiceRow
-from coopnode.storage.tables.orders import OrderFilter, OrderRow
+from coopnode.storage.tables.issued_invoices import IssuedInvoiceRow, IssuedInvoiceTable
+from coopnode.storage.tables.orders import OrderFilter, OrderRow, OrderTable
 from coopnode.treasury import reports
-from coopnode.storage.tables.orders import OrderTable
-from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
 
 _ALL_ROWS = 2**31 - 1
 _BILL_NUMBER = re.compile(r"(?:FEE\W*[0-9A-F]{6}|COM)\W*[0-9]+", re.IGNORECASE)
@@ -88,7 +86,9 @@ class InvoiceIndex:
         for number in map(str.strip, text.split(",")):
             if named := self._documents.get(normalize_text(number)):
                 sales = {
-                    row.thread_id for row in self._tx.table(OrderTable).find_by_reference(number) if row.side == OrderSide.SELLER
+                    row.thread_id
+                    for row in self._tx.table(OrderTable).find_by_reference(number)
+                    if row.side == OrderSide.SELLER
                 }
                 sales |= {row.thread_id for row in named}
                 if len(sales) > 1:
@@ -111,7 +111,10 @@ class InvoiceIndex:
         }
         if self.bills.may_be_meant(row):
             return True
-        if any((sale := self._tx.table(OrderTable).get_sale_by_number(text)) and sale.thread_id not in owed for text in numbers):
+        if any(
+            (sale := self._tx.table(OrderTable).get_sale_by_number(text)) and sale.thread_id not in owed
+            for text in numbers
+        ):
             return True
         fitting = (sale for sale in self._unpaid if sale.total_minor == row.amount_minor or sale.thread_id in owed)
         own = {sale.thread_id for sale in fitting if is_similar_name(row.name, sale.customer)}

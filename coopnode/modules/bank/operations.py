@@ -43,8 +43,7 @@ from coopnode.sales.payments.recording import PaymentOutcome, load_sale
 from coopnode.sales.payments.rpc_schemas import TransferFile
 from coopnode.sales.payments.status import OPEN_STATUSES
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderFilter, OrderTable
 
 BATCH_SIZE = 50
 """Each payment is a signed order event, so a large statement is recorded in steps that let other work through."""

@@ -31,9 +31,8 @@ from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.payments.recording import PaymentOutcome
 from coopnode.sales.payments.status import iter_events
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter
+from coopnode.storage.tables.orders import OrderFilter, OrderTable
 from coopnode.treasury import reports
-from coopnode.storage.tables.orders import OrderTable
 
 WATCH_DAYS = 90
 """For this long after a restore, each import checks again, since a member who was offline returns their part late."""

@@ -231,7 +231,9 @@ def list_current_allocations(tx: Transaction, transaction_id: str) -> list[BankA
 def find_sales(tx: Transaction, text: str) -> list[bytes]:
     """Return the IDs of the sales whose payment references, or those of their collective invoices, are in a text."""
     references = find_payment_references(text)
-    named = [row.thread_id for reference in references for row in tx.table(OrderTable).list_by_payment_reference(reference)]
+    named = [
+        row.thread_id for reference in references for row in tx.table(OrderTable).list_by_payment_reference(reference)
+    ]
     for reference in references:
         named += customer_accounts.get_accounts(tx).list_collective_orders(reference)
     return named

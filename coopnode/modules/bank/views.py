@@ -24,8 +24,7 @@ from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.payments import status
 from coopnode.sales.payments.recording import PaymentOutcome
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter, OrderRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderFilter, OrderRow, OrderTable
 
 MAX_SUGGESTIONS = 3
 MAX_CANDIDATES = 1_000
@@ -119,7 +118,10 @@ class TransactionViewBuilder:
     def _suggest_orders(self, row: BankTransactionRow, amount_minor: int) -> list[OrderSuggestion]:
         """Return the orders that a transaction names, or else the unpaid ones that fit it best."""
         tx = self._mailbox.tx
-        named = [tx.table(OrderTable).get(thread_id, OrderSide.SELLER) for thread_id in service.find_sales(tx, row.remittance)]
+        named = [
+            tx.table(OrderTable).get(thread_id, OrderSide.SELLER)
+            for thread_id in service.find_sales(tx, row.remittance)
+        ]
         if named:
             return [_build_suggestion(self._load(order), [Message("same reference")]) for order in named if order]
         text, scored = normalize_text(row.remittance), []

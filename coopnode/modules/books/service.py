@@ -30,8 +30,7 @@ from coopnode.sales.invoices import archive, collective, issuing, tax_ids
 from coopnode.sales.invoices.models import DocumentTax
 from coopnode.sales.orders import loading
 from coopnode.sales.payments import status
-from coopnode.storage.tables.orders import OrderFilter
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderFilter, OrderTable
 
 CLOSED_DAY_KEY = "books_closed_day"
 """The key in `meta` of the last closed day's ordinal."""

@@ -18,9 +18,8 @@ from coopnode.sales.guests import hooks as guest_hooks
 from coopnode.sales.guests.hooks import BuyerRecords, Erasure
 from coopnode.sales.hooks import LocalOrder
 from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserRow
+from coopnode.storage.tables.buyer_users import BuyerUserRow, BuyerUserTable
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
-from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 
 class CompanyMembershipExport(Struct):

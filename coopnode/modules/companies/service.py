@@ -35,8 +35,8 @@ from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderTable
 from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
+from coopnode.storage.tables.orders import OrderTable
 
 ORDERS_PATH = f"{users.COMPANY_PATH}/orders"
 MAX_ORDER_NUMBER_BYTES, MAX_NOTE_CHARS, MAX_PENDING_PER_USER = 100, 1_000, 50

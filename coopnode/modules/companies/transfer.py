@@ -45,9 +45,8 @@ from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.guests.hooks import Erasure
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow
-from coopnode.storage.tables.orders import OrderTable
 from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.orders import OrderRow, OrderTable
 
 MAGIC = b"coopnode company account v1\n"
 MAX_ARCHIVE_VALUES = 2_000_000

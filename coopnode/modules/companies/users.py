@@ -18,10 +18,8 @@ from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTa
 from coopnode.sales.guests import email_quotas, emails
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserRow
-from coopnode.storage.tables.email_subscriptions import EmailConsent
-from coopnode.storage.tables.buyer_users import BuyerUserTable
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.storage.tables.buyer_users import BuyerUserRow, BuyerUserTable
+from coopnode.storage.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 
 COMPANY_PATH = "/account/company"
 ALL_ROLES = ~CompanyRole(0)

@@ -27,7 +27,13 @@ from coopnode.inventory.importers.models import with_key
 from coopnode.inventory.importers.patches import WITHDRAWAL, decode_patch
 from coopnode.inventory.importers.pipeline import ImportReport
 from coopnode.inventory.importers.plan import ImportPlanner
-from coopnode.inventory.rpc_schemas import CommitImport, ContinueImport, ImportStatus, PrepareImport, PreviewImport
+from coopnode.inventory.importers.rpc_schemas import (
+    CommitImport,
+    ContinueImport,
+    ImportStatus,
+    PrepareImport,
+    PreviewImport,
+)
 from coopnode.modules.feeds.download import FetchResult
 from coopnode.modules.feeds.models import CONFIRMED_DOUBTS_PREFIX, FeedConfig, MissingProductPolicy
 from coopnode.modules.feeds.run_log import MAX_LOGGED_DETAILS, FeedRunResult, FeedRunStatus

@@ -26,8 +26,8 @@ from coopnode.core.supervision import contain_errors, idle
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers import pipeline as import_pipeline
 from coopnode.inventory.importers import reimport_protection
+from coopnode.inventory.importers.rpc_schemas import AddImportRows, BeginImport
 from coopnode.inventory.importers.tables import UnreadableFileError
-from coopnode.inventory.rpc_schemas import AddImportRows, BeginImport
 from coopnode.modules.feeds import credentials, file_source, models
 from coopnode.modules.feeds.apply_changes import FeedPlan, apply_feed_plan, ask_about_layout, plan_feed_run
 from coopnode.modules.feeds.destinations import get_feed_key

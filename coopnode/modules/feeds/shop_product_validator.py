@@ -9,9 +9,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from coopnode.common.i18n import Message
-from coopnode.inventory.importers.models import PRICE_FIELDS, BadRow, ImportedListing
+from coopnode.inventory.importers.models import BadRow, ImportedListing
 from coopnode.inventory.importers.patches import EncodedRecord, encode_rows
 from coopnode.inventory.importers.pipeline import ImportReport
+from coopnode.inventory.price_schedules import PRICE_FIELDS
 from coopnode.modules.feeds.connector_protocol import ProductBatch
 
 SHOP_FIELDS = PRICE_FIELDS | {

@@ -12,8 +12,8 @@ from typing import Any
 
 from coopnode.common.i18n import Message
 from coopnode.protocol.catalog.records import LISTING, STOCK
-from coopnode.storage.import_draft import ImportDraft
 from coopnode.storage.feature_table import FeatureTable
+from coopnode.storage.import_draft import ImportDraft
 from coopnode.storage.tables.jobs import decode_error, encode_error
 from coopnode.storage.tables.pending_edits import PendingEditRow
 

@@ -15,8 +15,8 @@ from coopnode.protocol.goal_rooms.changes import ChangeKind
 from coopnode.protocol.goal_rooms.entry import ROOM_ENTRY_KIND
 from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id, make_thread_id
 from coopnode.sales.cart import guest_retention
-from coopnode.storage.tables.notifications import NotificationTable
 from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.storage.tables.notifications import NotificationTable
 
 
 def erase_guest(mailbox: MessageBox, room_id: bytes, seat: int) -> None:

@@ -25,10 +25,8 @@ from coopnode.protocol.goal_rooms.models import (
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.orders import notifications as order_notifications
-from coopnode.storage.tables.email_subscriptions import EmailConsent
-from coopnode.storage.tables.notifications import DeliveryChannel
-from coopnode.storage.tables.notifications import NotificationTable
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.storage.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
 
 NOTIFICATION_SCOPE = "room"
 """Distinguishes room notifications from those of orders. For a guest, their number in the room is appended."""

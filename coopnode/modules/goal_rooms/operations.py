@@ -42,9 +42,9 @@ from coopnode.protocol.goal_rooms.changes import OFFER, TASK, ChangeKind, RoomHi
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
-from coopnode.storage.tables.users import UserTable
-from coopnode.storage.tables.notifications import NotificationTable
 from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.users import UserTable
 
 ID_SUFFIX_LENGTH = 6
 """Number of member ID digits appended to a duplicate participant name."""

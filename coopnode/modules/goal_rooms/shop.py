@@ -28,6 +28,7 @@ from coopnode.modules.goal_rooms.tables import RoomGuestRow
 from coopnode.node.registry import get_operation
 from coopnode.sales.cart import guest_retention
 from coopnode.storage import Transaction
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.web import hooks
 from coopnode.web.admin.auth import AdminAuth, Form, read_form
 from coopnode.web.admin.forms import FormErrors
@@ -37,7 +38,6 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.headers import mark_no_store
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services.container import WebServices
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 PATH, NEW_GOAL_PATH = "/room", "/goal"
 

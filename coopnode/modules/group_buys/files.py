@@ -13,7 +13,7 @@ from coopnode.inventory.importers.patch_merging import apply_patch
 from coopnode.inventory.importers.patches import decode_patch
 from coopnode.inventory.importers.pipeline import ImportOptions
 from coopnode.inventory.importers.review import FileReading
-from coopnode.inventory.rpc_schemas import ImportReport
+from coopnode.inventory.importers.rpc_schemas import ImportReport
 from coopnode.modules.group_buys.price_lists import MAX_LISTINGS, TERMS, get_piece_step
 from coopnode.modules.group_buys.rpc_schemas import OutsideSupplierList
 from coopnode.protocol.catalog.records import LISTING

@@ -15,8 +15,7 @@ from coopnode.sales import hooks as sales_hooks
 from coopnode.sales.hooks import LocalOrder
 from coopnode.sales.orders.operations import STATUS_FILTERS
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderRow, OrderTable
 
 
 @sales_hooks.order_changed.implement
@@ -57,7 +56,10 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the group buys that this member is organizing, or in which it has an unfinished order."""
     count = 0
     for entry in queries.list_known_group_buys(tx, context, include_inactive=True):
-        rows = (*tx.table(OrderTable).list_by_cart(entry.checkout_id), *tx.table(OrderTable).list_sales_by_cart(entry.checkout_id))
+        rows = (
+            *tx.table(OrderTable).list_by_cart(entry.checkout_id),
+            *tx.table(OrderTable).list_sales_by_cart(entry.checkout_id),
+        )
         is_running = entry.group_buy.status in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING)
         has_open_order = any(row.status not in STATUS_FILTERS["closed"] for row in rows)
         count += has_open_order or (is_running and entry.organizer == context.member_id)

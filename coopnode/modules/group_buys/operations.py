@@ -41,8 +41,7 @@ from coopnode.sales.orders import customers, seller_automation
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.quotes import QuoteDraft, compute_quote
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderRow, OrderTable
 
 MAX_OPEN_DAYS = 180
 _STATUS_ORDER = tuple(GroupBuyStatus)

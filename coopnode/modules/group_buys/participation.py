@@ -36,8 +36,7 @@ from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.offers import check_quantity
 from coopnode.sales.orders.operations import load_order
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderRow, OrderTable
 
 COMMITMENT_MS = 14 * DAY_MS
 """How long after closing a participant stays committed without receiving a quote."""

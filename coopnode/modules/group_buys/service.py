@@ -91,8 +91,7 @@ from coopnode.sales.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME, SOLD
 from coopnode.sales.orders.seller_automation import reject_order
 from coopnode.sales.payments import methods as payment_methods
 from coopnode.sales.payments.status import iter_events
-from coopnode.storage.tables.orders import OrderRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderRow, OrderTable
 
 MAX_GROUP_BUY_PIECES = 10**6
 MAX_SHARE_PRODUCTS = MAX_ORDER_LINES // 2

@@ -24,6 +24,7 @@ from coopnode.modules.setup_wizard import wizard
 from coopnode.modules.setup_wizard.builder import NodeBuilder
 from coopnode.node.setup.draft import SetupDraft
 from coopnode.storage import Transaction
+from coopnode.storage.tables.users import UserTable
 from coopnode.web.admin import joining
 from coopnode.web.admin.auth import Form, read_form
 from coopnode.web.admin.forms import FormErrors
@@ -31,7 +32,6 @@ from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
 from coopnode.web.services.container import WebServices
-from coopnode.storage.tables.users import UserTable
 
 PATH = "/join/{token:[0-9a-f]{32}}"
 
@@ -59,7 +59,9 @@ class TenantSetup(wizard.SetupWizard):
             self._builder.save_draft()
             raise
         self._builder.install(
-            lambda tx, _: tx.table(UserTable).list_all() or users.create_first_owner(tx, owner.username, owner.password_hash)
+            lambda tx, _: (
+                tx.table(UserTable).list_all() or users.create_first_owner(tx, owner.username, owner.password_hash)
+            )
         )
 
 

@@ -15,8 +15,7 @@ from coopnode.sales.hooks import LocalOrder
 from coopnode.sales.orders import sending
 from coopnode.sales.orders.quotes import QuoteDraft
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import GUEST_SIDE, OrderFilter, OrderRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderFilter, OrderRow, OrderTable
 
 _OPEN_STATUSES = (OrderStatus.ORDERED.value, OrderStatus.ACCEPTED.value, OrderStatus.SHIPPED.value)
 

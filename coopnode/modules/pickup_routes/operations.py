@@ -23,8 +23,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders.operations import MAX_ORDER_ROWS, STATUS_FILTERS, load_order_view
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderFilter, OrderTable
 
 _KEY_PREFIX = b"pickup-route/"
 

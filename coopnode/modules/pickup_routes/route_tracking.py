@@ -20,8 +20,7 @@ from coopnode.sales.amendments import drafts
 from coopnode.sales.guests import expiry
 from coopnode.sales.orders import buyer_automation, loading
 from coopnode.sales.orders.loading import get_pickups, list_pickup_reports
-from coopnode.storage.tables.orders import GUEST_SIDE
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderTable
 
 MAX_LISTED_GOODS = 20
 _ACTIVE = (OrderStatus.ORDERED, OrderStatus.ACCEPTED, OrderStatus.SHIPPED)

@@ -34,8 +34,7 @@ from coopnode.sales.cart.estimate import SellerEstimate, estimate_cart
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderRow, OrderTable
 
 MAX_REPORTED_PROBLEMS = 20
 _COUNT_UNITS = frozenset({"", EACH, "C62", "H87", "PCE"})

@@ -95,7 +95,9 @@ def find_purchase(tx: Transaction, thread_id: bytes) -> PurchaseRow | None:
     purchase = None if sent is None else tx.table(CompanyTable).get_purchase(sent.purchase_id)
     if purchase is None or purchase.status is PurchaseStatus.PENDING:
         return purchase
-    is_sold = any(row.status not in purchases.UNSOLD_STATUSES for row in tx.table(OrderTable).list_by_cart(purchase.cart_id))
+    is_sold = any(
+        row.status not in purchases.UNSOLD_STATUSES for row in tx.table(OrderTable).list_by_cart(purchase.cart_id)
+    )
     return purchase if is_sold else None
 
 

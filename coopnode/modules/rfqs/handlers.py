@@ -21,8 +21,7 @@ from coopnode.protocol.goal_rooms.rfq_response import RFQ_RESPONSE_KIND
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.sales.orders import notifications as order_notifications
-from coopnode.storage.tables.notifications import DeliveryChannel
-from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
 
 log = logging.getLogger(__name__)
 MAX_RESPONSES_PER_DAY = 100

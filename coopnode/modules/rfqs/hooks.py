@@ -19,8 +19,7 @@ from coopnode.sales.guests import hooks as guest_hooks
 from coopnode.sales.guests.hooks import BuyerRecords, Erasure
 from coopnode.sales.hooks import LocalOrder
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 
 
 @guest_hooks.erase_personal_data.implement
@@ -28,7 +27,9 @@ def erase_personal_data(tx: Transaction, mailbox: MessageBox, erasure: Erasure) 
     """Cancel a deleted company's requests, and forget those whose orders are deleted."""
     table = tx.table(SentRfqTable)
     for account_id in erasure.account_ids:
-        if quotes := [row for rfq_id in table.list_ids(account_id) for row in tx.table(OrderTable).list_by_cart(rfq_id)]:
+        if quotes := [
+            row for rfq_id in table.list_ids(account_id) for row in tx.table(OrderTable).list_by_cart(rfq_id)
+        ]:
             abandon_orders(mailbox, quotes, quotes)
     table.delete(erasure.account_ids, erasure.order_ids)
     return {}

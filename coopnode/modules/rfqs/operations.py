@@ -30,9 +30,8 @@ from coopnode.sales.orders import offers, seller_automation
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.offer_schemas import OfferItem
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter, OrderRow
-from coopnode.storage.tables.orders import OrderTable
 from coopnode.storage.tables.offers import OfferTable
+from coopnode.storage.tables.orders import OrderFilter, OrderRow, OrderTable
 
 MAX_RFQ_DAYS, MAX_SCANNED_QUOTES = 366, 500
 
@@ -96,8 +95,12 @@ def list_quotes(tx: Transaction, context: NodeContext, _request: schemas.ListRfq
     """Return the RFQs that this member has sent, and the open ones that it has received."""
     mailbox, received = MessageBox(tx, context), []
     for status in service.OPEN_STATUSES:
-        for row in tx.table(OrderTable).search(OrderFilter(OrderSide.SELLER, statuses=(status.value,)), MAX_SCANNED_QUOTES, 0):
-            is_candidate = status is OrderStatus.REQUESTED or tx.table(OfferTable).find_answer(row.thread_id) is not None
+        for row in tx.table(OrderTable).search(
+            OrderFilter(OrderSide.SELLER, statuses=(status.value,)), MAX_SCANNED_QUOTES, 0
+        ):
+            is_candidate = (
+                status is OrderStatus.REQUESTED or tx.table(OfferTable).find_answer(row.thread_id) is not None
+            )
             if is_candidate and "rfq" in (order_operations.load_order(mailbox, row.thread_id).request or {}):
                 received.append(service.build_view(mailbox, row.thread_id, [row]))
     return schemas.RfqQuoteList(service.list_rfqs(mailbox, MEMBER_ACCOUNT), received)

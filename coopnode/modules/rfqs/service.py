@@ -27,8 +27,7 @@ from coopnode.sales.cart.pricing_inputs import require_orderable
 from coopnode.sales.orders import buyer_automation, descriptions
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.offers import MAX_VALID_DAYS
-from coopnode.storage.tables.orders import OrderRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderRow, OrderTable
 
 MAX_ITEMS, MAX_RFQS_PER_DAY, MAX_LISTED_RFQS, MAX_SHOWN_MESSAGES = 200, 20, 50, 5
 MEMBER_ACCOUNT = -1

@@ -33,6 +33,7 @@ from coopnode.node.backups.rendezvous import HolderRendezvous, create_forwarding
 from coopnode.node.backups.restore import RestoreOptions, SeveralBranchesError
 from coopnode.node.setup.draft import OwnerAccount, ShopDetails
 from coopnode.storage import Transaction
+from coopnode.storage.tables.users import UserTable
 from coopnode.web.admin import joining
 from coopnode.web.admin.auth import Form, read_form, set_session_cookie
 from coopnode.web.admin.forms import FormErrors
@@ -42,7 +43,6 @@ from coopnode.web.rendering import templates
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.request_bodies import read_posted_form
 from coopnode.web.services.uploads import read_upload
-from coopnode.storage.tables.users import UserTable
 
 PATH = "/setup"
 SESSION_MAX_AGE_S = 7 * 86_400
@@ -302,7 +302,9 @@ class SetupWizard:
         user_agent = request.headers.get(hdrs.USER_AGENT, "")
 
         def start_session(tx: Transaction, context: NodeContext) -> tuple[bytes, str, bool]:
-            if owner is not None and not tx.table(UserTable).list_all():  # an interrupted attempt may have created the owner
+            if (
+                owner is not None and not tx.table(UserTable).list_all()
+            ):  # an interrupted attempt may have created the owner
                 users.create_first_owner(tx, owner.username, owner.password_hash)
             token = admin_sessions.create_session(tx, context.env, user_agent, is_fresh=True)
             return context.member_id, token, bool(destinations.list_unconfirmed(tx, context))

@@ -18,8 +18,8 @@ from coopnode.modules.standing_orders.tables import StandingOrderTable
 from coopnode.node.notifications import guest_email
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import NotificationRow
 from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.storage.tables.notifications import NotificationRow
 
 
 def build_notification(

@@ -19,10 +19,8 @@ from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.sales.shipping.schedules import DeliverySchedule, to_timestamp_ms
 from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import DeliveryChannel
-from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
-from coopnode.storage.tables.webhooks import WebhookTable
-from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookTable
 
 ORDER_MINUTE = 6 * 60
 """Orders leave at 06:00 local time."""

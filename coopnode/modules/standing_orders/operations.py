@@ -39,10 +39,9 @@ from coopnode.sales.schemas import PostalAddress
 from coopnode.sales.shipping.operations import get_default_zone
 from coopnode.sales.shipping.schedules import BOOKING_HORIZON_DAYS, MAX_CUTOFF_DAYS
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import GUEST_SIDE, PriceLimitRow
-from coopnode.storage.tables.orders import OrderTable
-from coopnode.storage.tables.buyer_users import BuyerUserTable
 from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
+from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderTable, PriceLimitRow
 
 MAX_PER_ACCOUNT, MAX_PER_BUSINESS, MAX_DAYS_AHEAD = 20, 200, 366
 _DESTINATION_FIELDS = ("country", "region", "postcode", "place", "language", "return_url")

@@ -39,8 +39,8 @@ from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.buyer_automation import MEMBER_SEAT
 from coopnode.storage import StorageError, Transaction
-from coopnode.storage.tables.jobs import JobRow
 from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.storage.tables.jobs import JobRow
 
 MAX_STANDING_ORDERS_PER_RUN = 100
 
@@ -165,7 +165,9 @@ def _check_owner(tx: Transaction, context: NodeContext, standing: StandingOrder)
             raise NodeError(
                 "Its user can no longer order for the company. An administrator can take it over by resuming it."
             )
-    elif owner != MEMBER and not (tx.table(BuyerUserTable).get(owner.user_id) and context.config.guest_checkouts_per_hour):
+    elif owner != MEMBER and not (
+        tx.table(BuyerUserTable).get(owner.user_id) and context.config.guest_checkouts_per_hour
+    ):
         raise NodeError("This site does not accept guest orders. Try another member's site.")
 
 

@@ -15,8 +15,7 @@ from coopnode.protocol.treasury import sales
 from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.orders import treasury_reporting
-from coopnode.storage.tables.notifications import DeliveryChannel
-from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
 
 LICENSE_NOTIFICATION_SIDE = "license"
 """Distinguishes license notifications from order notifications."""
@@ -73,7 +72,9 @@ def _notify(mailbox: MessageBox, request: LicenseRequestRow, at_ms: int) -> None
         now_ms, sender = mailbox.context.env.now_ms(), request.curator if event == REQUESTED else request.seller
         channels = limit_email(mailbox.tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, sender)
         mailbox.tx.table(NotificationTable).withdraw(request.thread_id, LICENSE_NOTIFICATION_SIDE, event)
-        mailbox.tx.table(NotificationTable).add(request.thread_id, LICENSE_NOTIFICATION_SIDE, event, min(at_ms, now_ms), channels)
+        mailbox.tx.table(NotificationTable).add(
+            request.thread_id, LICENSE_NOTIFICATION_SIDE, event, min(at_ms, now_ms), channels
+        )
 
 
 def _validate_commission_message(message: DirectMessage, first: DirectMessage | None) -> None:

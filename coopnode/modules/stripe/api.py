@@ -15,9 +15,9 @@ from coopnode.modules.stripe import service
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 from coopnode.web.request_bodies import read_body
 from coopnode.web.services.container import WebServices
-from coopnode.storage.tables.orders import OrderTable
 
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:

@@ -11,8 +11,7 @@ from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.orders.notifications import get_notification_channels
-from coopnode.storage.tables.notifications import DeliveryChannel
-from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
 
 SELLER_SCOPE, CUSTOMER_SCOPE = "trade_seller", "trade_customer"
 """A notification's `side`. Its `thread_id` is the seller's member ID followed by the customer ID."""
@@ -61,4 +60,6 @@ def _notify_operator(mailbox: MessageBox, account: TradeAccountRow, scope: str, 
     tx, now_ms, key = mailbox.tx, mailbox.context.env.now_ms(), account.seller + account.customer_id
     channels = get_notification_channels(mailbox, is_guest=False, has_email=False) - {DeliveryChannel.WEB}
     tx.table(NotificationTable).withdraw(key, scope, event.value)
-    tx.table(NotificationTable).add(key, scope, event.value, now_ms, limit_email(tx, EmailTopic.TRADE_ACCOUNTS, channels, now_ms))
+    tx.table(NotificationTable).add(
+        key, scope, event.value, now_ms, limit_email(tx, EmailTopic.TRADE_ACCOUNTS, channels, now_ms)
+    )

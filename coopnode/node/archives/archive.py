@@ -21,10 +21,8 @@ from coopnode.common.data_dir import DataDirectory, fsync_path, fsync_tree, mkdi
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.archives import archive_encryption
-from coopnode.storage import open_database
+from coopnode.storage import hooks, open_database
 from coopnode.storage.image_store import OWN_DIRECTORY, ImageStore, get_image_path
-from coopnode.storage.tables.sessions import SessionTable
-from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 ARCHIVED_FILES = (
     "keys.json",
@@ -113,8 +111,7 @@ def import_node(file: Path, code: str, data_dir: DataDirectory, max_disk_mb: int
 def end_sessions(data_dir: DataDirectory) -> None:
     """Sign out all users and buyers in an extracted database. Raises StorageError."""
     with closing(open_database(data_dir.database)) as database:
-        database.write(lambda tx: tx.table(SessionTable).delete_all())
-        database.write(lambda tx: tx.table(BuyerUserTable).sign_out_all())
+        database.write(hooks.end_sessions.run)
 
 
 def find_own_images(data_dir: DataDirectory) -> dict[str, Path]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import shutil
 from contextlib import AsyncExitStack, closing
+from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -22,7 +23,7 @@ from coopnode.core.catalog_merge import BranchDownload
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import OWN_STREAMS
 from coopnode.core.rpc import mutation
-from coopnode.node.backups import old_files, own_backup, restore, state, status
+from coopnode.node.backups import hooks, old_files, own_backup, restore, state, status
 from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.rpc_schemas import DismissOtherCopy, MergeOtherCopy, MergeResult
 from coopnode.p2p.request_handlers import handle_request
@@ -30,14 +31,10 @@ from coopnode.protocol.catalog.head import SignedHead, decode_head
 from coopnode.protocol.durations import MINUTE_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.p2p.messages import TrieResponse
-from coopnode.sales.cart import guest_retention
-from coopnode.sales.guests import blocklist, limits
-from coopnode.sales.invoices import settings as invoice_settings
-from coopnode.sales.orders import merging
-from coopnode.sales.payments import methods as payment_methods
-from coopnode.storage import Transaction, instance_ids, open_database, order_rows
+from coopnode.storage import Transaction, instance_ids, open_database
 from coopnode.storage.engines import open_read_only
 from coopnode.storage.image_store import ImageStore
+from coopnode.storage.row_copies import copy_private_part
 
 if TYPE_CHECKING:
     from coopnode.node.runtime import NodeRuntime
@@ -144,15 +141,13 @@ def merge_unpacked(tx: Transaction, context: NodeContext, request: MergeOtherCop
         try:
             for head in _list_heads(source, context):
                 _merge_catalog(tx, context, source, head)
-            orders = merging.add_missing_orders(tx, context, source)
+            orders = list(chain.from_iterable(hooks.merge_orders.run(tx, context, source)))
         except ProtocolError as error:
             raise NodeError("That copy is damaged: {detail}. Nothing was changed.", detail=error.detail) from error
         _add_missing_documents(tx, source)
-        guest_retention.repeat_erasures(tx, source)
         with destinations.review_additions(tx, context, context.env):
-            payment_methods.adopt_announced_methods(tx, context, source)
-            if request.path:  # A branch of the continuous backup may be a thief's.
-                _adopt_missing_settings(tx, source)
+            # The operator vouches for a file or a directory. A branch of the continuous backup may be a thief's.
+            hooks.adopt_private_state.run(tx, context, source, is_trusted=bool(request.path))
         _update_report(tx, context, source)
     context.process_pending(tx)
     return MergeResult(sorted(order_id.hex() for order_id in orders), list(status.describe_conflicts(tx)))
@@ -162,16 +157,7 @@ def _add_missing_documents(tx: Transaction, source: Transaction) -> None:
     """Take the documents that an earlier restore did not get, and remember those that *source* lacks as well."""
     with fork_report.edit_report(tx) as report:
         wanted = dict.fromkeys([*report.missing_documents, *fork_report.load_report(source).missing_documents])
-        report.missing_documents = [
-            key for key in wanted if not order_rows.copy_private_part(tx, source, bytes.fromhex(key))
-        ]
-
-
-def _adopt_missing_settings(tx: Transaction, source: Transaction) -> None:
-    """Take the private settings that were never made here, as on a node that has recovered only its keys."""
-    for key in (invoice_settings.SETTINGS_KEY, limits.LIMITS_KEY, blocklist.BLOCKLIST_KEY):
-        if tx.meta.get(key) is None:
-            tx.meta.set(key, source.meta.get(key))
+        report.missing_documents = [key for key in wanted if not copy_private_part(tx, source, bytes.fromhex(key))]
 
 
 def _list_heads(source: Transaction, context: NodeContext) -> list[SignedHead]:

@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message
+from coopnode.core.hooks import count_sales
 from coopnode.core.keystore import MemberKeys
 from coopnode.node.backups import commit_proofs, records
 from coopnode.node.backups.download import LogDownloader
@@ -23,14 +24,11 @@ from coopnode.node.backups.stores import get_signers
 from coopnode.protocol import backups
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import StorageError, StorageUnavailableError, open_database
 from coopnode.storage.change_log import ChangeLog, RowChange
 from coopnode.storage.database import IncompatibleSchemaError
 from coopnode.storage.image_store import OWN_DIRECTORY, get_image_path
 from coopnode.storage.snapshot import check_schema, open_for_replay
-from coopnode.storage.tables.orders import OrderFilter
-from coopnode.storage.tables.orders import OrderTable
 
 _NO_KEYS = MemberKeys(b"", b"", ())
 
@@ -230,7 +228,7 @@ class BackupReader:
         try:
             branch.member_id = branch.keys.identity.member_id
             with closing(open_database(branch.data_dir.database)) as database:
-                branch.order_count = database.read(lambda tx: tx.table(OrderTable).count(OrderFilter(OrderSide.SELLER)))
+                branch.order_count = sum(database.read(count_sales.run))
             check_schema(branch.data_dir.database, self.downloader.directory.path / "empty.db")
         except IncompatibleSchemaError as error:
             self.note(Message("{reason}", reason=error))

@@ -12,15 +12,13 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import format_milli
 from coopnode.core import fork_report, restore_detection, sheet_replacement, suspect_threads
 from coopnode.core.context import NodeContext
+from coopnode.core.hooks import count_sales, find_order
 from coopnode.governance.labels import format_duration
+from coopnode.node.backups import hooks
 from coopnode.node.backups.models import BackupCopy, BackupFinding, BackupProgress, BackupReport
 from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS
-from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.payments.methods import lacks_announced_methods
 from coopnode.storage import Transaction
 from coopnode.storage.change_log import ChangeLog
-from coopnode.storage.tables.orders import OrderFilter
-from coopnode.storage.tables.orders import OrderTable
 
 MAX_AGE_MS = HOUR_MS
 """An older copy counts as a problem."""
@@ -71,7 +69,7 @@ def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -
         findings = [BackupFinding("postgresql", "note", text, Message("Use PostgreSQL's continuous archiving."))]
     else:
         if progress.is_lagging or (newest_ms or 0) < now_ms - MAX_LAG_MS:
-            unprotected_count = tx.table(OrderTable).count(OrderFilter(OrderSide.SELLER, updated_since_ms=newest_ms))
+            unprotected_count = sum(count_sales.run(tx, updated_since_ms=newest_ms))
         findings = [_describe_progress(progress, _describe_copies(remote, now_ms), unprotected_count)]
     for copy in copies:
         if copy.problem and (not copy.member or all(other.problem for other in remote) or findings[0].severity != "ok"):
@@ -92,10 +90,7 @@ def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -
 def build_shop_report(tx: Transaction, context: NodeContext) -> BackupReport:
     """Like `build_backup_report`, and also say what a recovery has not brought back."""
     report = build_backup_report(tx, context.data_dir, context.env.now_ms())
-    if context.is_member and lacks_announced_methods(tx, context):
-        text = Message("Your payment details were not recovered, so orders are held up: enter them again.")
-        advice = Message("Use `coopnode payment add`, or `coopnode recover --from` with the old data directory.")
-        report.findings.append(BackupFinding("payment_details", "error", text, advice))
+    report.findings.extend(filter(None, hooks.check_recovery.run(tx, context)))
     return report
 
 
@@ -144,8 +139,8 @@ def _describe_copies(copies: Sequence[BackupCopy], now_ms: int) -> BackupFinding
 
 def _describe_suspect_orders(tx: Transaction, now_ms: int) -> Iterator[BackupFinding]:
     thread_ids = suspect_threads.list_recent(tx, now_ms)
-    rows = (tx.table(OrderTable).get(thread_id, side) for thread_id in thread_ids for side in OrderSide)
-    if numbers := sorted(row.number for row in rows if row and row.number):
+    orders = (find_order.run_until_result(tx, thread_id) for thread_id in thread_ids)
+    if numbers := sorted(order.number for order in orders if order and order.number):
         listed = ", ".join(numbers[:_MAX_LISTED_ORDERS]) + ", …" * (len(numbers) > _MAX_LISTED_ORDERS)
         text = Message("A thief may have changed these orders with your keys: {numbers}.", numbers=listed)
         advice = Message("Each has a warning that says what to check.")
@@ -195,8 +190,8 @@ def _name_orders(tx: Transaction, order_ids: Iterable[str]) -> str:
     """Name orders by number and by the start of their ID, which `coopnode order show` accepts and no two share."""
     names = []
     for order_id in order_ids:
-        row = tx.table(OrderTable).get(bytes.fromhex(order_id), OrderSide.SELLER)
-        names.append(f"{row.number} ({order_id[:8]})" if row and row.number else order_id[:8])
+        order = find_order.run_until_result(tx, bytes.fromhex(order_id))
+        names.append(f"{order.number} ({order_id[:8]})" if order and order.is_sale and order.number else order_id[:8])
     return ", ".join(names)
 
 

@@ -19,27 +19,25 @@ from msgspec import Struct
 from yarl import URL
 
 from coopnode.common import i18n
-from coopnode.common.config import NodeConfig, is_private_host
 from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message, _
 from coopnode.common.schemas import Json, to_json
+from coopnode.common.smtp_server import SMTPS_PORT, SmtpServer, parse_smtp_server
 from coopnode.core import destinations
 from coopnode.core.context import NodeContext
 from coopnode.core.destination_settings import list_unconfirmed_settings
 from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind
-from coopnode.node.rpc_schemas import ChannelTestResult
+from coopnode.node.notifications.rpc_schemas import ChannelTestResult
 from coopnode.p2p.address_policy import AddressKind, AddressNotAllowedError, AddressPolicy, PolicyResolver
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.storage import Transaction
-from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookEvent
-from coopnode.storage.tables.webhooks import WebhookTable
+from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookEvent, WebhookTable
 
 ALERT_JOB = JobKind("alert", Message("Notification"))
 """A reminder or warning that cannot be built. The scheduler keeps trying, so it needs no handler."""
 SMTP_TIMEOUT_S = 30.0
-SMTP_PORT, SMTPS_PORT = 587, 465
 PERMANENT_SMTP_CODES = range(500, 600)
 """SMTP reply codes for permanent failures (RFC 5321, 4.2.1)."""
 _EMAIL_SETTINGS = frozenset({"email", "smtp_server", "smtp_user", "public_url"})
@@ -204,18 +202,6 @@ class _UnsubscribeHeader(str):
         return f"{self.name}: {self}{policy.linesep}"
 
 
-class SmtpServer(Struct, frozen=True):
-    """Address of an SMTP server."""
-
-    host: str
-    port: int
-
-    @property
-    def is_local(self) -> bool:
-        """Whether the server is on this machine or the local network."""
-        return is_private_host(self.host)
-
-
 async def _connect_to_public_address(server: SmtpServer) -> socket.socket:
     """Connect unless the name leads to the local network, which for a hosted seller is the host's.
 
@@ -226,12 +212,6 @@ async def _connect_to_public_address(server: SmtpServer) -> socket.socket:
         with suppress(OSError):
             return await asyncio.to_thread(socket.create_connection, (address["host"], server.port), SMTP_TIMEOUT_S)
     raise ConnectionError
-
-
-def parse_smtp_server(config: NodeConfig) -> SmtpServer:
-    """Parse the `smtp_server` setting: "mail.example" or "mail.example:465"."""
-    host, _, port = config.smtp_server.rpartition(":")
-    return SmtpServer(host, int(port)) if host and port.isdigit() else SmtpServer(config.smtp_server, SMTP_PORT)
 
 
 def _describe_smtp_error(error: Exception) -> Message:

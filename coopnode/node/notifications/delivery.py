@@ -20,9 +20,9 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.guests import email_quotas, emails
 from coopnode.sales.guests.emails import EMAIL_JOB, SIGN_IN_EMAIL_JOB
 from coopnode.storage import Transaction
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.storage.tables.jobs import JobRow
 from coopnode.storage.tables.notifications import DeliveryChannel, decode_notification
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 RETRY_DELAYS_S = (60, 120, 240, 480, 960, 1_920, *72 * [3_600])
 """About three days."""

@@ -16,9 +16,8 @@ from coopnode.sales.guests import email_consent
 from coopnode.sales.guests.email_consent import CONSENT_REQUEST_EVENT, EmailLinkPurpose
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.storage import Transaction
-from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.buyer_users import BuyerUserTable
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.storage.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 
 
 def address_to_guest(

@@ -15,8 +15,8 @@ from coopnode.node.notifications import guest_email
 from coopnode.node.notifications.builders import describe_sender
 from coopnode.node.notifications.channels import OutgoingNotification, isolate
 from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import DeliveryChannel, NotificationRow
 from coopnode.storage.tables.listing_reports import ListingReportTable
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationRow
 
 REPORT_SCOPES = (reports.OPERATOR_SCOPE, reports.REPORTER_SCOPE)
 MAX_REASONS = 10

@@ -29,8 +29,7 @@ from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.payments.status import mark_overdue
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import NotificationRow
-from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 
 _FIRST_EMAIL_EVENTS = (CONSENT_REQUEST_EVENT, order_notifications.CHECKOUT_EVENT)
 _OPEN_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED)

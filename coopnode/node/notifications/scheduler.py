@@ -29,8 +29,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.sales.guests import emails
 from coopnode.storage import StorageUnavailableError, Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
-from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
-from coopnode.storage.tables.webhooks import WebhookTable
+from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookTable
 
 SENT_META_KEYS = {DeliveryChannel.WEBHOOK: "sent_webhook_reminders", DeliveryChannel.EMAIL: "sent_email_reminders"}
 """Keys in `meta` that hold the IDs of reminders already sent for open polls."""

@@ -48,11 +48,9 @@ from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.sales.payments.methods import list_announced_methods
 from coopnode.sales.payments.status import PREPAID_KINDS, get_link_request, get_payment_kind
 from coopnode.storage import Transaction
-from coopnode.storage.tables.email_subscriptions import EmailConsent
-from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.storage.tables.notifications import NotificationTable
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 
 ACCESS_TOKEN_BYTES = 21
 COMMITTING_EVENTS = (OrderEventKind.PLACE_ORDER, OrderEventKind.ACCEPT_AMENDMENT)
@@ -261,7 +259,10 @@ def build_checkout_views(
     mailbox = MessageBox(tx, context)
     views = []
     for row in list_checkout_orders(tx, access_token, guests_only=guests_only):
-        order, limit = order_operations.load_order(mailbox, row.thread_id), tx.table(OrderTable).get_price_limit(row.thread_id)
+        order, limit = (
+            order_operations.load_order(mailbox, row.thread_id),
+            tx.table(OrderTable).get_price_limit(row.thread_id),
+        )
         has_lapsed = buyer_automation.has_limit_lapsed(order, limit, context.env.now_ms())
         is_waiting_for_stops = limit is not None and buyer_automation.is_waiting_for_stops(order, limit)
         views.append(
@@ -292,7 +293,9 @@ def is_payment_expected(tx: Transaction, context: NodeContext, access_token: str
     mailbox = MessageBox(tx, context)
     for row in list_checkout_orders(tx, access_token):
         kinds: list[str | None] = [get_payment_kind(order_operations.load_order(mailbox, row.thread_id))]
-        if (pending := tx.table(OrderTable).get_price_limit(row.thread_id)) is not None:  # the seller may not have quoted yet
+        if (
+            pending := tx.table(OrderTable).get_price_limit(row.thread_id)
+        ) is not None:  # the seller may not have quoted yet
             announced = list_announced_methods(SellerTerms(tx, context, row.member_id))
             kinds += [method.kind for method in announced if method.name == pending.payment_method]
         if not PREPAID_KINDS.isdisjoint(kinds):

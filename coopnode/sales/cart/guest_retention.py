@@ -20,13 +20,12 @@ from coopnode.sales.guests import emails
 from coopnode.sales.guests import hooks as guest_hooks
 from coopnode.sales.guests.hooks import Erasure
 from coopnode.storage import Transaction
-from coopnode.storage.tables.messages import MAX_INT64
-from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
-from coopnode.storage.tables.orders import OrderTable
-from coopnode.storage.tables.buyer_users import BuyerUserTable
 from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 from coopnode.storage.tables.large_carts import LargeCartTable
+from coopnode.storage.tables.messages import MAX_INT64
 from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 
 INACTIVE_DAYS = 180
 """An order with no activity for this long counts as ended, since few buyers confirm receipt."""

@@ -14,8 +14,7 @@ from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.sales.cart.models import ShoppingCart, decode_cart, encode_cart
 from coopnode.storage import Transaction
-from coopnode.storage.tables.large_carts import GROUP_CHARS
-from coopnode.storage.tables.large_carts import LargeCartTable
+from coopnode.storage.tables.large_carts import GROUP_CHARS, LargeCartTable
 
 MAX_COOKIE_CHARS = 3_900
 """Browsers limit a cookie to 4,096 bytes, including its name."""
@@ -36,7 +35,10 @@ def get_token(cookie: str) -> str:
 
 def load_large_cart(tx: Transaction, cookie: str) -> ShoppingCart:
     """Return the cart for a cookie with a token. It is empty if the items have expired."""
-    stored, rest = decode_cart(tx.table(LargeCartTable).get(get_token(cookie)) or ""), decode_cart(cookie.partition(".")[2])
+    stored, rest = (
+        decode_cart(tx.table(LargeCartTable).get(get_token(cookie)) or ""),
+        decode_cart(cookie.partition(".")[2]),
+    )
     return replace(stored, **{name: getattr(rest, name) for name in _DESTINATION_FIELDS})
 
 

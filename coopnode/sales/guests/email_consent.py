@@ -19,11 +19,9 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.sales.guests import email_quotas
 from coopnode.sales.guests.email_quotas import KEY_BYTES, EmailPurpose
 from coopnode.storage import Transaction
-from coopnode.storage.tables.email_subscriptions import EmailConsent
-from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
 from coopnode.storage.tables.orders import GUEST_SIDE
-from coopnode.storage.tables.notifications import NotificationTable
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 CONSENT_REQUEST_EVENT = "email_opt_in"
 """The kind of notification that asks for consent."""

@@ -9,8 +9,7 @@ from __future__ import annotations
 from enum import StrEnum
 
 from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import DeliveryChannel
-from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
 
 MAX_EMAILS_PER_WINDOW = 10
 WINDOW_MS = 3_600_000
@@ -45,5 +44,7 @@ def limit_email(
         count = 1
     tx.meta.set_int(count_key, count)
     if count == MAX_EMAILS_PER_WINDOW + 1:
-        tx.table(NotificationTable).add(b"", NOTIFICATION_SCOPE, topic.value, now_ms, frozenset({DeliveryChannel.EMAIL}))
+        tx.table(NotificationTable).add(
+            b"", NOTIFICATION_SCOPE, topic.value, now_ms, frozenset({DeliveryChannel.EMAIL})
+        )
     return channels if count <= MAX_EMAILS_PER_WINDOW else channels - {DeliveryChannel.EMAIL}

@@ -154,7 +154,11 @@ def claim(tx: Transaction, context: NodeContext, purpose: EmailPurpose, address:
 
 def reserve_repeat(tx: Transaction, context: NodeContext, address: str, content: str) -> bool:
     """Count an email to an account's address. Returns False if it has had the same *content* too often this hour."""
-    table, address_key, now_ms = tx.table(EmailSubscriptionTable), _hash_recipient(context, address), context.env.now_ms()
+    table, address_key, now_ms = (
+        tx.table(EmailSubscriptionTable),
+        _hash_recipient(context, address),
+        context.env.now_ms(),
+    )
     content_key = keystore.derive_secret(context.keys, f"email content {address} {content}")[: 2 * KEY_BYTES]
     if table.count_reservations([_REPEAT], [content_key], now_ms - HOUR_MS, address_key)[1] >= MAX_REPEATS_PER_HOUR:
         return False

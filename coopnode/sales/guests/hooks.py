@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from coopnode.core.context import NodeContext
-from coopnode.core.hooks import Hook
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.storage import Transaction
+from coopnode.storage.hooks import Hook
 
 
 class BusinessCheckout(Protocol):

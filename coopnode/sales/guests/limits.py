@@ -19,10 +19,8 @@ from coopnode.sales.guests.rpc_schemas import GuestLimits
 from coopnode.sales.orders.automatic_texts import NOT_RESERVED
 from coopnode.sales.payments.status import is_entered_by_seller, is_on_account
 from coopnode.storage import Transaction
-from coopnode.storage.tables.email_subscriptions import EmailConsent
-from coopnode.storage.tables.orders import GUEST_SIDE
-from coopnode.storage.tables.orders import OrderTable
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.storage.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderTable
 
 LIMITS_KEY = "guest_limits"
 """A `meta` key."""
@@ -72,7 +70,9 @@ def get_share_percent(tx: Transaction, thread_id: bytes) -> int:
     It is larger if the buyer's address was confirmed on this site. Another member's node could merely assert that.
     """
     settings, own_guest = load_limits(tx), tx.table(OrderTable).get(thread_id, GUEST_SIDE)
-    consent = EmailConsent.NONE if own_guest is None else tx.table(EmailSubscriptionTable).get_consent(own_guest.cart_id)
+    consent = (
+        EmailConsent.NONE if own_guest is None else tx.table(EmailSubscriptionTable).get_consent(own_guest.cart_id)
+    )
     is_confirmed = consent in (EmailConsent.CONFIRMED, EmailConsent.WITHDRAWN)
     return max(settings.stock_percent, settings.confirmed_percent if is_confirmed else 0)
 

@@ -28,8 +28,7 @@ from coopnode.sales.guests.rpc_schemas import (
 )
 from coopnode.sales.orders.operations import find_order, load_order
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderFilter, OrderTable
 
 MAX_DAYS = 365
 PENDING_STATUSES = (OrderStatus.REQUESTED.value, OrderStatus.QUOTED.value, OrderStatus.ORDERED.value)

@@ -110,7 +110,11 @@ def list_order_versions(order: OrderState) -> list[LegalTextVersion]:
 
 def load_version(tx: Transaction, seller_id: bytes, kind: str, digest: str) -> LegalText:
     """Return the version of a text that an order on this node names. *digest* is in hex. Raises NotFoundError."""
-    row = tx.table(LegalTextTable).get(seller_id, kind, bytes.fromhex(digest)) if re.fullmatch("[0-9a-f]{64}", digest) else None
+    row = (
+        tx.table(LegalTextTable).get(seller_id, kind, bytes.fromhex(digest))
+        if re.fullmatch("[0-9a-f]{64}", digest)
+        else None
+    )
     if row is None:
         raise NotFoundError("This version of the text is not stored on this site.")
     return LegalText(kind, row[0], digest, row[1])

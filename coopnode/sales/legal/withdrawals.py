@@ -27,12 +27,9 @@ from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.sales.legal.rpc_schemas import WithdrawalView
 from coopnode.sales.orders import loading, sending
 from coopnode.storage import Transaction
-from coopnode.storage.tables.email_subscriptions import EmailConsent
-from coopnode.storage.tables.notifications import DeliveryChannel
-from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
-from coopnode.storage.tables.orders import OrderTable
-from coopnode.storage.tables.notifications import NotificationTable
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.storage.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 
 RECEIPT_EVENT_PREFIX = "withdrawal_receipt:"
 """The kind of notification that acknowledges a statement. The statement's message ID in hex follows."""

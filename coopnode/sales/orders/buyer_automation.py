@@ -36,8 +36,7 @@ from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.sales.payments import methods as payment_methods
 from coopnode.sales.payments.status import iter_events
 from coopnode.sales.shipping import delivery_days
-from coopnode.storage.tables.orders import PriceLimitRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderTable, PriceLimitRow
 
 PRICE_LIMIT_DAYS = 30
 """How long a price limit stays valid. It outlasts a holiday; after that the buyer may have bought elsewhere."""

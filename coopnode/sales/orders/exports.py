@@ -26,8 +26,7 @@ from coopnode.sales.orders.operations import MAX_ORDER_ROWS, build_order_filter,
 from coopnode.sales.payments.status import is_awaiting_payment, mark_overdue
 from coopnode.sales.shipping.delivery_days import get_delivery_day
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter, OrderRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderFilter, OrderRow, OrderTable
 
 UTF8_BOM = "\ufeff"
 """Without it, Excel decodes the file with the legacy system encoding."""

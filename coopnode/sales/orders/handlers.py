@@ -45,9 +45,8 @@ from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.sales.payments import status as payment_status
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import GUEST_SIDE, STAFF_CONTACT, OrderRow
-from coopnode.storage.tables.orders import OrderTable
 from coopnode.storage.tables.offers import OfferTable
+from coopnode.storage.tables.orders import GUEST_SIDE, STAFF_CONTACT, OrderRow, OrderTable
 
 log = logging.getLogger(__name__)
 MAX_TITLE_CHARS = 80

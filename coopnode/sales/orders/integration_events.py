@@ -6,11 +6,9 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.storage.tables.issued_invoices import IssuedInvoiceRow
+from coopnode.storage.tables.issued_invoices import IssuedInvoiceRow, IssuedInvoiceTable
 from coopnode.storage.tables.orders import OrderRow
-from coopnode.storage.tables.webhooks import WebhookEvent
-from coopnode.storage.tables.webhooks import WebhookTable
-from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
+from coopnode.storage.tables.webhooks import WebhookEvent, WebhookTable
 
 ORDER_EVENT_TYPES = {
     OrderEventKind.PLACE_ORDER: "order.placed",
@@ -50,7 +48,9 @@ def publish_sale_events(mailbox: MessageBox, thread_id: bytes, order: OrderState
         # The ID stays the same if the message is recovered after a restore, so receivers can drop the repetition.
         event_id = f"msg_{event.message.message_id[:16].hex()}"
         event_type = ORDER_EVENT_TYPES.get(event.kind, OTHER_ORDER_EVENT_TYPE)
-        mailbox.tx.table(WebhookTable).publish(WebhookEvent(event_id, event_type, mailbox.context.env.now_ms(), thread_id))
+        mailbox.tx.table(WebhookTable).publish(
+            WebhookEvent(event_id, event_type, mailbox.context.env.now_ms(), thread_id)
+        )
         if event.kind in (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE):
             _index_documents(mailbox, thread_id, order, event.kind)
 

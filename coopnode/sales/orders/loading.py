@@ -25,8 +25,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders.rpc_schemas import REMOVABLE_DETAILS, CustomerDetails
 from coopnode.sales.payments.status import iter_events
 from coopnode.sales.schemas import PostalAddress
-from coopnode.storage.tables.orders import GUEST_SIDE
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderTable
 
 MAX_CACHED_EVENTS, MAX_CACHED_BYTES = 16, 16_384
 """Only the states of orders within these limits are cached, since the other party decides an order's size."""

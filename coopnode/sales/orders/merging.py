@@ -13,6 +13,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.core import fork_report
 from coopnode.core.context import NodeContext
+from coopnode.node.backups import hooks
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages
@@ -26,12 +27,14 @@ from coopnode.sales.orders import handlers, numbering, reservations, sending
 from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.payments.recording import load_sale
 from coopnode.storage import Transaction, order_rows
+from coopnode.storage.row_copies import copy_message
 
 _REPLAYED_PREFIX = "replayed_message/"
 """Keys in `meta`, followed by a hex ID: another copy's messages whose position was taken, and that were dealt with."""
 
 
-def add_missing_orders(tx: Transaction, context: NodeContext, source: Transaction) -> list[bytes]:
+@hooks.merge_orders.implement
+def merge_orders(tx: Transaction, context: NodeContext, source: Transaction) -> list[bytes]:
     """Add the orders, events and links that only *source* has, and return the IDs of the orders that changed.
 
     Idempotent. Numbers used twice and orders that both copies changed go into the `fork_report`. Raises ProtocolError
@@ -65,7 +68,7 @@ def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> b
     is_new = not tx.messages.list_thread(thread_id)
     if not _has_forked(mailbox, thread_id, theirs):
         for message in missing:
-            order_rows.copy_message(tx, source.tx, message.message_id)
+            copy_message(tx, source.tx, message.message_id)
     elif _is_only_answered_twice(mailbox, source, thread_id, theirs):
         return False
     else:

@@ -20,14 +20,10 @@ from coopnode.sales.orders import loading
 from coopnode.sales.orders.descriptions import EXPIRY_EVENT, NOTIFIABLE_EVENTS, PROPOSAL_EVENT
 from coopnode.sales.payments.status import is_entered_by_seller, iter_events
 from coopnode.storage import Transaction
-from coopnode.storage.tables.email_subscriptions import EmailConsent
-from coopnode.storage.tables.notifications import DeliveryChannel
-from coopnode.storage.tables.orders import GUEST_SIDE
-from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
-from coopnode.storage.tables.orders import OrderTable
-from coopnode.storage.tables.notifications import NotificationTable
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
-from coopnode.storage.tables.webhooks import WebhookTable
+from coopnode.storage.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderTable
+from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookTable
 
 NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
 CHECKOUT_EVENT = "checkout"
@@ -54,7 +50,8 @@ def queue_order_notifications(
     notices, now_ms = mailbox.tx.table(NotificationTable), mailbox.context.env.now_ms()
     counterparty_events = [event for event in order.history if event.side is not side]
     is_opted_in = (
-        recipient == GUEST_SIDE and mailbox.tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.CONFIRMED
+        recipient == GUEST_SIDE
+        and mailbox.tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.CONFIRMED
     )
     for event in counterparty_events[processed_count:]:
         if event.reason is not None or event.kind is None:
@@ -158,7 +155,9 @@ def queue_missed_confirmations(tx: Transaction, context: NodeContext, checkout_i
         for event in () if order is None else order.history:
             is_late = event.message.sent_at_ms >= row.created_at_ms + FIRST_EMAIL_WAIT_MS
             if event.kind is OrderEventKind.ACCEPT and event.reason is None and is_late:
-                tx.table(NotificationTable).add(row.thread_id, GUEST_SIDE, event.kind.value, context.env.now_ms(), _EMAIL_ONLY)
+                tx.table(NotificationTable).add(
+                    row.thread_id, GUEST_SIDE, event.kind.value, context.env.now_ms(), _EMAIL_ONLY
+                )
 
 
 def _is_first_email_queued(tx: Transaction, checkout_id: bytes | None) -> bool:

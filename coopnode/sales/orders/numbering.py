@@ -16,8 +16,8 @@ from coopnode.core import fork_report
 from coopnode.core.publisher import NUMBER_SERIES_KEY
 from coopnode.protocol.orders.models import OrderState
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderTable
 from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
+from coopnode.storage.tables.orders import OrderTable
 
 ORDER_SERIES, INVOICE_SERIES = "order", "invoice"
 _NUMBER_PATTERN = re.compile(r"([0-9]{2})-([0-9]{5,12})$")

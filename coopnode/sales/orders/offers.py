@@ -32,9 +32,8 @@ from coopnode.sales.orders import quotes
 from coopnode.sales.orders.offer_schemas import OfferItem, SellerOffer
 from coopnode.sales.orders.sending import checking_input
 from coopnode.storage import Transaction
-from coopnode.storage.tables.offers import OfferRow
+from coopnode.storage.tables.offers import OfferRow, OfferTable
 from coopnode.storage.tables.orders import OrderTable
-from coopnode.storage.tables.offers import OfferTable
 
 MAX_VALID_DAYS = 365
 MAX_QUANTITY = 10**9

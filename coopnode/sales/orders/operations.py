@@ -45,10 +45,9 @@ from coopnode.sales.payments.methods import is_suspect_account
 from coopnode.sales.payments.references import find_payment_references
 from coopnode.sales.payments.views import get_payee_account
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import SORT_ORDERS, OrderFilter, OrderRow
-from coopnode.storage.tables.orders import OrderTable
-from coopnode.storage.tables.notifications import NotificationTable
 from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
+from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.orders import SORT_ORDERS, OrderFilter, OrderRow, OrderTable
 
 _NEW, REQUESTED, QUOTED, ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELED = OrderStatus
 MAX_ORDER_ROWS = 1_000

@@ -34,8 +34,7 @@ from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.payments.status import iter_events
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import ReservationRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderTable, ReservationRow
 
 RESERVATION_TTL_MS = 20 * 60 * 1000
 """How long a quote reserves its stock."""
@@ -56,7 +55,9 @@ def get_available_quantity(
     if "quantity_milli" not in stock:
         return None if stock.get("available", True) else 0
     reserved_milli = (
-        tx.table(OrderTable).get_reserved_milli(sku, DEFAULT_LOCATION, context.env.now_ms(), exclude_thread_id=thread_id)
+        tx.table(OrderTable).get_reserved_milli(
+            sku, DEFAULT_LOCATION, context.env.now_ms(), exclude_thread_id=thread_id
+        )
         if terms.is_own
         else 0
     )
@@ -82,7 +83,9 @@ def reserve_for_quote(
         quoted_milli = tx.table(OrderTable).get_reserved_milli(
             sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=thread_id, before_ms=MAX_TIME_MS
         )
-        reserved_milli = tx.table(OrderTable).get_reserved_milli(sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=thread_id)
+        reserved_milli = tx.table(OrderTable).get_reserved_milli(
+            sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=thread_id
+        )
         stock_milli = stock["quantity_milli"] - reserved_milli + quoted_milli
         if quoted_milli + quantity_milli > max(stock_milli // 2, 1_000):
             return None
@@ -223,7 +226,11 @@ def sync_order_stock(
 
 
 def _load_deducted(tx: Transaction, thread_id: bytes) -> dict[str, int]:
-    return {row.sku: row.quantity_milli for row in tx.table(OrderTable).list_reservations(thread_id) if not row.expires_at_ms}
+    return {
+        row.sku: row.quantity_milli
+        for row in tx.table(OrderTable).list_reservations(thread_id)
+        if not row.expires_at_ms
+    }
 
 
 def _build_rows(milli_by_sku: Mapping[str, int], expires_at_ms: int) -> list[ReservationRow]:

@@ -53,9 +53,8 @@ from coopnode.sales.orders.rpc_schemas import (
 from coopnode.sales.payments.methods import choose_payment_method
 from coopnode.sales.taxes.decision import get_vat_territory
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import GUEST_SIDE
-from coopnode.storage.tables.orders import OrderTable
 from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderTable
 
 
 def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) -> OrderView:

@@ -50,8 +50,7 @@ from coopnode.sales.payments.status import is_awaiting_payment, mark_overdue
 from coopnode.sales.schemas import DeliveryDaysSchema, QuoteSchema, ShipmentSchema, ShippingOptionSchema
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage.tables.messages import OutboxEntry
-from coopnode.storage.tables.orders import OrderRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderRow, OrderTable
 
 
 def build_order_summary(

@@ -26,8 +26,7 @@ from coopnode.sales.orders import handlers, loading
 from coopnode.sales.payments import methods, status, views
 from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import OrderFilter, OrderTable
 
 _UNPAID_SALES = OrderFilter(OrderSide.SELLER.value, payment_statuses=status.OPEN_STATUSES)
 _QUOTES = OrderFilter(OrderSide.SELLER.value, statuses=(OrderStatus.QUOTED.value,))

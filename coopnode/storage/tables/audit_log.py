@@ -9,7 +9,7 @@ from coopnode.storage.table import Table
 
 
 class AuditRow(Struct, frozen=True):
-    """One action in the audit log. `coopnode.accounts.rpc_schemas.AuditEntry` describes the fields."""
+    """One action in the audit log. `coopnode.accounts.audit_schemas.AuditEntry` describes the fields."""
 
     at_ms: int
     channel: str

@@ -6,7 +6,6 @@ from msgspec import Struct
 from msgspec.structs import astuple
 
 from coopnode.storage.tables.users import PasskeyTable
-from coopnode.storage.feature_table import FeatureTable
 
 _ACCOUNT_TABLES = ("buyer_addresses", "buyer_checkouts")
 _UNUSED_LINKS = "SELECT * FROM buyer_sign_in_links WHERE created_at_ms >= ? AND email <> ''"

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from enum import IntEnum
 
-from coopnode.storage.table import Table
 from coopnode.storage.feature_table import FeatureTable
 
 

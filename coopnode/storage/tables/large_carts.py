@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from coopnode.storage.table import Table
 from coopnode.storage.feature_table import FeatureTable
 
 GROUP_CHARS = 4

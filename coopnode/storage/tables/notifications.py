@@ -5,16 +5,14 @@ A notification stores only the order and the event kind, never names or message 
 
 from __future__ import annotations
 
-import sqlite3
 from collections import defaultdict
 from collections.abc import Sequence
 from enum import StrEnum
 
 import msgspec
 
-from coopnode.storage.table import Table
-from coopnode.storage.tables.jobs import JobRow, JobStatus, JobTable
 from coopnode.storage.feature_table import FeatureTable
+from coopnode.storage.tables.jobs import JobRow, JobStatus
 
 
 class DeliveryChannel(StrEnum):

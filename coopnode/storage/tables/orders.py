@@ -14,8 +14,8 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import astuple, replace
 
-from coopnode.storage.table import SEARCH_CONDITION, Table, to_search_pattern
 from coopnode.storage.feature_table import FeatureTable
+from coopnode.storage.table import SEARCH_CONDITION, to_search_pattern
 
 _THREAD_HEX_LENGTH = 32
 _THREAD_PREFIX = re.compile(r"[0-9a-fA-F]{1,32}")

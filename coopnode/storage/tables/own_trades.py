@@ -11,7 +11,6 @@ from collections.abc import Iterable
 import msgspec
 
 from coopnode.protocol.treasury.models import RecognizedSale, to_month
-from coopnode.storage.table import Table
 from coopnode.storage.feature_table import FeatureTable
 
 _DECODER = msgspec.msgpack.Decoder(RecognizedSale)

@@ -21,7 +21,6 @@ from coopnode.protocol.treasury.sales_reports import (
     TradeKey,
     parse_account_entry,
 )
-from coopnode.storage.table import Table
 from coopnode.storage.feature_table import FeatureTable
 
 _TOTAL_COLUMNS = tuple(field.name for field in fields(MemberTotals))

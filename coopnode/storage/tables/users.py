@@ -5,7 +5,6 @@ from __future__ import annotations
 from msgspec import Struct
 from msgspec.structs import astuple
 
-from coopnode.storage.table import Table
 from coopnode.storage.feature_table import FeatureTable
 
 

@@ -5,7 +5,6 @@ A delivery names its order instead of copying it, so it never holds a customer's
 
 from __future__ import annotations
 
-import sqlite3
 from fnmatch import fnmatchcase
 from functools import partial
 
@@ -13,9 +12,8 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import astuple
 
-from coopnode.storage.table import Table
-from coopnode.storage.tables.jobs import JobRow, JobStatus, JobTable
 from coopnode.storage.feature_table import FeatureTable
+from coopnode.storage.tables.jobs import JobRow, JobStatus
 
 WEBHOOK_JOB = "webhook"
 NOTIFICATION_EVENT = "notification"

@@ -16,15 +16,14 @@ from coopnode.common.permissions import Permission
 from coopnode.common.qr import render_qr_svg
 from coopnode.common.schemas import Json
 from coopnode.storage import Transaction
-from coopnode.storage.tables.users import UserRow
+from coopnode.storage.tables.sessions import SessionTable
+from coopnode.storage.tables.users import UserRow, UserTable
 from coopnode.web.admin.auth import AdminAuth, Form, get_challenge_purpose
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import flash
 from coopnode.web.rendering.templates import SESSION_TOKEN_KEY
-from coopnode.storage.tables.sessions import SessionTable
-from coopnode.storage.tables.users import UserTable
 
 PATH = "/admin/account"
 CredentialChange = Callable[[Transaction, UserRow], list[str] | None]
@@ -141,7 +140,9 @@ def _create_totp_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def disable_totp(request: web.Request, _form: Form) -> web.StreamResponse:
         """Stop requiring codes."""
         return await _change_credentials(
-            admin, request, lambda tx, user: tx.table(UserTable).update(replace(user, totp_secret=b"", recovery_codes=""))
+            admin,
+            request,
+            lambda tx, user: tx.table(UserTable).update(replace(user, totp_secret=b"", recovery_codes="")),
         )
 
     async def replace_recovery_codes(request: web.Request, _form: Form) -> web.StreamResponse:

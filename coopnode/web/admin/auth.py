@@ -18,7 +18,7 @@ from aiohttp import hdrs, web
 
 from coopnode.accounts import audit, passkeys
 from coopnode.accounts.actors import Actor, PermissionDeniedError, StaleAuthenticationError
-from coopnode.accounts.rpc_schemas import AuditChannel, AuditOutcome
+from coopnode.accounts.audit_schemas import AuditChannel, AuditOutcome
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
@@ -28,7 +28,8 @@ from coopnode.common.schemas import Json
 from coopnode.core import destinations, keystore
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
-from coopnode.storage.tables.users import UserRow
+from coopnode.storage.tables.sessions import SessionTable
+from coopnode.storage.tables.users import UserRow, UserTable
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.admin_sessions import UserSession
@@ -37,8 +38,6 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
 from coopnode.web.rendering.headers import mark_no_store
 from coopnode.web.request_bodies import MAX_BODY_BYTES, read_posted_form
-from coopnode.storage.tables.sessions import SessionTable
-from coopnode.storage.tables.users import UserTable
 
 Form = Mapping[str, str]
 PageHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]

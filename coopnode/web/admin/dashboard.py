@@ -38,7 +38,7 @@ from coopnode.sales.payments.methods import load_payment_methods
 from coopnode.sales.payments.providers import is_test_method
 from coopnode.storage import Transaction
 from coopnode.storage.database import is_storage_failure
-from coopnode.storage.tables.orders import OrderFilter
+from coopnode.storage.tables.orders import OrderFilter, OrderTable
 from coopnode.web.admin import joining, lists, onboarding
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
@@ -49,7 +49,6 @@ from coopnode.web.monitoring import peer_status
 from coopnode.web.monitoring.readiness import READINESS_KEY
 from coopnode.web.rendering import panels
 from coopnode.web.rendering.flash import flash
-from coopnode.storage.tables.orders import OrderTable
 
 MAX_DASHBOARD_ITEMS = 5
 """Pending items shown on the dashboard. The rest are on their own pages."""

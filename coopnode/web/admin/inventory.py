@@ -18,8 +18,9 @@ from coopnode.common.permissions import Permission
 from coopnode.common.rpc import parse_request
 from coopnode.common.schemas import Json
 from coopnode.inventory.exporters.registry import FORMATS
+from coopnode.inventory.importers.rpc_schemas import ExportInventory
 from coopnode.inventory.operations import get_inventory_item
-from coopnode.inventory.rpc_schemas import ExportInventory, GetInventoryItem, ListInventory, SetStock, UpdateProducts
+from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory, SetStock, UpdateProducts
 from coopnode.storage import Transaction
 from coopnode.web.admin import lists
 from coopnode.web.admin.auth import AdminAuth, Form

@@ -25,9 +25,9 @@ from coopnode.inventory.importers import column_mapping, runner
 from coopnode.inventory.importers import pipeline as import_pipeline
 from coopnode.inventory.importers.formats import native_csv
 from coopnode.inventory.importers.reader import has_vendor_format, open_table
+from coopnode.inventory.importers.rpc_schemas import GetLastImport
 from coopnode.inventory.importers.runner import ImportOptions, ImportOutcome
 from coopnode.inventory.importers.tables import UnknownColumnsError, UnreadableFileError
-from coopnode.inventory.rpc_schemas import GetLastImport
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf

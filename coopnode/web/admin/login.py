@@ -14,8 +14,8 @@ from msgspec import Struct
 
 from coopnode.accounts import passkeys, passwords, totp, users
 from coopnode.accounts.audit import AuditEvent
+from coopnode.accounts.audit_schemas import AuditChannel, AuditOutcome
 from coopnode.accounts.destinations import get_passkey_key, get_password_key
-from coopnode.accounts.rpc_schemas import AuditChannel, AuditOutcome
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.clients import is_address
 from coopnode.common.errors import NodeError
@@ -25,7 +25,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import destinations, keystore
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
-from coopnode.storage.tables.users import UserRow
+from coopnode.storage.tables.users import UserRow, UserTable
 from coopnode.web.admin import auth
 from coopnode.web.admin.auth import Form, get_challenge_purpose
 from coopnode.web.admin.forms import FormErrors
@@ -34,7 +34,6 @@ from coopnode.web.middleware.login_throttle import LoginThrottle
 from coopnode.web.middleware.rate_limit import get_client_address, get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.headers import mark_no_store
-from coopnode.storage.tables.users import UserTable
 
 ADMIN_HOME = "/admin"
 DEVICE_COOKIE_MAX_AGE_S = 365 * 86_400
@@ -223,13 +222,17 @@ class Authenticator:
     async def _check_passkey(self, request: web.Request, response: str, purpose: str) -> Authentication:
         node, origin = self._node, request.headers.get("Origin", "")
         passkey = await node.read(
-            lambda tx: passkeys.verify_assertion(tx.table(UserTable), node.context, response, purpose=purpose, origin=origin)
+            lambda tx: passkeys.verify_assertion(
+                tx.table(UserTable), node.context, response, purpose=purpose, origin=origin
+            )
         )
 
         def accept(tx: Transaction) -> UserRow | None:
             assert passkey is not None
             _require_confirmed(tx, get_passkey_key(passkey))
-            return tx.table(UserTable).get(passkey.user_id) if passkeys.record_use(tx.table(UserTable), passkey) else None
+            return (
+                tx.table(UserTable).get(passkey.user_id) if passkeys.record_use(tx.table(UserTable), passkey) else None
+            )
 
         user = None if passkey is None else await node.write(accept)
         if user is None or user.is_disabled:

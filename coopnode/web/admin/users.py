@@ -8,6 +8,7 @@ from aiohttp import web
 from markupsafe import Markup
 
 from coopnode.accounts import audit, rpc_schemas
+from coopnode.accounts.audit_schemas import AuditPage, ListAuditEntries
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.permissions import Role
 from coopnode.common.qr import render_qr_svg
@@ -70,13 +71,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_audit_log(request: web.Request) -> web.StreamResponse:
         """Show the audit log. Query parameters: `actor`, `channel`, `q`, `since`, `sensitive`, `page`."""
         form, errors = {name: request.query.get(name, "").strip() for name in _AUDIT_FILTERS}, FormErrors()
-        page, result = catalog.parse_int_param(request, "page", 1, 1, MAX_PAGE), rpc_schemas.AuditPage([], 0)
+        page, result = catalog.parse_int_param(request, "page", 1, 1, MAX_PAGE), AuditPage([], 0)
         actor, channel, text, since, sensitive = ("".join(filter(str.isprintable, value)) for value in form.values())
         with errors.catch("since"):
             offset = (page - 1) * ENTRIES_PER_PAGE
             result = await admin.execute(
                 request,
-                rpc_schemas.ListAuditEntries(actor, channel, text, since, bool(sensitive), ENTRIES_PER_PAGE, offset),
+                ListAuditEntries(actor, channel, text, since, bool(sensitive), ENTRIES_PER_PAGE, offset),
             )
         values = {"result": result, "form": form, "errors": errors, "page": page, "page_size": ENTRIES_PER_PAGE}
         values["retention_days"] = audit.RETENTION_DAYS
@@ -87,7 +88,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield users.form("/change", change_user, rpc_schemas.SetUser, refill=False)
     yield users.button("/second-factor", rpc_schemas.SetSecondFactorPolicy, _USER_CHANGED)
     yield admin.form_route(PATH, invite_user, rpc_schemas.AddUser)
-    yield admin.page_route(AUDIT_LOG_PATH, show_audit_log, rpc_schemas.ListAuditEntries)
+    yield admin.page_route(AUDIT_LOG_PATH, show_audit_log, ListAuditEntries)
 
 
 def _parse_role(form: Form) -> Role:

@@ -28,17 +28,30 @@ from coopnode.sales.schemas import (
     TransferFileRequest,
 )
 from coopnode.storage import Transaction
-from coopnode.web.api import catalog, endpoints
+from coopnode.web.api import catalog
+from coopnode.web.api.cart_endpoints import (
+    CART_ESTIMATE,
+    CHECKOUT,
+    CHECKOUT_ORDERS,
+    LEGAL_TEXTS,
+    ORDER_EVENT,
+    TRANSFER_FILE,
+)
 from coopnode.web.api.routing import bind_operation, no_store_json_response, parse_json_body
 from coopnode.web.middleware.rate_limit import get_client_key
-from coopnode.web.services.checkout import build_destination, respond_with_transfer_file, to_seller_order
+from coopnode.web.services.checkout import (
+    build_destination,
+    create_checkout_service,
+    respond_with_transfer_file,
+    to_seller_order,
+)
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import locate_delivery, parse_location
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the cart API routes."""
-    node, checkout = services.node, services.checkout
+    node, checkout = services.node, services.get(create_checkout_service)
 
     async def estimate_cart(request: web.Request) -> web.Response:
         """Return the estimated cost of a cart."""
@@ -123,9 +136,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         status_url = f"{catalog.get_site_url(node)}/order/{access_token}"
         return no_store_json_response(CheckoutResponse(access_token=access_token, status_url=status_url, orders=orders))
 
-    yield from bind_operation(endpoints.CART_ESTIMATE, estimate_cart)
-    yield from bind_operation(endpoints.LEGAL_TEXTS, get_legal_texts)
-    yield from bind_operation(endpoints.CHECKOUT, place_orders)
-    yield from bind_operation(endpoints.CHECKOUT_ORDERS, get_orders)
-    yield from bind_operation(endpoints.ORDER_EVENT, post_order_event)
-    yield from bind_operation(endpoints.TRANSFER_FILE, get_transfer_file)
+    yield from bind_operation(CART_ESTIMATE, estimate_cart)
+    yield from bind_operation(LEGAL_TEXTS, get_legal_texts)
+    yield from bind_operation(CHECKOUT, place_orders)
+    yield from bind_operation(CHECKOUT_ORDERS, get_orders)
+    yield from bind_operation(ORDER_EVENT, post_order_event)
+    yield from bind_operation(TRANSFER_FILE, get_transfer_file)

@@ -1,4 +1,4 @@
-"""The public HTTP endpoints of the base. A module has its own in its `endpoints.py`.
+"""The public HTTP endpoints of the node. A shop feature or a module has its own in its `endpoints.py`.
 
 The server binds its handlers to these definitions. A test checks that the responses match.
 """
@@ -19,8 +19,6 @@ from coopnode.catalog import schemas as catalog_schemas
 from coopnode.common import schemas
 from coopnode.common.features import Providers
 from coopnode.governance import schemas as governance_schemas
-from coopnode.sales import schemas as sales_schemas
-from coopnode.sales.legal import schemas as legal_schemas
 
 JSON, MSGPACK, CALENDAR = "application/json", "application/msgpack", "text/calendar"
 JSON_LD, XML = "application/ld+json", "application/xml"
@@ -190,46 +188,6 @@ PROVED_LISTING: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     media_type=MSGPACK,
     can_return_404=True,
 )
-CART_ESTIMATE = ApiEndpoint(
-    "cart_estimate",
-    "/api/v1/cart/estimate",
-    "Estimate the cost of a multi-seller cart, including shipping.",
-    sales_schemas.CartEstimateResponse,
-    body_type=sales_schemas.CartEstimateRequest,
-)
-CHECKOUT = ApiEndpoint(
-    "checkout",
-    "/api/v1/checkout",
-    "Check out as a guest, placing one order per seller.",
-    sales_schemas.CheckoutResponse,
-    body_type=sales_schemas.CheckoutRequest,
-    is_mutating=True,
-    can_return_404=True,
-)
-CHECKOUT_ORDERS = ApiEndpoint(
-    "checkout_orders",
-    "/api/v1/orders/{access_token}",
-    "Get the orders of a checkout.",
-    sales_schemas.CheckoutResponse,
-    can_return_404=True,
-)
-ORDER_EVENT = ApiEndpoint(
-    "order_event",
-    "/api/v1/orders/{access_token}",
-    "Submit an order event as the buyer.",
-    sales_schemas.CheckoutResponse,
-    body_type=sales_schemas.OrderEventRequest,
-    is_mutating=True,
-    can_return_404=True,
-)
-TRANSFER_FILE: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
-    "transfer_file",
-    "/api/v1/orders/{access_token}/transfers",
-    "Get an ISO 20022 pain.001 file with all bank transfers that are due for a checkout.",
-    media_type=XML,
-    body_type=sales_schemas.TransferFileRequest,
-    can_return_404=True,
-)
 MEMBERS = ApiEndpoint(
     "members",
     "/api/v1/members",
@@ -243,13 +201,6 @@ MEMBER = ApiEndpoint(
     "Get a member.",
     catalog_schemas.MemberDetailResponse,
     has_json_ld=True,
-    can_return_404=True,
-)
-LEGAL_TEXTS = ApiEndpoint(
-    "legal_texts",
-    "/api/v1/members/{member}/legal",
-    "Get a member's imprint, terms, privacy notice and withdrawal policy. Show them to the buyer before checkout.",
-    legal_schemas.LegalTextsResponse,
     can_return_404=True,
 )
 STATUS = ApiEndpoint(
@@ -352,13 +303,13 @@ OPENAPI_DOCUMENT: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "document", "/api/v1/openapi.json", "Get this OpenAPI 3.1 document.", requires_coop=False
 )
 
-MODULE_ENDPOINTS = Providers[Iterable[ApiEndpoint[Any]]]("api_endpoints")
+FEATURE_ENDPOINTS = Providers[Iterable[ApiEndpoint[Any]]]("api_endpoints")
 
 
 def list_endpoints() -> list[ApiEndpoint[Any]]:
-    """Return the public endpoints of the base and of all installed modules, whose schemas this imports."""
-    base = [endpoint for endpoint in globals().values() if isinstance(endpoint, ApiEndpoint)]
-    return [*base, *chain.from_iterable(MODULE_ENDPOINTS.load_all())]
+    """Return the public endpoints of the node and of all installed features, whose schemas this imports."""
+    own = [endpoint for endpoint in globals().values() if isinstance(endpoint, ApiEndpoint)]
+    return [*own, *chain.from_iterable(FEATURE_ENDPOINTS.load_all())]
 
 
 def list_response_types(endpoints: Iterable[ApiEndpoint[Any]]) -> list[type[msgspec.Struct]]:

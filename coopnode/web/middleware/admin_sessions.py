@@ -24,10 +24,8 @@ from coopnode.node.rpc_schemas import CreateLoginLink, LoginLink
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.durations import DAY_MS, MINUTE_MS
 from coopnode.storage import Transaction
-from coopnode.storage.tables.sessions import SessionRow
-from coopnode.storage.tables.users import UserRow
-from coopnode.storage.tables.sessions import SessionTable
-from coopnode.storage.tables.users import UserTable
+from coopnode.storage.tables.sessions import SessionRow, SessionTable
+from coopnode.storage.tables.users import UserRow, UserTable
 
 LOGIN_LINK_TTL_MS = 10 * MINUTE_MS
 """Validity of a link from `coopnode login`."""
@@ -130,7 +128,9 @@ def create_session(
     tx.table(SessionTable).delete_expired(now_ms - SESSION_MAX_AGE_MS, now_ms - SESSION_IDLE_TIMEOUT_MS, now_ms)
     token = env.random_bytes(SESSION_ID_BYTES + TOKEN_BYTES).hex()
     fresh_until_ms = now_ms + FRESH_MS if is_fresh else 0
-    tx.table(SessionTable).add(SessionRow(_hash_token(token), user.user_id, now_ms, now_ms, fresh_until_ms, user_agent[:200]))
+    tx.table(SessionTable).add(
+        SessionRow(_hash_token(token), user.user_id, now_ms, now_ms, fresh_until_ms, user_agent[:200])
+    )
     tx.table(UserTable).record_login(user.user_id, now_ms)
     return token
 

@@ -24,7 +24,7 @@ from coopnode.catalog.search.index import CorruptIndexError
 from coopnode.common import i18n
 from coopnode.common.clients import current_client
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.features import get_modules
+from coopnode.common.features import Providers, get_modules
 from coopnode.common.i18n import Message
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.peer_client import LISTINGS_PATH, SEARCH_PATH
@@ -194,17 +194,20 @@ def _get_route_pattern(request: web.Request) -> str:
     return "an unknown route" if resource is None else resource.canonical
 
 
+ERROR_PAGES = Providers[Callable[[int, Message | str], web.Response]]("error_page")
+"""Renders an HTTP status and a sentence as a page. A node without one answers with problem details."""
+
+
 @Lazy
 def _error_page_renderer() -> Callable[[int, Message | str], web.Response]:
-    from coopnode.web.rendering.templates import render_error_page
-
+    render_error_page = ERROR_PAGES.require("site")
     render_error_page(404, HTTP_PROBLEMS[404][1])  # compiles the templates
     return render_error_page
 
 
 async def error_response(request: web.Request, status: int, code: str, detail: Message | str) -> web.Response:
     """Return problem details (RFC 9457) for API requests, otherwise an error page."""
-    if not is_api_request(request):
+    if not is_api_request(request) and ERROR_PAGES.list_names():
         return (await _error_page_renderer.get())(status, detail)
     body = {
         "type": f"urn:coopnode:problem:{code}",

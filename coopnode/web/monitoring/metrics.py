@@ -15,14 +15,13 @@ from aiohttp import web
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
+from coopnode.core.hooks import count_sales
 from coopnode.node import metric_definitions
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter
 from coopnode.web.monitoring.readiness import ReadinessChecker
 from coopnode.web.monitoring.request_metrics import RequestMetrics
-from coopnode.storage.tables.orders import OrderTable
 
 
 class MetricsCollector:
@@ -101,7 +100,7 @@ def _read_database_metrics(tx: Transaction, context: NodeContext) -> metric_defi
         unpublished_records=tx.pending_edits.count(),
         outbox_messages=message_count,
         oldest_message_age_s=max(0, context.env.now_ms() - since_ms) / 1000 if message_count else 0,
-        orders_awaiting_action=tx.table(OrderTable).count(OrderFilter("seller", needs_action=True)),
+        orders_awaiting_action=sum(count_sales.run(tx, needs_action=True)),
     )
 
 

@@ -37,7 +37,7 @@ from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.discounts.pricing import open_catalog
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter
+from coopnode.storage.tables.orders import OrderFilter, OrderTable
 from coopnode.treasury import reports
 from coopnode.web.hooks import page_frame
 from coopnode.web.middleware import admin_sessions
@@ -49,7 +49,6 @@ from coopnode.web.rendering.frames import get_referral
 from coopnode.web.rendering.headers import CACHEABLE_KEY, mark_no_store, mark_private
 from coopnode.web.rendering.panels import PanelPage, render_panels
 from coopnode.web.shop import json_ld
-from coopnode.storage.tables.orders import OrderTable
 
 SESSION_TOKEN_KEY = web.RequestKey("session_token", str)
 """Request key for a session token that has replaced the one in the cookie."""

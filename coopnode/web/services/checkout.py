@@ -33,10 +33,11 @@ from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.payments import pain, transfers
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
 from coopnode.web.rendering.headers import download_response
+from coopnode.web.services.container import WebServices
 from coopnode.web.services.guest_quota import GuestQuota
-from coopnode.storage.tables.orders import OrderTable
 
 SELLER_WAIT_MS, POLL_INTERVAL_S = 4_000, 0.1
 """How long checkout waits for sellers to respond. Most do within a second."""
@@ -230,3 +231,8 @@ async def respond_with_transfer_file(
         ).xml
 
     return download_response(await node.read(build), "transfers.xml", pain.MEDIA_TYPE)
+
+
+def create_checkout_service(services: WebServices) -> CheckoutService:
+    """Create the service. Pass this to `WebServices.get`, so that the pages and the API share one quota."""
+    return CheckoutService(services.node)

@@ -11,7 +11,6 @@ from coopnode.node.runtime import NodeRuntime
 
 if TYPE_CHECKING:
     from coopnode.catalog.search_service import SearchService
-    from coopnode.web.services import checkout as checkout_service
 
 T = TypeVar("T")
 
@@ -39,10 +38,3 @@ class WebServices:
         from coopnode.catalog.search_service import SearchService
 
         return SearchService(self.node.indexer, self.node.context)
-
-    @cached_property
-    def checkout(self) -> checkout_service.CheckoutService:
-        """Prices carts and places guests' orders."""
-        from coopnode.web.services import checkout as checkout_service
-
-        return checkout_service.CheckoutService(self.node)

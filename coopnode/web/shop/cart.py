@@ -25,6 +25,7 @@ from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.payments.providers import RETURN_PATH
 from coopnode.sales.schemas import SellerCartSchema
 from coopnode.storage import Transaction
+from coopnode.storage.tables.large_carts import LargeCartTable
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import get_client_key
@@ -33,18 +34,17 @@ from coopnode.web.rendering import templates
 from coopnode.web.rendering.frames import get_referral
 from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY, mark_no_store
 from coopnode.web.request_bodies import parse_form, read_posted_form
-from coopnode.web.services.checkout import wait_for_payment_links
+from coopnode.web.services.checkout import create_checkout_service, wait_for_payment_links
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import LocationLookup, has_geographic_data, look_up_location
 from coopnode.web.shop.catalog import find_alternatives
-from coopnode.storage.tables.large_carts import LargeCartTable
 
 CHECKOUT_PATH = f"{templates.CART_PATH}/checkout"
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the cart routes."""
-    node, checkout = services.node, services.checkout
+    node, checkout = services.node, services.get(create_checkout_service)
 
     async def locate(request: web.Request, cart: ShoppingCart) -> LocationLookup:
         lookup = await look_up_location(node, cart.near, get_client_key(request))

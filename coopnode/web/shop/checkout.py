@@ -41,6 +41,7 @@ from coopnode.sales.orders.buyer_automation import GUEST_SEAT, MEMBER_SEAT
 from coopnode.sales.payments.providers import RETURN_PATH
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
@@ -49,7 +50,7 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
 from coopnode.web.rendering.headers import mark_no_store
 from coopnode.web.request_bodies import read_posted_form
-from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order
+from coopnode.web.services.checkout import CheckoutService, build_destination, create_checkout_service, to_seller_order
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import locate_delivery
 from coopnode.web.shop import checkout_form
@@ -57,7 +58,6 @@ from coopnode.web.shop.account.saved_pages import get_checkout_defaults
 from coopnode.web.shop.account.session import BuyerAuth
 from coopnode.web.shop.cart import CHECKOUT_PATH, load_cart, parse_shipping_methods, prepare_payment, save_cart
 from coopnode.web.shop.checkout_form import CheckoutReview, ContractPartner
-from coopnode.storage.tables.orders import OrderTable
 
 _ACCESS_TOKEN = re.compile("[A-Za-z0-9_-]{28}")
 
@@ -145,7 +145,9 @@ class _CheckoutPage:
         def load_review(tx: Transaction) -> CheckoutReview | None:
             # In the same snapshot, or the second click of a double click would find the first one's goods sold out.
             cart_id = cart_checkout.hash_access_token(form["access_token"])
-            if tx.table(OrderTable).list_by_cart(cart_id) or guest_hooks.find_business_checkout.run_until_result(tx, cart_id):
+            if tx.table(OrderTable).list_by_cart(cart_id) or guest_hooks.find_business_checkout.run_until_result(
+                tx, cart_id
+            ):
                 return None
             customer_id = templates.load_customer_id(tx, node, templates.get_visitor(request, node))
             return self._build_review(tx, open_catalog(tx, node.context, node.catalog_cache, customer_id), state)
@@ -291,7 +293,7 @@ class _CheckoutPage:
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the checkout routes."""
     node = services.node
-    page = _CheckoutPage(node, services.checkout)
+    page = _CheckoutPage(node, services.get(create_checkout_service))
 
     async def handle(request: web.Request) -> web.Response:
         """Show or submit the checkout. A visitor from a procurement system orders there instead."""

@@ -17,14 +17,13 @@ from coopnode.sales.guests import email_consent
 from coopnode.sales.guests.email_consent import EmailLinkPurpose, EmailSubscription
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.storage import Transaction
-from coopnode.storage.tables.email_subscriptions import EmailConsent
+from coopnode.storage.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
+from coopnode.storage.tables.listing_reports import ListingReportTable
 from coopnode.web.hooks import find_subscription_page
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.headers import mark_no_store
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services.container import WebServices
-from coopnode.storage.tables.listing_reports import ListingReportTable
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:

@@ -30,7 +30,8 @@ from coopnode.sales.orders import order_file
 from coopnode.sales.payments.providers import RETURN_PATH
 from coopnode.sales.schemas import TransferFileRequest
 from coopnode.storage import Transaction
-from coopnode.storage.tables.email_subscriptions import EmailConsent
+from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
+from coopnode.storage.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.storage.tables.orders import GUEST_SIDE
 from coopnode.web.admin.auth import AdminAuth, read_form
 from coopnode.web.admin.forms import FormErrors
@@ -46,8 +47,6 @@ from coopnode.web.shop import invoices
 from coopnode.web.shop.account.session import SIGN_IN_PATH, BuyerAuth
 from coopnode.web.shop.cart import prepare_payment
 from coopnode.web.shop.catalog import find_alternatives
-from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 BUYER_EVENT_KINDS = frozenset(
     (
@@ -101,7 +100,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "remaining": int(left_in_cart) if re.fullmatch("[0-9]{1,3}", left_in_cart) else None,
                 "is_in_account": tx.table(BuyerAccountTable).has_checkout(checkout_id),
                 "retention_days": node.context.config.guest_retention_days,
-                "is_email_unconfirmed": tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.PENDING,
+                "is_email_unconfirmed": tx.table(EmailSubscriptionTable).get_consent(checkout_id)
+                is EmailConsent.PENDING,
                 "errors": FormErrors.of(error_message),
             }
 

@@ -15,6 +15,7 @@ from coopnode.core.rpc import parse_member_id
 from coopnode.moderation import reports
 from coopnode.sales.cart import guest_retention
 from coopnode.storage import Transaction
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.web.admin.auth import Form, read_form
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
@@ -23,7 +24,6 @@ from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.guest_quota import GuestQuota
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 PATH = "/report"
 REPORTS_PER_HOUR = Quota(total=200, per_client=10)

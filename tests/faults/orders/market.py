@@ -35,10 +35,10 @@ from coopnode.sales.orders import handlers as order_handlers
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 from tests.support.members import FakeClock, InMemoryCoop
 from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
-from coopnode.storage.tables.orders import OrderTable
 
 SHOP_NAMES = ("anna", "bert", "cora", "dora")
 INITIAL_STOCK = {"last": 2, "some": 12}

@@ -41,12 +41,12 @@ from coopnode.p2p.join import join_coop
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod, PaymentMethodSettings
 from coopnode.storage import Transaction
+from coopnode.storage.tables.users import UserTable
 from coopnode.web.middleware import admin_sessions
 from tests.support.members import seeded_random_bytes
 from tests.support.network import LiveCluster, LiveNode, run_canary, run_cluster, wait_until
 from tests.support.stripe_server import API_KEY, running_stripe
 from tests.unit.cli.runner import NodeCli
-from coopnode.storage.tables.users import UserTable
 
 pytestmark = pytest.mark.on_file
 

@@ -29,6 +29,7 @@ from coopnode.sales.discounts.rpc_schemas import ListDiscountCodes, SetDiscountC
 from coopnode.sales.guests import email_consent, email_quotas
 from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 from tests.support.jobs import run_due_jobs
 from tests.support.network import run_cluster, wait_until
 from tests.support.rpc import rpc
@@ -39,7 +40,6 @@ from tests.unit.web.admin.test_users import coop, log_in, node, owner
 from tests.unit.web.buyer_browser import BuyerBrowser, find_path
 from tests.unit.web.harness import HttpResponse, RunningNode, running_node
 from tests.unit.web.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 
 __all__ = ["coop", "harness", "node", "owner", "smtp"]
 

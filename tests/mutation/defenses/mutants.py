@@ -7,9 +7,6 @@ that run both with and without their defense need no mutant.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from coopnode.storage.tables.sessions import SessionTable
-from coopnode.storage.tables.api_tokens import ApiTokenTable
-from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +52,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "faults/quiet/test_former_employee.py::test_thief_can_neither_confirm_in_advance_nor_redirect_the_database",
         ),
         (
-            "    tx.table(SessionTable).delete_all()\n",
+            "    hooks.end_sessions.run(tx)\n",
             "",
             "faults/quiet/test_former_employee.py::test_hosted_owner_recovers_in_the_browser_and_the_thief_stays_out",
         ),

@@ -12,7 +12,7 @@ from coopnode.cli.rpc_local import LocalRpcClient
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.rpc import RpcRequest
 from coopnode.inventory.importers import pipeline as import_pipeline
-from coopnode.inventory.rpc_schemas import CommitImport
+from coopnode.inventory.importers.rpc_schemas import CommitImport
 from tests.unit.cli.runner import CSV_HEADER, INVALID_CSV, VALID_CSV, NodeCli
 
 EXAMPLE_INVENTORIES = Path(__file__).parents[3] / "examples" / "stocks"

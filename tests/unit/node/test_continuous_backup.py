@@ -55,7 +55,7 @@ from coopnode.storage.engines import open_read_only
 from coopnode.storage.image_store import ImageStore
 from coopnode.storage.tables.inventory import InventoryFilter
 from coopnode.storage.tables.notifications import DeliveryChannel
-from coopnode.storage.tables.orders import OrderFilter
+from coopnode.storage.tables.orders import OrderFilter, OrderTable
 from tests.support.backups import get_sheet, write_file
 from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
 from tests.support.rpc import rpc
@@ -63,7 +63,6 @@ from tests.system.network import find_free_port
 from tests.system.trade import BILLING
 from tests.unit.cli.runner import NodeCli
 from tests.unit.sales.order_environment import FLOUR, INVOICE_SETTINGS
-from coopnode.storage.tables.orders import OrderTable
 
 pytestmark = pytest.mark.on_file
 

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 import coopnode
 from coopnode.accounts.actors import Actor, PermissionDeniedError, StaleAuthenticationError
-from coopnode.accounts.rpc_schemas import AuditChannel, ListAuditEntries
+from coopnode.accounts.audit_schemas import AuditChannel, ListAuditEntries
 from coopnode.client.admin import AdminClient
 from coopnode.common.features import Manifest
 from coopnode.common.permissions import Permission

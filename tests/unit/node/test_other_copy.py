@@ -31,11 +31,11 @@ from coopnode.sales.orders.rpc_schemas import CreateOrder, SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import open_database
+from coopnode.storage.tables.orders import OrderTable
 from tests.support.backups import get_sheet, write_file, write_old_file
 from tests.support.members import seeded_random_bytes, sign_head
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import CUSTOMER, FLOUR, OrderEnvironment, create_environment
-from coopnode.storage.tables.orders import OrderTable
 
 pytestmark = pytest.mark.on_file
 

@@ -8,11 +8,12 @@ import pytest
 
 from coopnode.core.context import NodeContext
 from coopnode.node import periodic_tasks
+from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
+from coopnode.treasury.tasks import BUSY_INTERVAL_S, update_treasury_totals
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.treasury.test_reports import buy_flour, publish_all_accounts
 from tests.unit.treasury.test_reports import transport as transport
-from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
 
 
 class StopLoopError(Exception):
@@ -32,7 +33,7 @@ class FakeTaskHost:
 async def test_totals_are_stored_in_background(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
     buy_flour(transport, "cara", 3)
     publish_all_accounts(transport)
-    monkeypatch.setattr(periodic_tasks, "MAX_MEMBERS_PER_BATCH", 1)
+    monkeypatch.setattr("coopnode.treasury.tasks.MAX_MEMBERS_PER_BATCH", 1)
     host, waits = FakeTaskHost(transport.net["bert"].context), list[float]()
 
     async def sleep(seconds: float) -> None:
@@ -41,8 +42,8 @@ async def test_totals_are_stored_in_background(transport: FakeTransport, monkeyp
             raise StopLoopError
 
     with pytest.raises(StopLoopError):
-        await periodic_tasks.update_treasury_totals(cast("Any", host), sleep)
-    assert waits == [periodic_tasks.BUSY_INTERVAL_S] * 2 + [periodic_tasks.IDLE_INTERVAL_S] * 2, (
+        await update_treasury_totals(cast("Any", host), sleep)
+    assert waits == [BUSY_INTERVAL_S] * 2 + [periodic_tasks.IDLE_INTERVAL_S] * 2, (
         "one member per step, then the idle interval"
     )
     membership = host.context.require_membership()

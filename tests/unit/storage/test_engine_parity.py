@@ -24,8 +24,8 @@ from coopnode.common.features import Manifest, get_modules, list_manifests
 from coopnode.common.i18n import Message
 from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Database, RejectedValueError, StorageError, Transaction, open_database
-from coopnode.storage.import_draft import ImportDraft
 from coopnode.storage.feature_table import FeatureTable
+from coopnode.storage.import_draft import ImportDraft
 from coopnode.storage.tables import inventory, orders
 from coopnode.storage.tables.messages import MAX_INT64
 from coopnode.storage.tables.pending_edits import EditBlock

@@ -20,13 +20,13 @@ from coopnode.sales.orders import buyer_automation, treasury_reporting
 from coopnode.sales.orders.buyer_automation import GUEST_SEAT, PriceLimit
 from coopnode.sales.orders.rpc_schemas import BuyItems, GetOrder, SubmitOrderAction
 from coopnode.storage import Transaction
+from coopnode.storage.tables.own_trades import TreasurySaleTable
 from coopnode.treasury.rpc_schemas import GetStatement, GetTreasuryReport, MarkStatementPaid, RequestProof
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.treasury.test_reports import appoint_treasurer, publish_all_accounts, set_policy
-from coopnode.storage.tables.own_trades import TreasurySaleTable
 
 ANVIL = {"title": "Anvil", "price_minor": 100_000, "currency": "EUR", "tax_bp": 1_900, "tax_included": False}
 MONTH, DAY_MINUTES = "2027-01", 24 * 60
@@ -60,7 +60,9 @@ def send_as_seller(transport: FakeTransport, order: str, *events: str) -> None:
 
 def drop_sales(transport: FakeTransport, name: str, order: str) -> None:
     """Make a member omit an order from their report."""
-    transport.net[name].context.write(lambda tx: tx.table(TreasurySaleTable).set_order_sales(bytes.fromhex(order), [], b""))
+    transport.net[name].context.write(
+        lambda tx: tx.table(TreasurySaleTable).set_order_sales(bytes.fromhex(order), [], b"")
+    )
 
 
 def forge_purchase(transport: FakeTransport) -> None:

@@ -11,10 +11,10 @@ from coopnode.core import keystore
 from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.ownership.rpc_schemas import GetAnnualReport
-from coopnode.node.periodic_tasks import list_periodic_tasks
 from coopnode.protocol.catalog import countersignatures
 from coopnode.treasury.former_members import preserve_accounts
 from coopnode.treasury.rpc_schemas import GetStatement, GetTreasuryReport
+from coopnode.treasury.tasks import preserve_former_accounts
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
@@ -138,5 +138,5 @@ async def test_node_countersigns_in_the_background(transport: FakeTransport, net
     sell_and_leave(transport, "bert")
     host: Any = SimpleNamespace(context=net["cara"].context, run_action=run_once)
     with pytest.raises(InterruptedError):
-        await dict(list_periodic_tasks(host))["former members"]()
+        await preserve_former_accounts(host)
     assert get_record_keys(net, "cara", countersignatures.RECORD_COPIES)

@@ -24,13 +24,13 @@ from coopnode.protocol.treasury.models import to_month
 from coopnode.sales.orders import seller_automation, treasury_reporting
 from coopnode.sales.orders.rpc_schemas import BuyItems, GetOrder, SubmitOrderAction
 from coopnode.storage import Transaction
+from coopnode.storage.tables.own_trades import TreasurySaleTable
 from coopnode.treasury import reports
 from coopnode.treasury.rpc_schemas import ExportJournal, GetTreasuryReport, RecordJournalEntry, SetNodeCost
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_poll, open_poll, sync_all
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
-from coopnode.storage.tables.own_trades import TreasurySaleTable
 
 FLOUR = {"title": "Flour 1 kg", "price_minor": 1_070, "currency": "EUR", "tax_bp": 700}
 PRICE_LIMIT = {"max_total_minor": 100_000, "currency": "EUR"}

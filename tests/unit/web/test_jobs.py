@@ -22,7 +22,7 @@ from coopnode.sales.guests.emails import QueuedEmail, erase_emails, queue_email
 from coopnode.sales.orders import notifications
 from coopnode.sales.orders.rpc_schemas import EraseCustomerData
 from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
 from coopnode.web.services import checkout
 from tests.support.jobs import run_due_jobs
 from tests.unit.modules.companies.test_account_pages import ADA, DETAILS, PATH
@@ -31,7 +31,6 @@ from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.buyer_browser import BuyerBrowser, find_path
 from tests.unit.web.harness import RunningNode, running_node, wait_until
 from tests.unit.web.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
-from coopnode.storage.tables.notifications import NotificationTable
 
 __all__ = ["smtp"]
 

@@ -31,6 +31,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests.rpc_schemas import EraseGuestData
 from coopnode.storage.image_store import ImageStore
+from coopnode.storage.tables.listing_reports import ListingReportTable
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.web.api import endpoints
 from coopnode.web.app import create_runner
@@ -44,7 +45,6 @@ from tests.unit.web.guest_browser import GuestBrowser
 from tests.unit.web.harness import HttpResponse, RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
 from tests.unit.web.test_members_only import find_secrets, serve_unlimited
-from coopnode.storage.tables.listing_reports import ListingReportTable
 
 LISTING_MARKER, MEMBER_MARKER = "qqbanned", "zzbarred"
 GTIN, IMAGE_URL = "4006381333931", "https://bert.example/knife.jpg"

@@ -19,6 +19,7 @@ from coopnode.common.money import parse_number
 from coopnode.inventory.importers import fields, models, price_tiers
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.sku_index import CompactIndex
+from coopnode.inventory.price_schedules import PRICE_FIELDS
 from coopnode.modules.formats.importers import price_terms
 from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, find_all_texts, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -121,9 +122,7 @@ def _parse_listing(record: XmlRecord, catalog: _CatalogHeader, context: models.R
     complete_fields = frozenset[str]()
     if element.find(f"{tag_prefix}_PRICE_DETAILS") is not None and ("price_minor" in pricing or not dated_prices):
         has_order_details = element.find(f"{tag_prefix}_ORDER_DETAILS") is not None
-        complete_fields = (
-            models.PRICE_FIELDS | _ORDER_FIELDS if has_order_details else models.PRICE_FIELDS - {"base_quantity"}
-        )
+        complete_fields = PRICE_FIELDS | _ORDER_FIELDS if has_order_details else PRICE_FIELDS - {"base_quantity"}
     details = element.find(f"{tag_prefix}_DETAILS")
     if details is None and element.get("mode") != "new" and dated_prices is not None:  # T_UPDATE_PRICES
         return record.to_listing(sku, pricing, (), dated_prices, complete_fields)

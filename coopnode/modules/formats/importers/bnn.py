@@ -19,6 +19,7 @@ from coopnode.inventory.importers import fields, models
 from coopnode.inventory.importers.price_tiers import build_pricing
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.unsupported_formats import describe_unsupported
+from coopnode.inventory.price_schedules import PRICE_FIELDS
 from coopnode.modules.formats.importers.price_terms import PricePeriod, build_order_limits, split_periods
 from coopnode.modules.formats.readers.record_files import LineRecord, RecordSource, describe_damage
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -106,7 +107,7 @@ def _parse_article(record: LineRecord, price_list: _PriceList) -> models.RowResu
         periods.reverse()  # an offer without dates is the price
     pricing, dated_prices = split_periods(periods)
     listing = _parse_description(record, price_list.context) | pricing | _parse_terms(record, price_list)
-    complete_fields = _ORDER_FIELDS | (models.PRICE_FIELDS if "price_minor" in pricing or not dated_prices else set())
+    complete_fields = _ORDER_FIELDS | (PRICE_FIELDS if "price_minor" in pricing or not dated_prices else set())
     return record.to_listing(sku, listing, (), dated_prices, complete_fields)
 
 

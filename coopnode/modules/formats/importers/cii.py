@@ -14,6 +14,7 @@ from xml.etree.ElementTree import Element
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers import models
 from coopnode.inventory.importers.price_tiers import build_pricing
+from coopnode.inventory.price_schedules import PRICE_FIELDS
 from coopnode.modules.formats.importers import line_items
 from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -46,7 +47,7 @@ def read_listings(source: XmlSource, context: models.ReadContext) -> Iterator[mo
 def _parse_listing(record: XmlRecord, currency: str) -> models.ImportedListing:
     sku, listing = line_items.parse_item(line_items.require_item(record.element, "SpecifiedTradeProduct"), _ITEM_PATHS)
     listing |= _parse_pricing(record.element, currency)
-    return record.to_listing(sku, listing, (), None, models.PRICE_FIELDS if "price_minor" in listing else frozenset())
+    return record.to_listing(sku, listing, (), None, PRICE_FIELDS if "price_minor" in listing else frozenset())
 
 
 def _parse_pricing(line: Element, currency: str) -> ListingRecord:

@@ -22,6 +22,7 @@ from coopnode.inventory.importers import fields, models
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.price_tiers import build_pricing
 from coopnode.inventory.importers.unsupported_formats import describe_unsupported
+from coopnode.inventory.price_schedules import PRICE_FIELDS
 from coopnode.modules.formats.importers.price_terms import describe_unread_terms
 from coopnode.modules.formats.readers.record_files import LineRecord, RecordSource
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -185,7 +186,7 @@ def _parse_price(sku: str, price: _Price, catalog: _Catalog) -> ListingRecord:
 
 
 def _get_complete_fields(price: _Price) -> frozenset[str]:
-    return models.PRICE_FIELDS - {"base_quantity"} if price.base_quantity is None else models.PRICE_FIELDS
+    return PRICE_FIELDS - {"base_quantity"} if price.base_quantity is None else PRICE_FIELDS
 
 
 FORMAT = models.ImportFormat(

@@ -18,6 +18,7 @@ from coopnode.common.money import parse_number, parse_quantity
 from coopnode.inventory.importers import fields, models
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.price_tiers import build_pricing, prices_include_tax
+from coopnode.inventory.price_schedules import PRICE_FIELDS
 from coopnode.modules.formats.readers.json_reader import JsonSource
 from coopnode.protocol.catalog.listings import ListingRecord
 
@@ -136,7 +137,7 @@ def _parse_listing(number: int, product: GraphNode, graph: _Graph, currency: str
     }
     if url := fields.filter_urls([_as_text(product.get("URL")) or _get_id(product.get("URL"))]):
         listing["url"] = url[0]
-    complete_fields = models.PRICE_FIELDS if "price_minor" in listing else frozenset[str]()
+    complete_fields = PRICE_FIELDS if "price_minor" in listing else frozenset[str]()
     stock = (_parse_stock(item, offer),) if item or offer else ()
     return models.ImportedListing(sku, listing, stock, number, complete_fields=complete_fields)
 

@@ -19,6 +19,7 @@ from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.price_tiers import prices_include_tax
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.tables import TableRow, TableSource
+from coopnode.inventory.price_schedules import PRICE_FIELDS
 from coopnode.modules.formats.importers.price_terms import PricePeriod, split_periods
 from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -125,7 +126,7 @@ def _parse_listing(
         listing |= parse_size(measure, replace(context, country="US"))  # Google defines gallons and pints as US units
     fields.apply_barcode(first_value("gtin", "upc", "ean"), listing)
     stock = _parse_stock(first_value("availability"), first_value("quantity", "sell_on_google_quantity"))
-    row = origin.to_listing(sku, listing, stock, dated_prices, models.PRICE_FIELDS if pricing else frozenset())
+    row = origin.to_listing(sku, listing, stock, dated_prices, PRICE_FIELDS if pricing else frozenset())
     row.replaced_price = replaced_price
     return row
 

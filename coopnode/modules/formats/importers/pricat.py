@@ -19,7 +19,6 @@ from coopnode.common.money import parse_number
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text, truncate_utf8
 from coopnode.inventory.importers.models import (
-    PRICE_FIELDS,
     BadRow,
     ImportedListing,
     ImportFormat,
@@ -29,6 +28,7 @@ from coopnode.inventory.importers.models import (
 )
 from coopnode.inventory.importers.price_tiers import build_pricing
 from coopnode.inventory.importers.unsupported_formats import describe_unsupported
+from coopnode.inventory.price_schedules import PRICE_FIELDS
 from coopnode.modules.formats.importers.line_items import parse_tax
 from coopnode.modules.formats.importers.price_terms import (
     PricePeriod,

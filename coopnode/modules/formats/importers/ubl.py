@@ -17,6 +17,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number
 from coopnode.inventory.importers import fields, models
 from coopnode.inventory.importers.price_tiers import build_pricing
+from coopnode.inventory.price_schedules import PRICE_FIELDS
 from coopnode.modules.formats.importers import line_items
 from coopnode.modules.formats.importers.price_terms import PricePeriod, build_order_limits, split_periods
 from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, find_all_texts, find_text
@@ -77,7 +78,7 @@ def _parse_listing(
     )
     orderable = find_text(line, "OrderableIndicator").casefold()
     stock = (models.ImportedStockLevel(available=orderable not in ("false", "0")),) if orderable else ()
-    complete_fields = models.PRICE_FIELDS | {"pack_milli"} if "price_minor" in pricing else frozenset[str]()
+    complete_fields = PRICE_FIELDS | {"pack_milli"} if "price_minor" in pricing else frozenset[str]()
     return record.to_listing(
         sku, listing, stock, dated_prices if line.tag == "CatalogueLine" else None, complete_fields
     )

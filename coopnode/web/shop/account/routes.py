@@ -14,13 +14,13 @@ from coopnode.common.errors import NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.sales.cart import checkout
 from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
 from coopnode.web.admin.auth import Form
 from coopnode.web.api.catalog import parse_int_param
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.services.container import WebServices
 from coopnode.web.shop.account import saved_pages, settings_pages, sign_in_pages
 from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
-from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
 
 PAGE_SIZE, MAX_PAGE = 10, 10_000
 

@@ -16,12 +16,12 @@ from coopnode.common.schemas import Json
 from coopnode.sales import addresses
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
 from coopnode.web.admin.auth import Form
 from coopnode.web.api.catalog import parse_int_param
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import ACCOUNT_SAVED
 from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
-from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
 
 ADDRESSES_PATH = f"{ACCOUNT_PATH}/addresses"
 _MAX_ID = 10**9

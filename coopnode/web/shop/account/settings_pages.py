@@ -18,6 +18,7 @@ from coopnode.common.safe_text import sanitize_text
 from coopnode.common.schemas import Json
 from coopnode.sales.cart.guest_retention import ACCOUNT_INACTIVE_DAYS
 from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 from coopnode.web.admin.account import describe_user_agent
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware import admin_sessions
@@ -25,7 +26,6 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import ACCOUNT_SAVED, flash
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
-from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 PATH = f"{ACCOUNT_PATH}/settings"
 MAX_NAME_CHARS, MAX_PHONE_CHARS, MAX_PASSKEYS = 100, 40, 10

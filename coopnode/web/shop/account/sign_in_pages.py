@@ -12,13 +12,12 @@ from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message, get_locale
 from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserRow
+from coopnode.storage.tables.buyer_users import BuyerUserRow, BuyerUserTable
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import flash
 from coopnode.web.services.guest_quota import GuestQuota
 from coopnode.web.shop.account.session import ACCOUNT_PATH, SIGN_IN_PATH, SIGN_IN_PURPOSE, BuyerAuth
-from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 _NO_LINKS = Message("This site cannot send sign-in links. You can still order as a guest.")
 _SIGNED_OUT = flash("signed_out", "You have signed out.", for_buyers=True)

@@ -11,8 +11,7 @@ from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name, get_res
 from coopnode.inventory.importers import runner
 from coopnode.inventory.importers.models import RowResult
 from coopnode.inventory.importers.pipeline import iter_valid_records
-from coopnode.inventory.importers.runner import ImportOptions, ImportOutcome
-from coopnode.inventory.rpc_schemas import (
+from coopnode.inventory.importers.rpc_schemas import (
     AddImportRows,
     BeginImport,
     CommitImport,
@@ -20,6 +19,7 @@ from coopnode.inventory.rpc_schemas import (
     ImportReport,
     PreviewImport,
 )
+from coopnode.inventory.importers.runner import ImportOptions, ImportOutcome
 from coopnode.node.registry import get_operation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId

@@ -9,7 +9,7 @@ import pytest
 
 from coopnode.core.context import NodeContext
 from coopnode.inventory.importers.plan import STOCK_REFRESH_MS
-from coopnode.inventory.rpc_schemas import AddImportRows, BeginImport
+from coopnode.inventory.importers.rpc_schemas import AddImportRows, BeginImport
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK

@@ -15,17 +15,10 @@ from coopnode.core.own_records import rebuild_inventory_index
 from coopnode.core.publisher import HaltReason
 from coopnode.inventory import periodic_tasks
 from coopnode.inventory.importers import journal, plan, runner
-from coopnode.inventory.importers.models import PRICE_FIELDS, ImportedListing, WithdrawnRow
-from coopnode.inventory.rpc_schemas import (
-    AddImportRows,
-    ChangeStock,
-    CommitImport,
-    ContinueImport,
-    GetInventoryItem,
-    PrepareImport,
-    StockChange,
-    UpdateProducts,
-)
+from coopnode.inventory.importers.models import ImportedListing, WithdrawnRow
+from coopnode.inventory.importers.rpc_schemas import AddImportRows, CommitImport, ContinueImport, PrepareImport
+from coopnode.inventory.price_schedules import PRICE_FIELDS
+from coopnode.inventory.rpc_schemas import ChangeStock, GetInventoryItem, StockChange, UpdateProducts
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.storage import StorageError
 from coopnode.storage.tables.pending_edits import EditBlock

@@ -8,16 +8,16 @@ from collections.abc import AsyncIterator
 from dataclasses import replace
 from typing import Any
 
-from coopnode.accounts.rpc_schemas import ListAuditEntries
+from coopnode.accounts.audit_schemas import ListAuditEntries
 from coopnode.common.logging import redact_text
 from coopnode.common.permissions import Role
 from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS
 from coopnode.modules.admin_api.rpc_schemas import ListApiTokens, RevokeApiToken
+from coopnode.storage.tables.api_tokens import ApiTokenTable
 from tests.support.photos import get_phone_photo
 from tests.unit.integrations.shop import read_database, serve_shop
 from tests.unit.sales.order_environment import OrderEnvironment
 from tests.unit.web.harness import wait_until
-from coopnode.storage.tables.api_tokens import ApiTokenTable
 
 STAFF = "fulfillment catalog accountant"
 SCRIPT: list[tuple[str, Any, str]] = [
@@ -119,7 +119,9 @@ async def test_token_revoked_in_mid_request_changes_nothing(market: OrderEnviron
         node, token = shop.server.node, await shop.add_token("till", scopes=["stock:write"])
 
         def is_admitted() -> bool:
-            return any(row.last_used_ms for row in node.context.database.read(lambda tx: tx.table(ApiTokenTable).list_all()))
+            return any(
+                row.last_used_ms for row in node.context.database.read(lambda tx: tx.table(ApiTokenTable).list_all())
+            )
 
         async def send_slowly() -> AsyncIterator[bytes]:
             yield b'{"changes": [{"sku": "flour", '

@@ -27,6 +27,9 @@ from coopnode.sales.guests.rpc_schemas import EraseGuestData
 from coopnode.sales.orders import loading
 from coopnode.sales.orders.operations import load_order
 from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
+from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.storage.tables.orders import OrderTable
 from tests.support.companies import ADDRESS
 from tests.support.module_hooks import list_obligations
 from tests.support.notifications import list_queued_emails
@@ -39,9 +42,6 @@ from tests.unit.modules.companies.company_environment import (
     create_company_environment,
 )
 from tests.unit.sales.order_environment import FLOUR
-from coopnode.storage.tables.orders import OrderTable
-from coopnode.storage.tables.buyer_users import BuyerUserTable
-from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
 
 
 @pytest.fixture
@@ -168,7 +168,9 @@ def test_closing_cancels_quotes_and_revives_no_former_users_link(env: CompanyEnv
     env.call(users.remove_user, env.company.account_id, RITA)
     env.act(transfer.close_company, env.user_ids[ADMIN])
     assert sorted(sale["status"] for sale in env.list_sales()) == ["accepted", "accepted", "canceled", "canceled"]
-    assert env.call(lambda tx, _context: tx.table(OrderTable).get_price_limit(rfq.thread_id)) is None  # it held the address
+    assert (
+        env.call(lambda tx, _context: tx.table(OrderTable).get_price_limit(rfq.thread_id)) is None
+    )  # it held the address
     links = [checkout.hash_access_token(token * 28) for token in "raq"]
     assert env.call(lambda tx, _context: [len(tx.table(OrderTable).list_by_cart(link)) for link in links]) == [0, 1, 0]
 
@@ -192,7 +194,10 @@ def test_operator_erases_a_user_without_the_company_and_can_close_it(env: Compan
     assert execute("bert", rpc(EraseGuestData), email=RITA)["checkouts"] == 0
     with pytest.raises(NodeError, match="needs an administrator"):
         execute("bert", rpc(EraseGuestData), email=ADMIN)
-    assert env.call(lambda tx, _context: [bool(tx.table(BuyerUserTable).find(email)) for email in (RITA, ABE)]) == [False, True]
+    assert env.call(lambda tx, _context: [bool(tx.table(BuyerUserTable).find(email)) for email in (RITA, ABE)]) == [
+        False,
+        True,
+    ]
     assert env.call(lambda tx, _context: tx.table(BuyerAccountTable).has_checkout(purchase.cart_id))
     (hosted,) = execute("bert", rpc(ListCompanies))["companies"]
     assert (hosted["administrators"], hosted["purchase_count"]) == ([ADMIN], 1)
@@ -209,6 +214,9 @@ def test_company_keeps_the_module_enabled_and_its_users_from_expiring(
     env.call(users.remove_user, env.company.account_id, RITA)
     monkeypatch.setattr(guest_retention, "ACCOUNT_INACTIVE_DAYS", -1)
     env.act(lambda tx, _: guest_retention.purge_expired_guests(MessageBox(tx, context)))
-    assert env.call(lambda tx, _: [email for email in (ADMIN, ABE, RITA) if tx.table(BuyerUserTable).find(email)]) == [ADMIN, ABE]
+    assert env.call(lambda tx, _: [email for email in (ADMIN, ABE, RITA) if tx.table(BuyerUserTable).find(email)]) == [
+        ADMIN,
+        ABE,
+    ]
     env.act(transfer.close_company, env.user_ids[ADMIN])
     assert list_obligations(context, "companies") == []

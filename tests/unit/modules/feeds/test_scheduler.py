@@ -17,7 +17,8 @@ from coopnode.common.i18n import Message, use_locale
 from coopnode.inventory.exporters import operations as export_operations
 from coopnode.inventory.exporters.registry import FORMATS
 from coopnode.inventory.importers import pipeline as import_pipeline
-from coopnode.inventory.rpc_schemas import AddListing, ChangeStock, GetInventoryItem, GetLastImport
+from coopnode.inventory.importers.rpc_schemas import GetLastImport
+from coopnode.inventory.rpc_schemas import AddListing, ChangeStock, GetInventoryItem
 from coopnode.modules.feeds import file_source, safety_checks
 from coopnode.modules.feeds.hooks import list_warnings
 from coopnode.modules.feeds.operations import build_feed_config

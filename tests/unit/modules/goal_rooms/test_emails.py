@@ -20,7 +20,7 @@ from coopnode.modules.goal_rooms.rpc_schemas import MarkRoomSeen, RemoveRoom
 from coopnode.node.notifications import scheduler
 from coopnode.sales.guests import email_consent
 from coopnode.sales.guests.email_consent import EmailSubscription
-from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
 from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
@@ -29,7 +29,6 @@ from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode, wait_until
 from tests.unit.web.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
 from tests.unit.web.notifications.test_scheduler import let_scheduler_run
-from coopnode.storage.tables.notifications import NotificationTable
 
 __all__ = ["inbox", "smtp"]
 SECRETS = ("bakery", "Energy", "Halve", "price", "Gil")
@@ -200,6 +199,8 @@ def test_flood_of_guest_rooms_sends_a_limited_number_of_emails(room_coop: RoomEn
     context = room_coop.net["solar"].context
     email = DeliveryChannel.EMAIL
     context.database.write(
-        lambda tx: tx.table(NotificationTable).add(b"order", "seller", "place_order", context.env.now_ms(), frozenset({email}))
+        lambda tx: tx.table(NotificationTable).add(
+            b"order", "seller", "place_order", context.env.now_ms(), frozenset({email})
+        )
     )
     assert len(context.database.read(lambda tx: tx.jobs.list_due_destinations(0))) == 2, "a new order does not queue up"

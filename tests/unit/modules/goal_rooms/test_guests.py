@@ -10,9 +10,9 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.modules.goal_rooms import guests, seats
 from coopnode.modules.goal_rooms import notifications as room_notifications
 from coopnode.modules.goal_rooms.rpc_schemas import ListRoomGuests, ListRooms, ResetGuestLink
+from coopnode.storage.tables.notifications import NotificationTable
 from tests.support.rpc import rpc
 from tests.unit.modules.goal_rooms.room_environment import RoomEnvironment, create_guest_room
-from coopnode.storage.tables.notifications import NotificationTable
 
 
 def open_guest_room(room_env: RoomEnvironment, **overrides: Any) -> Any:
@@ -46,7 +46,9 @@ def test_new_link_replaces_the_lost_one(room_env: RoomEnvironment) -> None:
     )
     room_id = bytes.fromhex(guest_room["room"])
     side = room_notifications.get_notification_scope(1)
-    notices = room_env.net["bakery"].context.database.read(lambda tx: tx.table(NotificationTable).get_unseen(side, [room_id]))
+    notices = room_env.net["bakery"].context.database.read(
+        lambda tx: tx.table(NotificationTable).get_unseen(side, [room_id])
+    )
     assert "link_reset" in notices[room_id], "the guest is notified that the link was replaced"
 
 

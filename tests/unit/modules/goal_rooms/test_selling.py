@@ -17,11 +17,10 @@ from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.sales.payments import methods
 from coopnode.sales.payments.methods import save_payment_methods
 from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
-from coopnode.storage.tables.orders import OrderFilter
+from coopnode.storage.tables.orders import OrderFilter, OrderTable
 from tests.support.rpc import rpc
 from tests.unit.modules.goal_rooms.room_environment import GOAL, RoomEnvironment
 from tests.unit.treasury.test_reports import set_policy
-from coopnode.storage.tables.orders import OrderTable
 
 PROSPECT = 1
 
@@ -138,7 +137,9 @@ def test_withdrawn_or_expired_offer_cannot_be_ordered(room_env: RoomEnvironment)
     room_env.perform("solar", room, "remove_item", {"key": withdrawn["key"]})
     room_env.perform("bakery", room, "accept_offer", withdrawn)
     room_env.converge(11)
-    sales = room_env.net["solar"].context.database.read(lambda tx: tx.table(OrderTable).search(OrderFilter(OrderSide.SELLER), 9))
+    sales = room_env.net["solar"].context.database.read(
+        lambda tx: tx.table(OrderTable).search(OrderFilter(OrderSide.SELLER), 9)
+    )
     assert [sale.status for sale in sales] == ["rejected"]
     room_env.net.clock.tick(32 * 24 * 60)
     with pytest.raises(InvalidInputError, match="can no longer be accepted"):
@@ -158,7 +159,8 @@ def test_offer_cannot_be_ordered_by_a_rival_or_after_its_author_has_left(room_en
         context.database.write(lambda tx: checkout.check_out(tx, context, name, drafts, {}, {}, seat=0))
         room_env.converge(11)
         return [
-            row.status for row in seller.database.read(lambda tx: tx.table(OrderTable).search(OrderFilter(OrderSide.SELLER), 9))
+            row.status
+            for row in seller.database.read(lambda tx: tx.table(OrderTable).search(OrderFilter(OrderSide.SELLER), 9))
         ]
 
     assert order_directly("heat") == ["rejected"]

@@ -17,10 +17,10 @@ from coopnode.core.context import open_context
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.archives import archive, archive_encryption
 from coopnode.storage.image_store import ImageStore
+from coopnode.storage.tables.sessions import SessionTable
 from coopnode.web.middleware import admin_sessions
 from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop
-from coopnode.storage.tables.sessions import SessionTable
 
 ENV = Environment()
 IMAGE_HASH = "0a" * 32

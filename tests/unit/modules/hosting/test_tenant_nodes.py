@@ -10,7 +10,8 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.governance.members.rpc_schemas import CreateInvitation
-from coopnode.inventory.rpc_schemas import AddImportRows, AddListing, BeginImport, ListInventory, RemoveListing
+from coopnode.inventory.importers.rpc_schemas import AddImportRows, BeginImport
+from coopnode.inventory.rpc_schemas import AddListing, ListInventory, RemoveListing
 from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.feeds.run_log import FeedTrigger
 from coopnode.modules.feeds.service import get_scheduler

@@ -24,6 +24,7 @@ from coopnode.sales.cart.models import decode_cart
 from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.sales.shipping.rpc_schemas import SetDeliveryDays, SetShippingMethod
 from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 from coopnode.web.rendering.templates import get_cart_cookie_name
 from tests.support import cxml
 from tests.support.companies import create_company
@@ -32,7 +33,6 @@ from tests.unit.modules.shopping.builders import product_records
 from tests.unit.web.buyer_browser import BuyerBrowser, enable_email
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node, wait_until
 from tests.unit.web.shop.test_catalog import parse_page
-from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 pytestmark = cxml.needs_cxml_files
 PATH = "/account/company/punchout"

@@ -29,12 +29,12 @@ from coopnode.modules.setup_wizard.server import create_setup_app
 from coopnode.node.backups import files
 from coopnode.node.backups.models import BackupInfo
 from coopnode.storage.engines import open_read_only
+from coopnode.storage.tables.users import UserTable
 from tests.support.backups import write_old_file
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import AdminSession, coop, log_in_admin, member, node
 from tests.unit.web.admin.test_settings import cheap_key_derivation
 from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode, running_node, wait_until
-from coopnode.storage.tables.users import UserTable
 
 __all__ = ["cheap_key_derivation", "coop", "member", "node"]
 PASSWORD = "oven thistle ladder quartz"

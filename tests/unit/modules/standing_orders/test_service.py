@@ -38,6 +38,7 @@ from coopnode.sales.cart import checkout, guest_retention
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.orders import OrderTable
 from tests.support.companies import get_user
 from tests.support.dashboard import get_tasks
 from tests.support.module_hooks import list_obligations
@@ -52,7 +53,6 @@ from tests.unit.modules.companies.company_environment import (
 )
 from tests.unit.sales.order_environment import CUSTOMER, FLOUR, OrderEnvironment
 from tests.unit.sales.shipping.test_delivery_days import set_days, set_time
-from coopnode.storage.tables.orders import OrderTable
 
 CLARA = "clara@example.org"
 

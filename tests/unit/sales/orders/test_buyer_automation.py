@@ -9,10 +9,10 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.storage.tables.orders import OrderTable
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import CUSTOMER, FLOUR, OrderEnvironment
-from coopnode.storage.tables.orders import OrderTable
 
 
 @pytest.fixture

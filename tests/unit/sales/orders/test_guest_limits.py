@@ -29,12 +29,12 @@ from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.own_trades import TreasurySaleTable
 from coopnode.web.rendering.order_filters import explain_status
 from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 from tests.unit.modules.trade_accounts.trade_environment import set_terms
 from tests.unit.sales.order_environment import OrderEnvironment, create_environment
-from coopnode.storage.tables.own_trades import TreasurySaleTable
 
 LISTING = {"title": "Ten in stock", "price_minor": 500, "currency": "EUR", "tax_bp": 1_900}
 _TOKENS = map(str, count())
@@ -145,7 +145,9 @@ def test_uncollected_order_expires_and_owes_no_fee(env: OrderEnvironment) -> Non
     assert (get_available(env), view(env, order)["balance_due"]["minor"]) == (10, 0)
     assert "not picked up in time" in view(env, order)["history"][-1]["text"]
     assert "expiry" in env.list_orders("anna")["orders"][0]["unread_events"]
-    assert env.net["anna"].context.database.read(lambda tx: tx.table(TreasurySaleTable).list_unpublished_accounts()) == []
+    assert (
+        env.net["anna"].context.database.read(lambda tx: tx.table(TreasurySaleTable).list_unpublished_accounts()) == []
+    )
 
 
 @pytest.mark.on_file

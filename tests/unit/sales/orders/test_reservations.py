@@ -18,10 +18,10 @@ from coopnode.sales.orders import buyer_automation, reservations
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.reservations import RESERVATION_COOLDOWN_MS, RESERVATION_TTL_MS
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
-from coopnode.storage.tables.orders import OrderTable
 
 MINUTE_MS = 60_000
 

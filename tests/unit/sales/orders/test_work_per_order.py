@@ -16,8 +16,8 @@ from coopnode.protocol.orders import models, reducer, totals
 from coopnode.sales.manifest import MANIFEST
 from coopnode.sales.orders import handlers, loading
 from coopnode.storage import Transaction
-from tests.unit.sales.order_environment import OrderEnvironment, create_environment
 from coopnode.storage.tables.large_carts import LargeCartTable
+from tests.unit.sales.order_environment import OrderEnvironment, create_environment
 
 MAX_SELLER_STATEMENTS = 150
 

@@ -12,10 +12,10 @@ from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.payments import references
 from coopnode.sales.payments.recording import PaymentOutcome, ReportedTransaction, record_payment
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import OrderEnvironment
 from tests.unit.sales.payments.test_methods import IBAN, OTHER_IBAN, add_method
-from coopnode.storage.tables.orders import OrderTable
 
 DAY_MINUTES = 24 * 60
 
@@ -131,6 +131,8 @@ def test_reference_is_valid_and_leads_back_to_the_order(shop: OrderEnvironment, 
     reference = shop.view_order("bert", order)["payment"]["reference"]
     text = f"EREF+1 SVWZ+Flour {iso11649.format(reference).lower()}thanks RF00{reference[4:]}"
     assert references.find_payment_references(text) == [reference]
-    (row,) = shop.net["anna"].context.database.read(lambda tx: tx.table(OrderTable).list_by_payment_reference(reference))
+    (row,) = shop.net["anna"].context.database.read(
+        lambda tx: tx.table(OrderTable).list_by_payment_reference(reference)
+    )
     assert row.thread_id.hex() == order
     assert all(iso11649.is_valid(references.derive_payment_reference(bytes([number]) * 16)) for number in range(256))

@@ -8,8 +8,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.storage import Database, Transaction, open_database
-from coopnode.storage.tables.notifications import DeliveryChannel
-from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
 
 ALL_CHANNELS = frozenset(DeliveryChannel)
 

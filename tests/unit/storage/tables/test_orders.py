@@ -8,8 +8,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.storage import Transaction, open_database
-from coopnode.storage.tables.orders import DeferredOrder, PriceLimitRow, ReservationRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.orders import DeferredOrder, OrderTable, PriceLimitRow, ReservationRow
 
 FIRST, SECOND = b"1" * 16, b"2" * 16
 
@@ -22,13 +21,19 @@ def tx(tmp_path: Path) -> Iterator[Transaction]:
 
 
 def test_reservations_expire_and_exclude_own_order(tx: Transaction) -> None:
-    tx.table(OrderTable).set_reservations(FIRST, [ReservationRow("a", "", 2_000, 100), ReservationRow("b", "", 1_000, 0)])
+    tx.table(OrderTable).set_reservations(
+        FIRST, [ReservationRow("a", "", 2_000, 100), ReservationRow("b", "", 1_000, 0)]
+    )
     tx.table(OrderTable).set_reservations(SECOND, [ReservationRow("a", "", 3_000, 200)])
-    reserved = [tx.table(OrderTable).get_reserved_milli("a", "", now_ms, exclude_thread_id=b"") for now_ms in (99, 100, 200)]
+    reserved = [
+        tx.table(OrderTable).get_reserved_milli("a", "", now_ms, exclude_thread_id=b"") for now_ms in (99, 100, 200)
+    ]
     assert reserved == [5_000, 3_000, 0]
     assert tx.table(OrderTable).get_reserved_milli("a", "", 0, exclude_thread_id=FIRST) == 3_000
     assert tx.table(OrderTable).get_reserved_milli("a", "", 0, exclude_thread_id=b"", before_ms=200) == 2_000
-    assert tx.table(OrderTable).get_reserved_milli("b", "", 0, exclude_thread_id=SECOND) == 0, "sold stock is no longer reserved"
+    assert tx.table(OrderTable).get_reserved_milli("b", "", 0, exclude_thread_id=SECOND) == 0, (
+        "sold stock is no longer reserved"
+    )
     tx.table(OrderTable).set_reservations(FIRST, [])
     assert tx.table(OrderTable).list_reservations(FIRST) == []
 
@@ -37,7 +42,10 @@ def test_quote_requester_is_kept_until_order_or_expiry(tx: Transaction) -> None:
     for requester, until_ms in ((FIRST, 100), (SECOND, 200)):
         tx.table(OrderTable).set_quote_reservation_expiry(requester, "a", until_ms)
     tx.table(OrderTable).prune_quote_reservations(200)
-    assert [tx.table(OrderTable).get_quote_reservation_expiry_ms(member, "a") for member in (FIRST, SECOND)] == [None, 200]
+    assert [tx.table(OrderTable).get_quote_reservation_expiry_ms(member, "a") for member in (FIRST, SECOND)] == [
+        None,
+        200,
+    ]
     tx.table(OrderTable).set_quote_reservation_expiry(SECOND, "a", None)
     assert tx.table(OrderTable).get_quote_reservation_expiry_ms(SECOND, "a") is None
 

@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import MemberTotals
 from coopnode.storage import Database, open_database
-from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
 from coopnode.storage.tables.own_trades import TreasurySaleTable
+from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
 
 ANNA, THREAD = b"a" * 20, b"t" * 16
 OWN = b"o" * 20
@@ -41,11 +41,15 @@ def test_group_buy_totals_cover_all_months(db: Database) -> None:
     bert, cara = b"b" * 20, b"c" * 20
     group_buy, plain = MemberTotals(shares_fee_minor=20), MemberTotals(supplier_fee_minor=5)
     db.write(
-        lambda tx: tx.table(TreasuryTotalsTable).add_totals(202611, {(member, "EUR"): plain for member in (ANNA, bert, cara)})
+        lambda tx: tx.table(TreasuryTotalsTable).add_totals(
+            202611, {(member, "EUR"): plain for member in (ANNA, bert, cara)}
+        )
     )
     db.write(lambda tx: tx.table(TreasuryTotalsTable).add_totals(202612, {(ANNA, "EUR"): group_buy}))
     totals = db.read(
-        lambda tx: [tx.table(TreasuryTotalsTable).list_carried_totals(202612, extra_members) for extra_members in ((), [bert])]
+        lambda tx: [
+            tx.table(TreasuryTotalsTable).list_carried_totals(202612, extra_members) for extra_members in ((), [bert])
+        ]
     )
     assert totals[0] == [(202611, ANNA, "EUR", plain), (202612, ANNA, "EUR", group_buy)]
     assert totals[1] == [(202611, ANNA, "EUR", plain), (202611, bert, "EUR", plain), (202612, ANNA, "EUR", group_buy)]

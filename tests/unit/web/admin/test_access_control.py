@@ -14,13 +14,13 @@ import pytest
 from coopnode.accounts.rpc_schemas import AddUser
 from coopnode.common.permissions import Role
 from coopnode.sales.orders.rpc_schemas import GetOrder
+from coopnode.storage.tables.users import UserTable
 from coopnode.web.app import create_app
 from coopnode.web.middleware import admin_sessions
 from tests.unit.sales.order_environment import create_environment
 from tests.unit.web.admin.test_admin_pages import AdminSession
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import HttpResponse, LocalCoop, RunningNode, running_node
-from coopnode.storage.tables.users import UserTable
 
 USERS = {
     "O": (Role.OWNER, False),

@@ -19,6 +19,7 @@ from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import EraseCustomerData, GetOrder
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderTable
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
@@ -26,7 +27,6 @@ from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
-from coopnode.storage.tables.orders import OrderTable
 
 ORDERS = "/admin/orders"
 
@@ -264,7 +264,9 @@ async def test_dashboard_sums_sales_by_period_and_currency(anna: AdminSession, o
         assert template is not None
         for days, currency, status in ((6, "CHF", "completed"), (7, "EUR", "completed"), (1, "EUR", "canceled")):
             order = replace(template, thread_id=bytes([days]) * 16, total_minor=10_000, next_action="")
-            tx.table(OrderTable).save(replace(order, currency=currency, status=status, created_at_ms=now_ms - days * day_ms))
+            tx.table(OrderTable).save(
+                replace(order, currency=currency, status=status, created_at_ms=now_ms - days * day_ms)
+            )
 
     await anna.node.node.write(add_orders)
     text = parse_page(await anna.get("/admin")).text

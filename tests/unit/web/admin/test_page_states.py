@@ -21,6 +21,7 @@ from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import BuyItems, ListOrders
 from coopnode.sales.payments.schemas import PaymentStatusName
+from coopnode.storage.tables.users import UserTable
 from coopnode.web.app import create_app
 from coopnode.web.middleware import admin_sessions
 from tests.support.dashboard import get_tasks
@@ -32,7 +33,6 @@ from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
-from coopnode.storage.tables.users import UserTable
 
 Event = tuple[str, str, dict[str, Any]]
 """(member, action, fields)"""

@@ -13,7 +13,8 @@ from unittest.mock import patch
 import pytest
 
 from coopnode.accounts import audit
-from coopnode.accounts.rpc_schemas import AddUser, ListAuditEntries, ListUsers, RemoveUser, SetUser
+from coopnode.accounts.audit_schemas import ListAuditEntries
+from coopnode.accounts.rpc_schemas import AddUser, ListUsers, RemoveUser, SetUser
 from coopnode.common.errors import NotFoundError
 from coopnode.common.permissions import Role
 from coopnode.governance.rpc_schemas import CreateProposal
@@ -24,7 +25,7 @@ from coopnode.sales.invoices.rpc_schemas import GetInvoiceSettings
 from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import ListPaymentMethods
 from coopnode.storage.tables.notifications import DeliveryChannel
-from coopnode.storage.tables.users import PasskeyRow
+from coopnode.storage.tables.users import PasskeyRow, UserTable
 from coopnode.web.control_operations import ControlOperations
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.shutdown import ShutdownController
@@ -39,7 +40,6 @@ from tests.unit.web.admin.test_admin_pages import (
 )
 from tests.unit.web.harness import HttpResponse, LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
-from coopnode.storage.tables.users import UserTable
 
 PASSWORD, NEW_PASSWORD = "seven brown loaves", "nine purple kettles"
 IBAN = "DE89370400440532013000"
@@ -288,7 +288,9 @@ async def test_confirmation_accepts_only_the_users_own_link(node: RunningNode) -
     prompt = await submit(ida, "/admin/users", username="tom", role="catalog")
     assert "another user" in parse_page(await confirm(ida, prompt, token=await new_login_token(node)), 403).text
     env = node.node.context.env
-    token = await node.node.write(lambda tx: admin_sessions.create_login_token(tx, env, tx.table(UserTable).find("ida")))
+    token = await node.node.write(
+        lambda tx: admin_sessions.create_login_token(tx, env, tx.table(UserTable).find("ida"))
+    )
     assert "Link for tom" in parse_page(await confirm(ida, prompt, token=f"{node.url}/login/{token}")).text
 
 

@@ -19,9 +19,10 @@ from aiosmtpd.smtp import SMTP, AuthResult, Envelope, Session
 from coopnode.common import config
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
+from coopnode.common.smtp_server import SmtpServer
 from coopnode.node.notifications import scheduler
-from coopnode.node.notifications.channels import SmtpServer, send_test_notification
-from coopnode.node.rpc_schemas import ChannelTestResult
+from coopnode.node.notifications.channels import send_test_notification
+from coopnode.node.notifications.rpc_schemas import ChannelTestResult
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.buyer_automation import PriceLimit

@@ -11,16 +11,16 @@ import pytest
 
 from coopnode.core.supervision import cancel_tasks
 from coopnode.node.notifications import scheduler
+from coopnode.node.notifications.tasks import run_notifications
 from coopnode.node.rpc_schemas import ListFailedJobs
 from coopnode.storage.tables.notifications import DeliveryChannel
-from coopnode.web import app
+from coopnode.storage.tables.webhooks import WebhookTable
 from tests.support.jobs import run_due_jobs
 from tests.support.members import InMemoryCoop
 from tests.support.voting import cast_ballots, open_poll
 from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
 from tests.unit.web.api.test_governance import MEMBER_NAMES, four_members, serve_member
 from tests.unit.web.harness import RunningNode, wait_until
-from coopnode.storage.tables.webhooks import WebhookTable
 
 __all__ = ["MEMBER_NAMES", "four_members", "inbox"]
 HOUR_MINUTES = 60.0
@@ -82,9 +82,9 @@ async def test_scheduler_starts_with_the_first_subscriber(
     async def subscribe_while_idle(_timeout_s: float) -> None:
         subscribe_to_notifications(four_members, "anna", inbox.url)
 
-    monkeypatch.setattr(app, "idle", subscribe_while_idle)
+    monkeypatch.setattr("coopnode.node.notifications.tasks.idle", subscribe_while_idle)
     async with serve_member(four_members) as node:
-        task = asyncio.create_task(app._run_notifications(node.node))
+        task = asyncio.create_task(run_notifications(node.node))
         try:
             await wait_until(lambda: len(inbox.received) == 1)
         finally:

@@ -11,6 +11,7 @@ from coopnode.common.logging import redact_text
 from coopnode.modules.shopping.models import ShoppingList, encode_list_link
 from coopnode.sales.guests.rpc_schemas import EraseGuestData
 from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.services import checkout
 from tests.unit.modules.shopping.builders import create_default_coop
@@ -19,7 +20,6 @@ from tests.unit.web.guest_browser import hidden_fields, input_elements
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 from tests.unit.web.shop.test_orders import run_retention
-from coopnode.storage.tables.buyer_users import BuyerUserTable
 
 GIL, EVE = "gil@example.org", "eve@example.org"
 MINUTE_MS, DAY_MS = 60_000, 86_400_000

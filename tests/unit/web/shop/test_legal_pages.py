@@ -7,6 +7,7 @@ from dataclasses import replace
 from coopnode.inventory.rpc_schemas import GetInventoryItem
 from coopnode.sales.legal import withdrawals
 from coopnode.sales.orders.rpc_schemas import ListOrders
+from coopnode.storage.tables.orders import OrderTable
 from coopnode.web.rendering.templates import get_orders_cookie_name
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import log_in_admin
@@ -17,7 +18,6 @@ from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_cart import MILL
 from tests.unit.web.shop.test_cart import shop as shop
 from tests.unit.web.shop.test_catalog import parse_page
-from coopnode.storage.tables.orders import OrderTable
 
 GIL = {"name": "Gil Guest", "email": "gil@example.org"}
 
