@@ -66,7 +66,7 @@ demo: $(VENV)/installed-runtime ## run a local co-op of five shops until Ctrl-C 
 run: $(VENV)/installed-runtime ## run your own node (ARGS='--port 8421')
 	@$(BIN)/coopnode run $(ARGS)
 
-# Checks that CI runs. tests/conftest.py decides which tests are `slow`.
+# Checks that CI runs. Each test file declares its marks; pyproject.toml explains them.
 
 .PHONY: test
 test: lint typecheck ## lint, types, test vectors and tests of every layer (under five minutes)
@@ -82,12 +82,12 @@ test-all: venv ## the tests that `make test` leaves out, including protocol cove
 
 .PHONY: test-realtime
 test-realtime: venv ## the slow tests that use real timers, sockets or processes
-	$(PYTEST) $(PARALLEL) -m 'slow and not batch and not long' $(PROTOCOL_TESTS:%=--ignore=%) \
+	$(PYTEST) $(PARALLEL) -m 'slow and (asyncio or not batch) and not long' $(PROTOCOL_TESTS:%=--ignore=%) \
 		-o cache_dir=.pytest_cache/realtime $(ARGS)
 
 .PHONY: test-batch
 test-batch: venv ## the slow tests that only compute
-	$(PYTEST) $(PARALLEL) $(BATCH_TIMEOUT) -m 'batch and not long' $(ARGS)
+	$(PYTEST) $(PARALLEL) $(BATCH_TIMEOUT) -m 'batch and not asyncio and not long' $(ARGS)
 
 .PHONY: test-stories
 test-stories: venv ## buy and sell on PostgreSQL and as a hosted member

@@ -1,4 +1,4 @@
-"""Shared pytest configuration: the split into fast and slow tests, the PostgreSQL option and the no-skip policy.
+"""Shared pytest configuration: common fixtures, the PostgreSQL option and the no-skip policy.
 
 A test that needs more than Python is skipped, with a reason, if the tool is missing. `.ci/run` installs all tools and
 sets REQUIRE_ALL=1, which turns skips into failures so that they cannot hide untested code.
@@ -14,7 +14,6 @@ import tempfile
 import threading
 from collections.abc import Generator, Iterator
 from contextlib import closing
-from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -24,7 +23,7 @@ from hypothesis import settings
 from coopnode.common.garbage_collector import reduce_collections
 
 if TYPE_CHECKING:
-    from tests.support.members import CoopTemplates
+    from tests.support.members import CoopTemplates, FakeClock, InMemoryCoop
 
 TESTS_DIR = Path(__file__).resolve().parent
 SHARED_DIR = Path(__file__).resolve().parents[2] / "shared"
@@ -34,155 +33,6 @@ TMPFS_DIR = Path("/dev/shm")
 MIN_TMPFS_BYTES = 10 * 2**30
 """Free space for the temporary files of a full run."""
 
-SLOW_PATHS = (
-    "browser",
-    "compatibility",
-    "conformance/einvoices",
-    "conformance/test_model_check.py",
-    "conformance/verifier",
-    "e2e",
-    "faults",
-    "fuzz",
-    "mutation",
-    "system",
-    "unit/node/test_continuous_backup.py",
-    "unit/catalog/search/test_index.py",
-    "unit/cli",
-    "unit/core/consensus",
-    "unit/core/test_database_rollback_reports.py",
-    "unit/core/test_publisher.py",
-    "unit/core/test_publisher_stateful.py",
-    "unit/core/test_restore_scenarios.py",
-    "unit/governance",
-    "unit/modules/bank/test_cli.py",
-    "unit/modules/feeds/test_admin.py",
-    "unit/modules/feeds/test_cli.py",
-    "unit/modules/goal_rooms/test_admin.py",
-    "unit/modules/goal_rooms/test_cli.py",
-    "unit/modules/goal_rooms/test_convergence.py",
-    "unit/modules/goal_rooms/test_emails.py",
-    "unit/modules/goal_rooms/test_handlers.py",
-    "unit/modules/rfqs/test_responses.py",
-    "unit/modules/goal_rooms/test_testimonial_cli.py",
-    "unit/modules/goal_rooms/test_testimonials.py",
-    "unit/modules/group_buys/test_admin.py",
-    "unit/modules/group_buys/test_cli.py",
-    "unit/modules/group_buys/test_service.py",
-    "unit/modules/group_buys/test_suppliers.py",
-    "unit/modules/guides/test_brands.py",
-    "unit/modules/guides/test_cli.py",
-    "unit/modules/guides/test_operations.py",
-    "unit/modules/hosting/test_archive.py",
-    "unit/modules/hosting/test_archive_encryption.py",
-    "unit/modules/hosting/test_cli.py",
-    "unit/modules/hosting/test_restrictions.py",
-    "unit/modules/hosting/test_supervisor.py",
-    "unit/modules/hosting/test_tenant_nodes.py",
-    "unit/modules/hosting/test_tenants.py",
-    "unit/modules/hub/postgres/test_connect.py",
-    "unit/modules/hub/postgres/test_dsn.py",
-    "unit/modules/hub/postgres/test_failures.py",
-    "unit/storage/test_prefetch.py",
-    "unit/modules/hub/postgres/test_sharding.py",
-    "unit/modules/hub/postgres/test_upgrades.py",
-    "unit/modules/hub/test_cli.py",
-    "unit/modules/hub/workers",
-    "unit/modules/https/test_cli.py",
-    "unit/modules/https/test_manager.py",
-    "unit/modules/partners",
-    "unit/modules/port_mapping",
-    "unit/modules/succession",
-    "unit/modules/systemd",
-    "unit/modules/verifier/test_cli.py",
-    "unit/modules/pickup_routes",
-    "unit/modules/rfqs/test_admin.py",
-    "unit/modules/rfqs/test_cli.py",
-    "unit/modules/shopping/planner",
-    "unit/modules/shopping/reorder",
-    "unit/modules/shopping/test_cli.py",
-    "unit/modules/shopping/test_shop.py",
-    "unit/modules/simulator",
-    "unit/modules/storefronts/test_addresses.py",
-    "unit/modules/storefronts/test_cli.py",
-    "unit/modules/storefronts/test_operations.py",
-    "unit/modules/trade_accounts/price_lists/test_cli.py",
-    "unit/modules/trade_accounts/test_accounts.py",
-    "unit/modules/trade_accounts/test_monthly_invoices.py",
-    "unit/node",
-    "unit/p2p",
-    "unit/sales/shipping",
-    "unit/storage/tables/test_gossip_items.py",
-    "unit/storage/trie",
-    "unit/treasury/test_billing_statements.py",
-    "unit/treasury/test_reports.py",
-    "unit/web/admin",
-    "unit/web/notifications",
-    "unit/web/shop/test_account.py",
-    "unit/web/shop/test_cart.py",
-    "unit/web/shop/test_governance.py",
-    "unit/web/shop/test_orders.py",
-    "unit/web/test_members_only.py",
-    "unit/web/test_moderation.py",
-)
-"""Tests that `make test` leaves to `make test-all`."""
-FAST_PATHS = (
-    "e2e/test_checkout.py",
-    "unit/cli/test_help.py",
-    "unit/cli/test_order.py",
-    "unit/governance/test_parsing.py",
-    "unit/governance/test_voting.py",
-    "unit/node/test_backup_files.py",
-    "unit/node/test_registry.py",
-    "unit/p2p/messaging",
-    "unit/p2p/test_connection.py",
-    "unit/p2p/test_gossip_service.py",
-    "unit/p2p/test_secure_socket.py",
-    "unit/modules/simulator/test_report.py",
-    "unit/web/admin/test_access_control.py",
-)
-"""Exceptions to `SLOW_PATHS`, so that `make test` samples every layer."""
-LONG_PATHS = ("unit/modules/simulator/test_scenarios.py",)
-"""Large simulations. `make test-long` runs them, and other tests marked `long`."""
-BATCH_PATHS = (
-    "conformance/einvoices",
-    "conformance/test_model_check.py",
-    "faults/consensus",
-    "faults/orders",
-    "faults/test_power_loss.py",
-    "mutation/protocol",
-    "system/test_month_end.py",
-    "unit/cli/test_inventory_import.py",
-    "unit/cli/test_vote.py",
-    "unit/cli/test_vote_procedure.py",
-    "unit/core",
-    "unit/governance",
-    "unit/modules/bank/direct_debits/test_operations.py",
-    "unit/modules/goal_rooms/test_calendar.py",
-    "unit/modules/goal_rooms/test_convergence.py",
-    "unit/modules/goal_rooms/test_erasure.py",
-    "unit/modules/goal_rooms/test_files.py",
-    "unit/modules/goal_rooms/test_guests.py",
-    "unit/modules/goal_rooms/test_handlers.py",
-    "unit/modules/goal_rooms/test_key_announcements.py",
-    "unit/modules/goal_rooms/test_operations.py",
-    "unit/modules/goal_rooms/test_parsing.py",
-    "unit/modules/rfqs/test_responses.py",
-    "unit/modules/goal_rooms/test_selling.py",
-    "unit/modules/goal_rooms/test_testimonials.py",
-    "unit/modules/goal_rooms/test_what_if_tables.py",
-    "unit/modules/group_buys/test_service.py",
-    "unit/modules/group_buys/test_suppliers.py",
-    "unit/modules/guides/test_brands.py",
-    "unit/modules/guides/test_operations.py",
-    "unit/modules/pickup_routes/test_consolidation.py",
-    "unit/modules/simulator",
-    "unit/modules/storefronts/test_operations.py",
-    "unit/node/test_other_copy.py",
-    "unit/storage/tables",
-    "unit/storage/trie",
-    "unit/treasury",
-)
-"""Where slow, synchronous tests use no real timers, so that they can run in the CPU time that others leave."""
 
 # Hypothesis fails an example that takes over 200 ms, which any example can on a busy machine.
 settings.register_profile("no_deadline", settings.default, deadline=None)
@@ -254,6 +104,22 @@ def copy_schema() -> Iterator[None]:
     with closing(SchemaTemplate()) as template, pytest.MonkeyPatch.context() as patch:
         patch.setattr("coopnode.storage.versions.upgrade_schema", template.upgrade_schema)
         yield
+
+
+@pytest.fixture
+def clock() -> FakeClock:
+    from tests.support.members import FakeClock
+
+    return FakeClock()
+
+
+@pytest.fixture
+def net(tmp_path: Path) -> Iterator[InMemoryCoop]:
+    """Yield an in-memory co-op with no members yet."""
+    from tests.support.members import InMemoryCoop
+
+    with closing(InMemoryCoop(tmp_path)) as network:
+        yield network
 
 
 @pytest.fixture(scope="session")
@@ -338,28 +204,15 @@ def pytest_collection_finish() -> None:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Add the e2e, slow, batch and long markers by path, and deselect what does not apply to the chosen mode."""
+    """Deselect what does not apply to the chosen mode."""
     for option, marker in (("--postgresql", "on_file"), ("--hosted", "self_hosted")):
         if config.getoption(option):
             config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker(marker)])
             items[:] = [item for item in items if not item.get_closest_marker(marker)]
     for item in items:
-        if _is_under(item.path, ("e2e",)):
-            item.add_marker(pytest.mark.e2e)
-        if _is_under(item.path, LONG_PATHS):
-            item.add_marker(pytest.mark.long)
-        if item.get_closest_marker("long") and (item.get_closest_marker("e2e") or _is_under(item.path, ("browser",))):
+        is_realistic = item.get_closest_marker("e2e") or item.path.parent.name == "browser"
+        if is_realistic and item.get_closest_marker("long"):
             raise pytest.UsageError(f"{item.nodeid} is marked `long`, but CI must run all end-to-end and browser tests")
-        if _is_under(item.path, SLOW_PATHS) and not _is_under(item.path, FAST_PATHS):
-            item.add_marker(pytest.mark.slow)
-            if _is_under(item.path, BATCH_PATHS) and not item.get_closest_marker("asyncio"):
-                item.add_marker(pytest.mark.batch)
-
-
-@cache
-def _is_under(path: Path, names: tuple[str, ...]) -> bool:
-    directory = f"{path.relative_to(TESTS_DIR).as_posix()}/"
-    return directory.startswith(tuple(f"{name}/" for name in names))
 
 
 @pytest.hookimpl(wrapper=True)

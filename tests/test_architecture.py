@@ -18,7 +18,6 @@ import grimp
 import pytest
 
 from coopnode.common.features import get_index, get_modules
-from tests.conftest import BATCH_PATHS, FAST_PATHS, LONG_PATHS, SLOW_PATHS
 from tests.tools.dependencies import read_requirements
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -234,12 +233,6 @@ def test_architecture_picture_shows_every_package() -> None:
         (ROOT / "docs/concepts/architecture.md").read_text("utf-8").partition("## Inside a node")[2].split("```")[1]
     )
     assert set(re.findall(r"(\w+)/", picture)) == {path.parent.name for path in ROOT.glob("coopnode/*/__init__.py")}
-
-
-def test_slow_and_fast_paths_exist() -> None:
-    assert [
-        name for name in (*SLOW_PATHS, *FAST_PATHS, *LONG_PATHS, *BATCH_PATHS) if not (ROOT / "tests" / name).exists()
-    ] == []
 
 
 SKIPPING_TESTS = """

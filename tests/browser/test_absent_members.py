@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import aiohttp
+import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.governance.rpc_schemas import CreateProposal
@@ -14,6 +15,8 @@ from tests.browser.test_pages import log_in
 from tests.support.network import run_cluster
 from tests.unit.node.test_liveness import create_settled_coop, wait_for_connections
 from tests.unit.web.harness import RunningNode
+
+pytestmark = pytest.mark.slow
 
 
 async def test_member_is_led_from_the_warning_to_the_way_on(page: Page, tmp_path: Path) -> None:

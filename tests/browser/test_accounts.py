@@ -18,6 +18,8 @@ from tests.browser.page_checks import check_page
 from tests.unit.web.admin.test_admin_pages import new_login_token
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 
+pytestmark = pytest.mark.slow
+
 AUTHENTICATOR = {
     "protocol": "ctap2",
     "transport": "internal",

@@ -17,7 +17,7 @@ from tests.e2e.test_addresses import BEHIND_ROUTER, ShopMaker, create_sheet, lis
 from tests.e2e.test_setup import launch_new_node
 from tests.system.network import find_free_port
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 make_shop = test_addresses.make_shop
 
 

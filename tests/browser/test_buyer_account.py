@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from urllib.parse import parse_qsl
 
+import pytest
 from playwright.async_api import Page, expect
 
 from tests.browser.page_checks import check_page
@@ -12,6 +13,8 @@ from tests.unit.web.buyer_browser import BuyerBrowser, find_path, take_emails
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.notifications.test_order_confirmation import order_by_parcel, set_up_seller
 from tests.unit.web.shop.test_account import GIL, coop, shop
+
+pytestmark = pytest.mark.slow
 
 __all__ = ["coop", "shop"]
 

@@ -30,6 +30,8 @@ from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
 from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode, running_node, wait_until
 
+pytestmark = pytest.mark.slow
+
 SHOPPING_LIST = "2 kg wheat flour\nM8x40 bolts x 60"
 
 

@@ -34,6 +34,8 @@ from tests.unit.sales.order_environment import INVOICE_SETTINGS
 from tests.unit.web.buyer_browser import enable_email, find_path, get_text, take_emails
 from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode
 
+pytestmark = pytest.mark.slow
+
 ADA, RITA, COMPANY = "ada@canteen.example", "rita@canteen.example", "Harbor Canteen GmbH"
 ORDER_NUMBER, PASSPHRASE = "4500017", "otter marmalade vaults quietly"
 SELLERS = ("The Mill", "Bolts and More")

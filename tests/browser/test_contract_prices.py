@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from playwright.async_api import Page, expect
 
 from tests.browser.page_checks import check_page, expand_details
@@ -11,6 +12,8 @@ from tests.browser.test_pages import log_in
 from tests.support.spreadsheets import write_ods
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_quick_order import GTIN, shop, sign_in_company
+
+pytestmark = pytest.mark.slow
 
 __all__ = ["shop"]
 

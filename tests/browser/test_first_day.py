@@ -18,7 +18,7 @@ from tests.e2e import test_https
 from tests.e2e.test_setup import launch_new_node
 from tests.support.photos import get_phone_photo
 
-pytestmark = [pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 mail = test_https.mail
 
 

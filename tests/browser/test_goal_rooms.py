@@ -16,6 +16,8 @@ from tests.unit.modules.goal_rooms.room_environment import RoomEnvironment, crea
 from tests.unit.web.admin.test_page_states import log_in_as
 from tests.unit.web.api.test_governance import serve_member
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def room_coop(tmp_path: Path) -> Iterator[RoomEnvironment]:

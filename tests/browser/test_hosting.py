@@ -13,7 +13,7 @@ from tests.browser.page_checks import check_page
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_until
 from tests.unit.common.test_image_processing import make_image
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
 
 @pytest.fixture

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from playwright.async_api import Page, expect
 
 from tests.browser.page_checks import check_page
 from tests.browser.test_pages import log_in
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_quick_order import shop
+
+pytestmark = pytest.mark.slow
 
 __all__ = ["shop"]
 

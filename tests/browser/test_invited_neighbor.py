@@ -14,7 +14,7 @@ from tests.browser.test_tutorial import Person, enter_details, finish_setup
 from tests.e2e import test_https
 from tests.unit.web.harness import wait_until
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 link, mail = test_first_day.link, test_https.mail
 PASSWORD = "kiln walnut harbor violet"
 

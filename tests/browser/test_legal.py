@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from playwright.async_api import Browser, Page, expect
 
 from coopnode.sales.legal.rpc_schemas import SetLegalText
@@ -11,6 +12,8 @@ from tests.browser.page_checks import PHONE, check_page
 from tests.support.rpc import rpc
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_cart import shop as shop
+
+pytestmark = pytest.mark.slow
 
 ENTRIES = {
     "Name": "Gil Guest",

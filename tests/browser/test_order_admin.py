@@ -17,6 +17,8 @@ from tests.unit.web.admin.test_products import make_png
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def market(tmp_path: Path) -> Iterator[OrderEnvironment]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.sales.cart import checkout
@@ -14,6 +15,8 @@ from tests.browser.test_order_admin import log_in
 from tests.unit.sales.order_environment import ADDRESS, create_environment
 from tests.unit.sales.orders.test_amendments import stock_shop
 from tests.unit.web.api.test_governance import serve_member
+
+pytestmark = pytest.mark.slow
 
 TOKEN = "t" * 28
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.core import own_records
@@ -13,6 +14,8 @@ from tests.browser.test_order_admin import log_in
 from tests.unit.sales.order_environment import create_environment
 from tests.unit.treasury.test_reports import appoint_treasurer
 from tests.unit.web.api.test_governance import serve_member
+
+pytestmark = pytest.mark.slow
 
 
 async def test_treasurer_divides_a_rebate(page: Page, tmp_path: Path) -> None:

@@ -30,6 +30,8 @@ from tests.unit.web.admin import test_invoices
 from tests.unit.web.admin.test_admin_pages import wait_until_poll_opens
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
+pytestmark = pytest.mark.slow
+
 MAX_PAGE_BYTES = 100_000
 """Maximum uncompressed size of a page with all its resources."""
 MAX_ADMIN_PAGE_BYTES = 150_000

@@ -34,6 +34,8 @@ from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.buyer_browser import enable_email, get_text, take_emails
 from tests.unit.web.harness import RunningNode, wait_until
 
+pytestmark = pytest.mark.slow
+
 IBAN = "DE89370400440532013000"
 
 

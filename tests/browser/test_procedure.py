@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
+import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.governance.procedure.rpc_schemas import AmendProposal
@@ -13,6 +14,8 @@ from tests.browser.page_checks import check_layout, check_page
 from tests.browser.test_pages import coop, log_in, peer_node, shop
 from tests.support.rpc import rpc
 from tests.unit.web.harness import RunningNode, wait_until
+
+pytestmark = pytest.mark.slow
 
 __all__ = ["coop", "peer_node", "shop"]
 

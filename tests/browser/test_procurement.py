@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qs
 
+import pytest
 from aiohttp import web
 from playwright.async_api import Page, expect
 
@@ -19,6 +20,8 @@ from tests.support.companies import create_company
 from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.buyer_browser import BuyerBrowser, enable_email
 from tests.unit.web.harness import RunningNode, running_node
+
+pytestmark = pytest.mark.slow
 
 
 async def sign_in_to_company(page: Page, shop: RunningNode) -> None:

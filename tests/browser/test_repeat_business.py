@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.inventory.rpc_schemas import AddListing
@@ -18,6 +19,8 @@ from tests.unit.web.guest_browser import member_ids
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_account import GIL, coop, shop
 from tests.unit.web.shop.test_cart import MILL
+
+pytestmark = pytest.mark.slow
 
 __all__ = ["coop", "shipping_network", "shop"]
 

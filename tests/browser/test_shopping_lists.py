@@ -13,6 +13,8 @@ from tests.browser.page_checks import PHONE, check_page, expand_details
 from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.harness import RunningNode, running_node
 
+pytestmark = pytest.mark.slow
+
 SHOPPING_LIST = "2 kg wheat flour\nM8x40 bolts x 60\nprinter toner"
 
 

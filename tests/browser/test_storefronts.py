@@ -22,6 +22,8 @@ from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:

@@ -31,6 +31,7 @@ from tests.unit.web.buyer_browser import enable_email, take_emails
 from tests.unit.web.harness import LocalCoop
 
 pytestmark = [
+    pytest.mark.slow,
     pytest.mark.timeout(600),
     pytest.mark.skipif(not shutil.which("hledger"), reason="hledger is not installed"),
 ]

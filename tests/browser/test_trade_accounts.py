@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
@@ -11,6 +12,8 @@ from tests.browser.test_order_admin import log_in
 from tests.unit.modules.companies.test_account_pages import ADA, PATH, coop, open_checkout, set_up_company, shop
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
 from tests.unit.web.harness import RunningNode
+
+pytestmark = pytest.mark.slow
 
 __all__ = ["coop", "shop"]
 

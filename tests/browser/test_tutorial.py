@@ -23,7 +23,7 @@ from tests.browser.page_checks import check_page, expand_details
 from tests.e2e.test_setup import launch_new_node
 
 ROOT = Path(__file__).resolve().parents[2]
-pytestmark = [pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 
 @dataclass

@@ -19,6 +19,8 @@ from tests.browser.conftest import INSECURE_HOST
 from tests.unit.protocol.offer_cases import OfferCase, offer_cases
 from tests.unit.web.harness import LocalCoop, Record, RunningNode, listing_record, running_node, stock_record
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[2]
 BREAD = "rye/1 kg"
 CASES = {case.name: case for case in offer_cases()}

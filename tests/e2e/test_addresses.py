@@ -25,7 +25,7 @@ from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for
 from tests.e2e.test_setup import FormClient
 from tests.system.network import find_free_port
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
 ShopMaker = Callable[..., ShopProcess]
 BEHIND_ROUTER = {"public_url": "http://0.0.0.0:8420"}
 

@@ -25,7 +25,7 @@ from tests.e2e.test_order_messaging import (
     wait_for_order_sync,
 )
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]
 PORT = 8420
 CUT_OFF_TEXT = "has been cut off from the co-op since"
 ADMIN_PAGE_SCRIPT = """

@@ -21,6 +21,8 @@ from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
 from tests.unit.web.shop.test_quick_order import list_fields
 
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+
 
 async def test_buyer_only_member_on_a_light_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     forwarded: list[bytes] = []

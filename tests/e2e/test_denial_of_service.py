@@ -11,6 +11,8 @@ import pytest
 
 from tests.faults.attacks import MAX_EXTRA_MB, run_attacks
 
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+
 
 @pytest.mark.on_file  # polls the database files to time replication
 def test_buyers_are_served_during_attack(tmp_path: Path) -> None:

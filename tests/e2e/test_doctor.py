@@ -9,6 +9,8 @@ import pytest
 
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_same_roots
 
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+
 
 @pytest.mark.on_file
 def test_repair_recovers_chain_and_all_catalogs(tmp_path: Path) -> None:

@@ -18,6 +18,8 @@ import pytest
 from tests.e2e.fault_proxy import LinkConditions, PartitionMode, ProxyNetwork, find_connection_owner
 from tests.e2e.shop_process import wait_until
 
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+
 
 class EchoServer:
     def __init__(self) -> None:

@@ -10,7 +10,7 @@ from tests.e2e.conftest import ShopFactory
 from tests.e2e.fault_proxy import PartitionMode, ProxyNetwork
 from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]
 
 
 def wait_for_proposal_state(shops: list[ShopProcess], poll: str, *states: str) -> None:

@@ -28,7 +28,7 @@ from tests.support.pebble import (
     running_pebble,
 )
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
 
 
 class MailServer:

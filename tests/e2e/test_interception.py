@@ -25,7 +25,7 @@ from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for
 from tests.e2e.test_network_faults import add_listing, assert_no_misbehavior, count_search_results
 from tests.e2e.test_order_messaging import add_stock, wait_for_order_sync
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]
 ROOT = Path(__file__).resolve().parents[2]
 PORT = 8420
 DISCOUNT, COST, CUSTOMER, SEARCH_TERM = "harvest-rebate", "Rent for the cellar server", "Carla Customer", "elderflower"

@@ -8,7 +8,11 @@ import sys
 from pathlib import Path
 from urllib.request import urlopen
 
+import pytest
+
 from tests.unit.cli.runner import NodeCli
+
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 DEFERRED_MODULES = (
     *("jinja2", "sqlite_utils", "segno", "stdnum", "aiosmtplib", "opening_hours", "prometheus_client"),

@@ -31,7 +31,7 @@ from tests.e2e.test_network_faults import (
     get_connected_peers,
 )
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 PORT = 8420
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples" / "proxy"
 StartOnHosts = Callable[..., tuple[list[ShopProcess], list[VirtualHost]]]

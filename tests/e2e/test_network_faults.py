@@ -8,7 +8,7 @@ from tests.e2e.conftest import ShopFactory
 from tests.e2e.fault_proxy import LinkConditions, PartitionMode, ProxyNetwork
 from tests.e2e.shop_process import ShopProcess, count_yes_no, create_coop, get_proposal_state, wait_for_sync, wait_until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 LOSSY_LINK = LinkConditions(delay_s=0.2, loss=0.05, retransmit_s=0.4)
 """5% packet loss and 200 ms each way. The sender detects a loss after one round trip."""
 

@@ -13,7 +13,7 @@ from coopnode.common.errors import NodeError
 from tests.e2e.conftest import ShopFactory
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_for_sync, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
 INITIAL_STOCK = 40
 
 

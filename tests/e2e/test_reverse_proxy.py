@@ -29,7 +29,7 @@ from cryptography.x509.oid import NameOID
 from tests.e2e import nginx
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples" / "proxy"
 HOSTNAMES = ("shop.example", "bakery.example")
 LOCALHOST = "127.0.0.1"

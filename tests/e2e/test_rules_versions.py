@@ -14,7 +14,7 @@ from tests.e2e.test_version_compatibility import VersionedShop, hold_vote, searc
 from tests.support.next_release import NEXT_RULES, build_next_release
 from tests.unit.cli.runner import NodeCli
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]
 
 
 @pytest.fixture

@@ -15,6 +15,8 @@ import pytest
 from coopnode.common.config import load_config, update_settings
 from tests.e2e.shop_process import ShopProcess, wait_until
 
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+
 
 def launch_new_node(home: Path) -> tuple[ShopProcess, str]:
     """Run `coopnode run` in a directory without a node, and return the process and the link that it prints."""

@@ -24,7 +24,7 @@ from tests.e2e.test_order_messaging import (
     wait_for_order_sync,
 )
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(420)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(420)]
 
 
 def count_voters(shop: ShopProcess) -> int:

@@ -19,7 +19,7 @@ from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for
 from tests.e2e.test_governance import wait_for_proposal_state
 from tests.e2e.test_order_messaging import wait_for_relays
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
 SPONSOR = "Harbour Bank"
 
 

@@ -35,7 +35,7 @@ from tests.e2e.test_order_messaging import (
 from tests.support.next_release import FUTURE_COLLECTION, build_next_release
 from tests.unit.cli.runner import NodeCli
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
 
 
 class VersionedShop(ShopProcess):

@@ -21,6 +21,8 @@ from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.harness import wait_until
 from tests.unit.web.monitoring.test_endpoints import read_metrics
 
+pytestmark = pytest.mark.slow
+
 ESSENTIAL_TASKS = {"gossip ingest", "search index", "message delivery", "jobs", "notifications"}
 """Those that `HonestNode.check` depends on."""
 SUPERVISORS = {"serve", "rerun_on_change"}

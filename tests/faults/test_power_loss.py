@@ -10,7 +10,11 @@ import pytest
 from tests.faults.power_loss import run_power_cuts
 from tests.faults.suite import SuiteBudget
 
-pytestmark = pytest.mark.skipif(shutil.which("gcc") is None, reason="gcc is required to build the I/O recorder")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.batch,
+    pytest.mark.skipif(shutil.which("gcc") is None, reason="gcc is required to build the I/O recorder"),
+]
 BUDGET_SECONDS = 150
 """Generous, so that the cut limit ends the run."""
 

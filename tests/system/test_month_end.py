@@ -34,6 +34,8 @@ from tests.unit.sales.order_environment import ADDRESS, OrderEnvironment
 from tests.unit.sales.orders.test_amendments import amend
 from tests.unit.sales.test_daily_work import run
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 CUSTOMERS: list[dict[str, Any]] = [
     *({"shipping_address": address} for address in (BERLIN, PARIS, PARIS | ADDRESS)),
     {"shipping_address": PARIS, "vat_id": "FR40303265045"},

@@ -10,6 +10,8 @@ import pytest
 from tests.system.scenario import run_seed
 from tests.system.world import Accident, Hours, draw_world
 
+pytestmark = pytest.mark.slow
+
 SEED = 1595
 SHIFTS = 5
 

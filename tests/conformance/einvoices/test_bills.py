@@ -14,6 +14,8 @@ from tests.conformance.einvoices import schematron
 from tests.unit.modules.bills.test_operations import PARTY, download, get_bill, issue, open_coop, pay, sell
 from tests.unit.treasury.test_reports import publish_all_accounts, set_policy
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 FRENCH, GERMAN = PARTY | {"country": "FR", "vat_id": "FR40303265045"}, PARTY | {"vat_id": "DE811907980"}
 CASES = [
     ("19", PARTY),

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.conformance.einvoices import schematron
 from tests.support.rpc import rpc
 from tests.unit.modules.trade_accounts.trade_environment import load_invoice_file, set_terms, ship_orders
 from tests.unit.sales.order_environment import create_environment
+
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
 
 
 def test_monthly_invoice_with_mixed_rates_shipping_and_prepaid_credit(tmp_path: Path) -> None:

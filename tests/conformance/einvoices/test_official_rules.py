@@ -12,6 +12,8 @@ import pytest
 
 from tests.conformance.einvoices import generator, schematron
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 ORDER_COUNT = 300
 FEATURES = (
     *(f"<cbc:ID>{category}</cbc:ID>" for category in ("S", "Z", "E", "O", "AE", "K", "G")),

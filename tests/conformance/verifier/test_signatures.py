@@ -24,6 +24,8 @@ from tests.unit.protocol.crypto.test_keys import (
     load_published_vectors,
 )
 
+pytestmark = pytest.mark.slow
+
 KEY_VECTORS_FILE = Path(__file__).parents[3] / "protocol" / "vectors" / "keys.json"
 SignatureCase = tuple[str, str, str]
 

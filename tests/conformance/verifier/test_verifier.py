@@ -22,6 +22,8 @@ from tests.unit.protocol.goal_rooms.test_testimonial import ANNA, BERT, make_pro
 from tests.unit.protocol.governance import test_state_proofs as governance_test_state_proofs
 from tests.unit.protocol.offer_cases import OfferCase, offer_cases
 
+pytestmark = pytest.mark.slow
+
 HERE = Path(__file__).resolve().parent
 VECTORS = HERE.parents[2] / "protocol" / "vectors"
 CRYPTO_BACKENDS = ("webcrypto", "fallback")

@@ -24,6 +24,8 @@ from tests.faults.hostile.member_attacks import SEARCHES
 from tests.faults.hostile.value_mutations import mutate
 from tests.unit.p2p.test_query_forwarding import get, run_shops
 
+pytestmark = pytest.mark.slow
+
 ANSWER_ROUNDS = 40
 
 

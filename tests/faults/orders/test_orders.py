@@ -16,6 +16,8 @@ from tests.faults.orders import __main__
 from tests.faults.orders.market import MarketInvariantError, SimulatedMarket, remove_templates
 from tests.faults.orders.state_machine import EVENT_COUNTS, OrderFaultMachine
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 
 @pytest.fixture(autouse=True, scope="module")
 def _clean_up_templates() -> Iterator[None]:

@@ -49,7 +49,7 @@ from tests.unit.cli.runner import NodeCli
 from tests.unit.node import test_continuous_backup
 from tests.unit.node.test_continuous_backup import SHEET, BackedUpShop, configure
 
-pytestmark = pytest.mark.on_file
+pytestmark = [pytest.mark.slow, pytest.mark.on_file]
 shop = test_continuous_backup.shop
 _patient_rounds = test_continuous_backup._patient_rounds
 MARKED_BUYER = "Marked Buyer 4711"

@@ -41,6 +41,8 @@ from tests.unit.web.buyer_browser import BuyerBrowser, find_path
 from tests.unit.web.harness import HttpResponse, RunningNode, running_node
 from tests.unit.web.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["coop", "harness", "node", "owner", "smtp"]
 
 HOUSEHOLD = [f"2001:db8:1:1{subnet:02x}::1" for subnet in range(256)]

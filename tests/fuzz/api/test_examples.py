@@ -12,6 +12,8 @@ import pytest
 
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node
 
+pytestmark = pytest.mark.slow
+
 EXAMPLES_DIR = Path(__file__).resolve().parents[3] / "examples" / "api"
 INTERPRETERS = {".sh": "sh", ".py": sys.executable, ".mjs": "node"}
 

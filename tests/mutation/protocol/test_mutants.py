@@ -14,6 +14,8 @@ from tests.mutation.protocol.mutants import MUTANTS, Mutant
 from tests.unit.modules.simulator.quick import SHORT_SCENARIOS
 from tests.unit.modules.simulator.violations.scenario import ALL_SCENARIOS
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 ROOT = Path(__file__).resolve().parents[3]
 SECTIONS = {
     f"{path.stem} {number}"

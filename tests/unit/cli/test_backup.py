@@ -10,6 +10,8 @@ import segno
 from coopnode.core.keystore import format_recovery_key
 from tests.unit.cli.runner import NodeCli
 
+pytestmark = pytest.mark.slow
+
 PASSPHRASE_ENV = {"COOPNODE_PASSPHRASE": "mill stone"}
 
 

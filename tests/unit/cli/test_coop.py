@@ -16,6 +16,8 @@ from tests.support.voting import advance_time, get_coop_state, open_poll, run_po
 from tests.unit.cli.network_runner import NetworkCliRunner, create_cli_runners
 from tests.unit.cli.runner import NodeCli
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("anna", "bert", "carl")
 YES = dict.fromkeys(NAMES, "yes")
 

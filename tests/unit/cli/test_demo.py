@@ -19,7 +19,7 @@ from coopnode.demo import data_dir
 from coopnode.demo.shops import SHOPS, get_stock_files
 from tests.unit.cli.runner import wait_for_exit, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.slow, pytest.mark.e2e]
 
 
 def start_demo(directory: Path, *args: str) -> subprocess.Popen[str]:

@@ -12,6 +12,8 @@ from coopnode.protocol.treasury.statements import MemberStatement, StatementDisc
 from coopnode.treasury import billing_statements
 from tests.unit.cli.runner import NodeCli
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

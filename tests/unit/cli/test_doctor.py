@@ -9,6 +9,8 @@ import pytest
 
 from tests.unit.cli.runner import VALID_CSV, NodeCli
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

@@ -5,7 +5,11 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+import pytest
+
 from tests.unit.cli.runner import NodeCli
+
+pytestmark = pytest.mark.slow
 
 
 def test_tokens_and_webhooks_are_managed(tmp_path: Path) -> None:

@@ -15,6 +15,8 @@ from coopnode.inventory.importers import pipeline as import_pipeline
 from coopnode.inventory.importers.rpc_schemas import CommitImport
 from tests.unit.cli.runner import CSV_HEADER, INVALID_CSV, VALID_CSV, NodeCli
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 EXAMPLE_INVENTORIES = Path(__file__).parents[3] / "examples" / "stocks"
 
 

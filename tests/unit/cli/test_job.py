@@ -14,6 +14,8 @@ from coopnode.node.registry import get_job_kind
 from coopnode.storage import open_database
 from tests.unit.cli.runner import NodeCli
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.on_file
 def test_failed_job_is_listed_retried_and_discarded(tmp_path: Path) -> None:

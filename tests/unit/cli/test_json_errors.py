@@ -12,6 +12,8 @@ import pytest
 
 from tests.unit.cli.runner import NodeCli
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory) -> NodeCli:

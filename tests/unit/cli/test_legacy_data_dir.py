@@ -12,6 +12,8 @@ import pytest
 from coopnode.storage.versions import LEGACY_SCHEMA_MESSAGE
 from tests.unit.cli.runner import NodeCli
 
+pytestmark = pytest.mark.slow
+
 RECORDED_FILES = Path(__file__).with_name("data_dir_0_1")
 COMMANDS = ["status", "run", "stock list", "backup old.backup", "doctor", "recover --yes", "key show", "profile set"]
 

@@ -11,6 +11,8 @@ from tests.unit.cli.network_runner import create_cli_runners
 from tests.unit.governance.test_elections import publish_names
 from tests.unit.web.test_moderation import elect_steward
 
+pytestmark = pytest.mark.slow
+
 
 def test_report_is_followed_by_hiding_a_hold_and_reinstatement(
     net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch

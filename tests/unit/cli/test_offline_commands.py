@@ -10,6 +10,8 @@ import pytest
 from coopnode.protocol.limits import EPOCHS_PER_ERA, EPOCHS_PER_KEY
 from tests.unit.cli.runner import VALID_CSV, NodeCli
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

@@ -11,6 +11,8 @@ import pytest
 from coopnode.cli import output
 from coopnode.common.safe_text import sanitize_text
 
+pytestmark = pytest.mark.slow
+
 
 class FakeTerminal(io.StringIO):
     def isatty(self) -> bool:

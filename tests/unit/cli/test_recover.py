@@ -18,7 +18,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import Transaction
 from tests.unit.cli.runner import NodeCli
 
-pytestmark = pytest.mark.on_file
+pytestmark = [pytest.mark.slow, pytest.mark.on_file]
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ from coopnode.node.control_client import SocketRpcClient
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from tests.unit.cli.runner import INVALID_CSV, VALID_CSV, NodeCli, wait_for_exit, wait_until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.slow, pytest.mark.e2e]
 
 
 @pytest.fixture

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.cli.commands.status import describe_rejections
+
+pytestmark = pytest.mark.slow
 
 
 def test_ordinary_network_events_are_not_reported_as_rejections() -> None:

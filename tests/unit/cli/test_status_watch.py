@@ -22,6 +22,8 @@ from coopnode.node.rpc_schemas import (
 )
 from tests.support.members import InMemoryCoop
 
+pytestmark = pytest.mark.slow
+
 DATABASE = DatabaseMetrics(
     members=4,
     finalized_slot=7,

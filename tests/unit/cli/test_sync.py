@@ -16,6 +16,8 @@ from coopnode.cli.commands import status, sync
 from coopnode.node.rpc_schemas import StreamTransfer, SyncReport, TransferReport, TransferTotals
 from tests.unit.cli.runner import VALID_CSV, NodeCli, wait_until
 
+pytestmark = pytest.mark.slow
+
 TRANSFER = StreamTransfer(
     member="ab" * 20,
     name="Mill",

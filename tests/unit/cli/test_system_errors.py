@@ -20,6 +20,8 @@ import pytest
 from coopnode.cli import rpc_client
 from tests.unit.cli.runner import CSV_HEADER, VALID_CSV, NodeCli, wait_for_exit
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

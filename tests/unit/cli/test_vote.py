@@ -13,6 +13,8 @@ from tests.support.members import InMemoryCoop
 from tests.support.voting import accept_nominations, advance_time
 from tests.unit.cli.network_runner import NetworkCliRunner, create_cli_runners
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 NAMES = ("anna", "bert", "carl", "dora")
 
 

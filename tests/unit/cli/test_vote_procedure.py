@@ -17,6 +17,8 @@ from tests.unit.governance.test_elections import publish_names
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 NAMES = ("anna", "bert", "carl", "dora", "emil")
 Members = list[NetworkCliRunner]
 

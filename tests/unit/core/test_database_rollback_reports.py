@@ -12,6 +12,8 @@ from coopnode.core.publisher import RECOVER_SINCE_KEY, HaltReason
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 NAMES = ("anna", "bert", "cora", "dora", "emil")
 DAY_MINUTES = 24 * 60
 

@@ -22,6 +22,8 @@ from coopnode.storage import StorageError, Transaction
 from tests.support.members import MINUTE_US, FakeClock, InMemoryCoop, get_head_versions, sign_head
 from tests.support.rpc import rpc
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 
 @pytest.fixture
 def trio(net: InMemoryCoop) -> InMemoryCoop:

@@ -6,6 +6,7 @@ import shutil
 import tempfile
 from pathlib import Path
 
+import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
@@ -20,6 +21,8 @@ from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop, MemberNode
+
+pytestmark = pytest.mark.slow
 
 PRIVATE_COLLECTION = "discount"
 

@@ -11,6 +11,8 @@ from coopnode.core import catalog_history
 from tests.faults import restores
 from tests.support.voting import assert_chain_consistent
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 
 def test_members_recover_from_old_backups_and_clones(tmp_path: Path) -> None:
     with restores.create_scenario(tmp_path, "d") as scenario:

@@ -24,6 +24,8 @@ from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 FOUR = ("anna", "bert", "carl", "dora")
 WARNING = "Your ballot has not reached"
 

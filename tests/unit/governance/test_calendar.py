@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from coopnode.governance import calendar
 from coopnode.governance.schemas import ProposalEffectSchema, ProposalSchema
+
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
 
 NOW_MS = 1_800_000_000_000
 DAY_MS = 86_400_000

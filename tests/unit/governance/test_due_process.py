@@ -23,6 +23,8 @@ from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, open_poll, run_poll
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 
 @pytest.fixture
 def coop(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> InMemoryCoop:

@@ -28,6 +28,8 @@ from tests.support.voting import (
     sync_all,
 )
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 NINE = ("anna", "bert", "cora", "dora", "emil", "fred", "gina", "hugo", "ines")
 
 

@@ -10,6 +10,8 @@ import pytest
 
 from coopnode.governance.guide_markup import extract_images, render_markdown
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 TEXT = """Welcome.
 Take off your shoes.
 

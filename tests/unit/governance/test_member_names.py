@@ -22,6 +22,8 @@ from tests.support.members import InMemoryCoop, force_rename, sign_contact
 from tests.support.rpc import rpc
 from tests.unit.protocol.builders import make_coop
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 ANNA, ANNE, BERT = bytes([0xAB] * 20), bytes([0xAB, 0xCD] * 10), bytes([0x12] * 20)
 MEMBERS = [(ANNA, "Anna"), (ANNE, "Anna's Bread"), (BERT, "Bert")]
 

@@ -18,6 +18,8 @@ from tests.support.members import InMemoryCoop
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
 from tests.unit.core.consensus.test_recovery import MAJORITY_WAIT_S, call_reconvene
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 FOUR = ("anna", "bert", "carl", "dora")
 YES = dict.fromkeys(FOUR, "yes")
 

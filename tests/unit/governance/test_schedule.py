@@ -9,6 +9,8 @@ import pytest
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance.procedure.schedule import format_moment, parse_moment
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 
 @pytest.mark.parametrize(
     ("text", "zone", "utc", "shown"),

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from coopnode.governance.rpc_schemas import GetProposal
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, open_poll
+
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
 
 LONG_MS = 10**9
 

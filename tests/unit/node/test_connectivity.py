@@ -24,6 +24,8 @@ from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import LocalCoop, MemberNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 # Scenario -> (peer access, buyer access, errors, a sentence on the Network page)
 EXPECTED = {
     "server": ("direct", "https", [], "relays encrypted connections for Ben, Cleo. Traffic this month: 1,200 of"),

@@ -64,7 +64,7 @@ from tests.system.trade import BILLING
 from tests.unit.cli.runner import NodeCli
 from tests.unit.sales.order_environment import FLOUR, INVOICE_SETTINGS
 
-pytestmark = pytest.mark.on_file
+pytestmark = [pytest.mark.slow, pytest.mark.on_file]
 
 SHEET = get_sheet("anna")
 

@@ -17,6 +17,8 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Database, StorageUnavailableError, Transaction, open_database
 from tests.support.members import InMemoryCoop
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def retry_immediately(monkeypatch: pytest.MonkeyPatch) -> None:

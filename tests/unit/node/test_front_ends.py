@@ -30,6 +30,8 @@ from tests.unit.integrations.shop import serve_shop
 from tests.unit.sales.order_environment import OrderEnvironment, create_environment
 from tests.unit.web.admin.test_access_control import start_session
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def market(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[OrderEnvironment]:

@@ -37,6 +37,8 @@ from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("anna", "bert", "cora", "dora", "emil")
 HOUR_MS = 3_600_000
 

@@ -16,6 +16,8 @@ from tests.support.voting import assert_chain_consistent, cast_ballots, get_coop
 from tests.unit.core.consensus.test_recovery import NAMES
 from tests.unit.node.test_liveness import create_coop, get_report
 
+pytestmark = pytest.mark.slow
+
 STEP_MINUTES = 1 / 6
 MAX_STEPS = 30
 

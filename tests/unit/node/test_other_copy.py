@@ -37,7 +37,7 @@ from tests.support.members import seeded_random_bytes, sign_head
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import CUSTOMER, FLOUR, OrderEnvironment, create_environment
 
-pytestmark = pytest.mark.on_file
+pytestmark = [pytest.mark.slow, pytest.mark.batch, pytest.mark.on_file]
 
 
 @pytest.fixture

@@ -15,6 +15,8 @@ from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.treasury.test_reports import buy_flour, publish_all_accounts
 from tests.unit.treasury.test_reports import transport as transport
 
+pytestmark = pytest.mark.slow
+
 
 class StopLoopError(Exception):
     """Breaks out of an infinite loop."""

@@ -28,7 +28,7 @@ from tests.system.network import find_free_port
 from tests.unit.node import test_continuous_backup
 from tests.unit.node.test_continuous_backup import SHEET, BackedUpShop
 
-pytestmark = pytest.mark.on_file
+pytestmark = [pytest.mark.slow, pytest.mark.on_file]
 OPTIONS = restore.RestoreOptions(SHEET)
 shop = test_continuous_backup.shop
 _patient_rounds = test_continuous_backup._patient_rounds

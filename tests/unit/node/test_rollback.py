@@ -21,7 +21,7 @@ from tests.support import postgres
 from tests.support.migrations import pending_migrations
 from tests.unit.storage.test_versions import KILLED_MIGRATION_SCRIPT, ROOT
 
-pytestmark = pytest.mark.on_file
+pytestmark = [pytest.mark.slow, pytest.mark.on_file]
 NEXT_MIGRATIONS = (
     _create_migration("diary.v001_baseline", "CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT) STRICT;"),
     _create_migration("diary.v002_index", "CREATE INDEX notes_by_text ON notes (text);"),

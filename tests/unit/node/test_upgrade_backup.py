@@ -20,6 +20,8 @@ from tests.support.backups import read_single_copy
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 from tests.unit.storage.test_versions import create_old_database, read_applied_migrations
 
+pytestmark = pytest.mark.slow
+
 KEYS, RECOVERY_SEED = keystore.generate_keys(os.urandom)
 
 

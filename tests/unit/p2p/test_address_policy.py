@@ -31,6 +31,8 @@ from coopnode.p2p.address_policy import (
 from tests.support.members import HYPOTHESIS_SETTINGS
 from tests.support.network import CanaryServer, run_canary
 
+pytestmark = pytest.mark.slow
+
 PUBLIC_URL = "https://shop.example"
 LOOPBACK_URL = "http://127.0.0.1:8420"
 PRIVATE_URL = "http://192.168.1.20:8420"

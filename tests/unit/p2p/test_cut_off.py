@@ -6,6 +6,7 @@ import asyncio
 from pathlib import Path
 
 import aiohttp
+import pytest
 
 from coopnode.common import i18n
 from coopnode.modules.hub.workers.service import WorkerPool
@@ -17,6 +18,8 @@ from tests.unit.cli.runner import NodeCli
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
+
+pytestmark = pytest.mark.slow
 
 BUYER_NOTICE = "Their prices and stock may be out of date."
 

@@ -42,6 +42,8 @@ from tests.support.rpc import rpc
 from tests.support.tunnels import run_tunnel_canary
 from tests.unit.web.harness import listing_record, stock_record
 
+pytestmark = pytest.mark.slow
+
 NAILS = "nails/50 mm"
 
 

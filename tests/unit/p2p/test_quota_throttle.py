@@ -51,6 +51,8 @@ from tests.support.network import (
 )
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.slow
+
 HEAD, STATEMENT = ItemKind.HEAD, ItemKind.STATEMENT
 START_US = BEGIN_US + 60 * MINUTE_US
 LOW_QUOTAS = {"quota_active_heads_per_minute": 60, "quota_active_statements_per_minute": 60}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import closing
 from pathlib import Path
 
+import pytest
 from msgspec.structs import replace
 
 from coopnode.common.environment import Environment
@@ -15,6 +16,8 @@ from coopnode.p2p.address_policy import AddressSource, parse_address_source
 from coopnode.p2p.reconnect import reconnect
 from coopnode.protocol.governance.invitation import parse_invitation
 from tests.support.network import run_cluster, wait_until
+
+pytestmark = pytest.mark.slow
 
 
 async def test_member_who_joined_during_our_absence_can_reconnect_us(tmp_path: Path) -> None:

@@ -12,6 +12,8 @@ from coopnode.p2p.request_limiter import MIN_RETRY_MS, PeerRequestLimiter, Queue
 from coopnode.protocol.limits import MAX_RETRY_MS
 from tests.support.members import FakeClock, make_environment
 
+pytestmark = pytest.mark.slow
+
 
 @dataclass(eq=False)
 class FakeConnection:

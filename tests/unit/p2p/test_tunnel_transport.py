@@ -5,9 +5,13 @@ from __future__ import annotations
 import asyncio
 from typing import cast
 
+import pytest
+
 from coopnode.p2p.secure_socket import ChannelError, SecureSocket
 from coopnode.p2p.tunnel_transport import CHUNK_BYTES, TunnelTransport
 from tests.support.network import wait_until
+
+pytestmark = pytest.mark.slow
 
 
 class QueueSocket:

@@ -16,6 +16,8 @@ from coopnode.storage import Transaction, open_database
 from coopnode.storage.trie import chunk_cache
 from coopnode.storage.trie.collections import CollectionStore
 
+pytestmark = pytest.mark.slow
+
 MEMBERS = [bytes([number]) * 20 for number in range(3)]
 SKUS = [f"sku-{number}" for number in range(1_500)]
 ListingKey = tuple[bytes, str]

@@ -41,6 +41,8 @@ from tests.unit.treasury.test_reports import (
     write_accounts,
 )
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 MONTH = "2027-01"
 
 

@@ -32,6 +32,8 @@ from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_poll, open_poll, sync_all
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 FLOUR = {"title": "Flour 1 kg", "price_minor": 1_070, "currency": "EUR", "tax_bp": 700}
 PRICE_LIMIT = {"max_total_minor": 100_000, "currency": "EUR"}
 

@@ -46,6 +46,8 @@ from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 LONG_MS = 3_600_000
 PUBLIC_STATEMENT_KINDS = {statements.FINAL, statements.RECONVENE, statements.CONTACT}
 NAMING_FIELDS = {"ballots", "voted", "represented", "absent", "absent_since_ms", "comments", "seconders"}

@@ -46,6 +46,8 @@ from tests.unit.web.harness import HttpResponse, RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
 from tests.unit.web.test_members_only import find_secrets, serve_unlimited
 
+pytestmark = pytest.mark.slow
+
 LISTING_MARKER, MEMBER_MARKER = "qqbanned", "zzbarred"
 GTIN, IMAGE_URL = "4006381333931", "https://bert.example/knife.jpg"
 PRICE = {"price_minor": 900, "currency": "EUR"}

@@ -21,6 +21,8 @@ from coopnode.catalog.search.index import MAX_RESULT_WINDOW, CorruptIndexError, 
 from coopnode.catalog.search.query_parser import parse_query
 from coopnode.protocol.encoding import encode
 
+pytestmark = pytest.mark.slow
+
 ANNA, BERT = b"A" * 20, b"B" * 20
 Records = list[tuple[bytes, bytes]]
 

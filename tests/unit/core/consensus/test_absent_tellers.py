@@ -30,6 +30,8 @@ from tests.support.voting import (
 )
 from tests.unit.core.consensus.test_recovery import NAMES, call_reconvene
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS
 PERIODS = {

@@ -33,6 +33,8 @@ from tests.support.voting import (
 )
 from tests.unit.node.test_liveness import get_report, get_step
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 DAY_US = DAY_MS * 1_000
 NAMES = ("anna", "bert", "cora", "dora", "emil")
 

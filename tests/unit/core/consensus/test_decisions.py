@@ -37,6 +37,8 @@ from tests.support.voting import (
     sync_all,
 )
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 NAMES = ("anna", "bert", "cora", "dora", "emil", "fine", "gina", "hans")
 FIVE = NAMES[:5]
 YES = dict.fromkeys(FIVE, "yes")

@@ -22,6 +22,8 @@ from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop, corrupt_signature, sign_statement
 from tests.support.rpc import rpc
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 DAY_MINUTES = 24 * 60
 
 

@@ -19,6 +19,8 @@ from tests.support.voting import (
 )
 from tests.unit.core.consensus.test_recovery import NAMES, call_reconvene
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 FOUR = NAMES[:4]
 
 

@@ -19,6 +19,8 @@ from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.voting import advance_time, get_coop_state, open_poll
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 FOUR = ("anna", "bert", "cora", "dora")
 EXTRA_MEMBERS = 1_000
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from coopnode.governance.rpc_schemas import CreateProposal, SecondProposal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import statements
@@ -12,6 +14,8 @@ from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll
+
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
 
 FIVE = ("anna", "bert", "carl", "dora", "eric")
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.core.ingest.statement_rules import CONSENSUS_KINDS
 from coopnode.governance.members.rpc_schemas import CallToReconvene
 from coopnode.governance.rpc_schemas import CreateProposal
@@ -23,6 +25,8 @@ from tests.support.voting import (
     run_poll,
     sync_all,
 )
+
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
 
 NAMES = ("anna", "bert", "cora", "dora", "emil", "fine", "gina", "hans", "ines", "jack")
 HOUR_MS = 3_600_000

@@ -22,6 +22,8 @@ from tests.support.voting import (
     sync_all,
 )
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 FIVE = ("anna", "bert", "cora", "dora", "emil")
 
 

@@ -26,6 +26,8 @@ from coopnode.storage import Database, Transaction, open_database
 from tests.unit.protocol.builders import CoopHarness, MemberSigner, make_coop, make_member, to_wire
 from tests.unit.protocol.governance.test_state_proofs import rotate_signing_key
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 FEE = b"policy/fee_bp"
 
 

@@ -33,6 +33,8 @@ from tests.support.voting import (
     sync_all,
 )
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 FIVE = ("anna", "bert", "cora", "dora", "emil")
 YES = dict.fromkeys(FIVE, "yes")
 HOUR_MS = 3_600_000

@@ -17,6 +17,8 @@ from tests.support.members import InMemoryCoop, decode_statement, set_initial_po
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, heal_network, open_poll, run_poll
 from tests.unit.core.consensus.test_recovery import NAMES, call_reconvene
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 ACTIVATION = {"kind": "set_parameter", "name": "rules_version", "value": 2}
 
 

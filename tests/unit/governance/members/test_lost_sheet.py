@@ -31,6 +31,8 @@ from tests.support.rpc import rpc
 from tests.support.voting import advance_time, assert_chain_consistent, cast_ballots, get_coop_state, sync_all
 from tests.unit.governance.members.test_key_recovery import start_recovery
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 NAMES = ("anna", "bert", "cora", "dora", "emil")
 
 

@@ -12,6 +12,8 @@ from tests.unit.cli.test_order import open_offline_cli
 from tests.unit.sales.order_environment import OrderEnvironment, create_environment
 from tests.unit.sales.payments.test_methods import add_method
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def market(tmp_path: Path) -> Iterator[OrderEnvironment]:

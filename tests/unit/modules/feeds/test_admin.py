@@ -17,6 +17,8 @@ from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def coop(tmp_path: Path) -> Iterator[LocalCoop]:

@@ -15,6 +15,8 @@ from tests.unit.cli.runner import CSV_HEADER, VALID_CSV, NodeCli, wait_until
 from tests.unit.modules.feeds.fake_woocommerce import KEYS, FakeWooCommerce, make_product
 from tests.unit.modules.feeds.harness import serve_http
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

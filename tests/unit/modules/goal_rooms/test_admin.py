@@ -29,6 +29,8 @@ from tests.unit.web.guest_browser import GuestBrowser, member_ids
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 ROOMS = "/admin/rooms"
 
 

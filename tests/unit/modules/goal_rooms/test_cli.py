@@ -12,6 +12,8 @@ from coopnode.modules.goal_rooms.operations import ROOM_ACTIONS
 from tests.unit.cli.runner import NodeCli
 from tests.unit.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 
+pytestmark = pytest.mark.slow
+
 GUIDE_PATH = Path(__file__).parents[4] / "docs" / "buyers" / "goal-rooms.md"
 
 

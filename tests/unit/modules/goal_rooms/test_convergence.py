@@ -16,6 +16,8 @@ from tests.support.members import HYPOTHESIS_SETTINGS
 from tests.support.rpc import rpc
 from tests.unit.modules.goal_rooms.room_environment import RoomEnvironment
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 NAMES = ("bakery", "solar", "heat", "expert")
 MEMBERS = st.sampled_from(NAMES)
 STEPS = st.lists(

@@ -30,6 +30,8 @@ from tests.unit.web.harness import RunningNode, wait_until
 from tests.unit.web.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
 from tests.unit.web.notifications.test_scheduler import let_scheduler_run
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["inbox", "smtp"]
 SECRETS = ("bakery", "Energy", "Halve", "price", "Gil")
 

@@ -28,6 +28,8 @@ from coopnode.storage.tables.messages import MAX_INT64
 from tests.support.rpc import rpc
 from tests.unit.modules.goal_rooms.room_environment import RoomEnvironment, create_guest_room
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 CANARY = "the oven is made of chocolate"
 
 

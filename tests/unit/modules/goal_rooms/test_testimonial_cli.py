@@ -19,6 +19,8 @@ from coopnode.modules.goal_rooms.cli import testimonials
 from coopnode.node.registry import get_operation
 from tests.unit.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:

@@ -43,6 +43,8 @@ from tests.unit.modules.goal_rooms.room_environment import (
 )
 from tests.unit.modules.goal_rooms.testimonial_builders import make_testimonial_record, sign_testimonial
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 
 @pytest.fixture
 def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:

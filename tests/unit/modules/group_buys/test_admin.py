@@ -17,6 +17,8 @@ from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 PATH = "/admin/group-buys"
 OIL = {"title": "Olive oil, case", "price_minor": 6_000, "currency": "EUR"}
 

@@ -11,6 +11,8 @@ from tests.unit.cli.test_order import open_offline_cli
 from tests.unit.modules.group_buys import group_buy_environment
 from tests.unit.modules.group_buys.group_buy_environment import GroupBuyEnvironment
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def environment(tmp_path: Path) -> Iterator[GroupBuyEnvironment]:

@@ -43,6 +43,8 @@ from tests.unit.modules.group_buys import group_buy_environment
 from tests.unit.modules.group_buys.group_buy_environment import OIL, GroupBuyEnvironment
 from tests.unit.treasury.test_reports import publish_all_accounts, set_policy
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 DAY_MINUTES = 24 * 60
 
 

@@ -33,6 +33,8 @@ from tests.unit.modules.group_buys.group_buy_environment import OIL, GroupBuyEnv
 from tests.unit.modules.group_buys.test_service import back_up_organizer, restore_organizer
 from tests.unit.treasury.test_reports import appoint_treasurer
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 NET = {"currency": "EUR", "tax_bp": 1_000, "tax_included": False}
 GOUDA = {"title": "Gouda", "price_minor": 2_000, "unit": "KGM", "quantity_step": 4, "weight_tolerance_bp": 1_000, **NET}
 JUICE = {

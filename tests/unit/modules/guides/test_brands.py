@@ -20,6 +20,8 @@ from coopnode.modules.guides.brands.rpc_schemas import (
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 LOAF = {"title": "Loaf", "brand": "valley bread", "category": ["Food", "Bread"]}
 
 

@@ -9,6 +9,8 @@ import pytest
 from coopnode.governance import offices
 from tests.unit.cli.runner import NodeCli
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

@@ -22,6 +22,8 @@ from coopnode.web.middleware import admin_sessions
 from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop
 
+pytestmark = pytest.mark.slow
+
 ENV = Environment()
 IMAGE_HASH = "0a" * 32
 

@@ -18,6 +18,8 @@ from coopnode.modules.hosting.tenants import (
 from coopnode.node.archives import archive
 from tests.unit.cli.runner import NodeCli
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def host(tmp_path: Path) -> NodeCli:

@@ -21,6 +21,8 @@ from coopnode.modules.hosting.supervisor import TenantProcess, TenantSupervisor,
 from coopnode.modules.hosting.tenants import HostedTenant, TenantStatus
 from tests.support.members import create_data_dir
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def supervisor(tmp_path: Path) -> TenantSupervisor:

@@ -15,6 +15,8 @@ from coopnode.modules.https.cli import _get_public_url
 from coopnode.p2p import address_policy
 from tests.unit.cli.runner import NodeCli
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("address", "configured", "expected"),

@@ -28,6 +28,8 @@ from coopnode.node.https.models import CertificateState
 from tests.support.pebble import TERMS_URL, PebbleAuthority, create_self_signed_pem, running_pebble
 from tests.unit.web.harness import wait_until
 
+pytestmark = pytest.mark.slow
+
 MINUTE_MS, HOUR_MS = 60_000, 3_600_000
 
 

@@ -11,6 +11,8 @@ from coopnode.modules.hub.postgres import dsn
 from tests.support import postgres
 from tests.unit.cli.runner import VALID_CSV, NodeCli
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

@@ -36,6 +36,8 @@ from tests.unit.modules.assistants.test_api import priced, set_config
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.harness import LocalCoop, OffsetClock, RunningNode, running_node, wait_until
 
+pytestmark = pytest.mark.slow
+
 FAILED = "cannot be searched"
 Attack = Callable[[str, bytes], Awaitable[bytes]]
 

@@ -34,6 +34,8 @@ from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.sales.order_environment import CUSTOMER
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 SHIPPING_TERMS = {"fee_minor": 590, "currency": "EUR"}
 BIKE = {"fee_minor": 200, "per_stop_minor": 100, "per_km_minor": 50, "currency": "EUR", "within_m": 10_000}
 DESTINATION = {"place": {"lat_e7": 520_100_000, "lon_e7": 130_000_000}}

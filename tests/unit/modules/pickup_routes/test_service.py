@@ -27,6 +27,8 @@ from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.sales.order_environment import CUSTOMER
 
+pytestmark = pytest.mark.slow
+
 HUB_LOCATION = GeoPointE7(520_000_000, 130_000_000)
 ROUTE_POLICY = {
     "kind": "pickup_route",

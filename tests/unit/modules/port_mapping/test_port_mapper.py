@@ -18,6 +18,8 @@ from coopnode.modules.port_mapping.port_mapper import PortMapper
 from coopnode.p2p.address_policy import AddressNotAllowedError
 from tests.support.network import run_canary
 
+pytestmark = pytest.mark.slow
+
 LOOPBACK = IPv4Address("127.0.0.1")
 NONCE = b"twelve bytes"
 IPV4_MAPPED = bytes(10) + b"\xff\xff"

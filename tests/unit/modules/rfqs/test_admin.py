@@ -16,6 +16,8 @@ from tests.unit.web.guest_browser import hidden_fields, member_ids
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def bakery(tmp_path: Path) -> AsyncIterator[RunningNode]:

@@ -31,6 +31,8 @@ from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 from tests.unit.modules.goal_rooms.room_environment import RoomEnvironment, create_environment
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 DAY_MS = 86_400_000
 RFQ = {
     "item": "less energy for our ovens",

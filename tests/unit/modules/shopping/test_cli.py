@@ -10,6 +10,8 @@ from coopnode.modules.shopping.planner.cp_sat import is_solver_available
 from tests.unit.cli.runner import NodeCli, wait_until
 from tests.unit.modules.shopping.builders import create_default_coop
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

@@ -20,6 +20,8 @@ from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.harness import HttpResponse, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import HtmlPage, parse_page
 
+pytestmark = pytest.mark.slow
+
 SHOPPING_LIST = "2 kg wheat flour\nM8x40 bolts x 60\nprinter toner"
 
 

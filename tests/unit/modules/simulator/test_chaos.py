@@ -19,6 +19,8 @@ from coopnode.modules.simulator.scheduler import SECOND
 from coopnode.protocol.p2p.messages import PongMessage
 from tests.support.scenario_checks import check_scenario
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 SEEDS = range(20)
 
 

@@ -5,11 +5,15 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from random import Random
 
+import pytest
+
 from coopnode.modules.simulator.channels import open_encrypted_pipes
 from coopnode.modules.simulator.network import SOCKET_BUFFER_BYTES, ConnectionEndpoint, SimulatedNetwork
 from coopnode.modules.simulator.scheduler import SECOND, EventScheduler
 from coopnode.protocol.p2p import messages
 from coopnode.protocol.p2p.messages import PingMessage, PruneMessage
+
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
 
 
 @dataclass

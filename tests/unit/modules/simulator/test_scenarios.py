@@ -24,6 +24,8 @@ from coopnode.protocol.p2p.session import PeerSession
 from tests.support.scenario_checks import check_scenario
 from tests.unit.modules.simulator.violations.scenario import ALL_SCENARIOS
 
+pytestmark = [pytest.mark.long, pytest.mark.slow, pytest.mark.batch]
+
 Result = dict[str, Any]
 
 

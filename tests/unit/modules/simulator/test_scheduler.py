@@ -6,6 +6,8 @@ import pytest
 
 from coopnode.modules.simulator.scheduler import LIVELOCK_EVENTS, MS, SECOND, EventScheduler, LivelockError
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 
 def test_events_run_by_time_then_insertion_order() -> None:
     scheduler = EventScheduler()

@@ -13,6 +13,8 @@ from coopnode.modules.simulator.storage import MemoryTransaction, SharedItems, c
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Database, Transaction, open_database
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 NONCE = b"8 bytes."
 
 

@@ -4,7 +4,11 @@ from __future__ import annotations
 
 import time
 
+import pytest
+
 from coopnode.node.https.addresses import get_origin
+
+pytestmark = pytest.mark.slow
 
 
 def test_long_host_is_refused_before_it_is_encoded() -> None:

@@ -49,6 +49,8 @@ from tests.unit.modules.storefronts.storefront_environment import SECTION_NAME, 
 from tests.unit.p2p.messaging.builders import make_envelope, make_message
 from tests.unit.sales.order_environment import FLOUR
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 MINUTE_MS = 60_000
 
 

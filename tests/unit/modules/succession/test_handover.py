@@ -33,6 +33,8 @@ from tests.support.voting import advance_time, get_coop_state, sync_all
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.treasury.test_reports import FLOUR, buy_flour, get_member_totals, publish_all_accounts
 
+pytestmark = pytest.mark.slow
+
 
 def reopen(net: InMemoryCoop, name: str) -> NodeContext:
     """Restart a member's node, as the commands do after scheduling the move."""

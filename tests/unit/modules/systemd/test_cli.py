@@ -15,6 +15,8 @@ from coopnode.modules.systemd import cli as service_commands
 from coopnode.node.setup.draft import SetupDraft, save_draft
 from tests.unit.cli.runner import NodeCli
 
+pytestmark = pytest.mark.slow
+
 TOOLS = ("systemctl", "loginctl", "useradd")
 CURRENT_USER = pwd.getpwuid(os.geteuid()).pw_name
 

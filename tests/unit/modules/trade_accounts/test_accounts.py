@@ -43,6 +43,8 @@ from tests.unit.modules.trade_accounts.trade_environment import export_accountin
 from tests.unit.sales.order_environment import CUSTOMER, FLOUR, INVOICE_SETTINGS, OrderEnvironment, create_environment
 from tests.unit.sales.payments.test_methods import add_method
 
+pytestmark = pytest.mark.slow
+
 DAY_MINUTES = 24 * 60
 
 

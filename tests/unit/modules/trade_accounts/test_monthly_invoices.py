@@ -25,6 +25,8 @@ from tests.unit.modules.trade_accounts.trade_environment import (
 from tests.unit.sales.invoices.en16931_rules import find_violations
 from tests.unit.sales.order_environment import OrderEnvironment
 
+pytestmark = pytest.mark.slow
+
 
 def start_next_month(env: OrderEnvironment) -> None:
     env.net.clock.tick(31 * 24 * 60)

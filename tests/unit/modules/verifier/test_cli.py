@@ -25,6 +25,8 @@ from tests.unit.protocol.offer_cases import OfferCase, offer_cases
 from tests.unit.protocol.orders.test_order_proof import make_accepted_order_messages, make_proof
 from tests.unit.web.harness import MemberNode, listing_record, running_node
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("anna", "bert", "carl")
 
 

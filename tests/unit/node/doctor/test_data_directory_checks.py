@@ -20,6 +20,8 @@ from tests.support.members import FakeClock, InMemoryCoop, make_environment, see
 from tests.support.rpc import rpc
 from tests.unit.inventory.test_image_store import make_image
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def data_dir(net: InMemoryCoop) -> DataDirectory:

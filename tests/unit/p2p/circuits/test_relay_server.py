@@ -41,6 +41,8 @@ from tests.support.network import (
     wait_until,
 )
 
+pytestmark = pytest.mark.slow
+
 WebSocket = aiohttp.ClientWebSocketResponse
 FULL_FRAME = bytes(65_535)
 DAY_MS = 24 * 3_600_000

@@ -30,6 +30,8 @@ from tests.support.network import (
     wait_until,
 )
 
+pytestmark = pytest.mark.slow
+
 REACHED, FAILED, DECLINED = DialBackOutcome.REACHED, DialBackOutcome.FAILED, DialBackOutcome.DECLINED
 
 

@@ -23,6 +23,8 @@ from coopnode.web.shutdown import ShutdownController
 from tests.support.network import LiveNode, run_cluster, wait_until
 from tests.unit.protocol.builders import MemoryCatalog, make_member
 
+pytestmark = pytest.mark.slow
+
 STREAM = StreamId(bytes(20), 0)
 
 

@@ -55,6 +55,8 @@ from tests.support.network import (
 from tests.support.rpc import rpc
 from tests.unit.protocol.builders import MemoryCatalog
 
+pytestmark = pytest.mark.slow
+
 T = TypeVar("T")
 RECORDS = 30_000
 

@@ -18,6 +18,8 @@ from coopnode.sales.shipping.schedules import DeliverySchedule
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import OrderEnvironment, create_environment
 
+pytestmark = pytest.mark.slow
+
 TUESDAY, FRIDAY, NEXT_TUESDAY = "2027-03-02", "2027-03-05", "2027-03-09"
 
 

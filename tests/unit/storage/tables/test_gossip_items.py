@@ -15,6 +15,8 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Database, Transaction, open_database
 from tests.support.members import HYPOTHESIS_SETTINGS
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 ME = b"m" * 20
 
 

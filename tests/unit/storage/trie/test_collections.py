@@ -21,6 +21,8 @@ from coopnode.storage.tables.catalogs import MAX_DELTA_BYTES, StreamState
 from coopnode.storage.trie.collections import CollectionChanges
 from tests.support.members import HYPOTHESIS_SETTINGS
 
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
 STREAM = StreamId(b"member of twenty bye", 0)
 Model = dict[bytes, bytes]
 Edits = Mapping[bytes, bytes | None]

@@ -29,6 +29,8 @@ from tests.unit.web.harness import (
 )
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 USER_AGENT = "Mozilla/5.0 (X11; Linux x86_64) Firefox/140.0"
 
 

@@ -20,6 +20,8 @@ from coopnode.web.rendering.panels import report_failure
 from tests.unit.web.admin.test_admin_pages import AdminSession, coop, member, node
 from tests.unit.web.harness import RunningNode
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["coop", "member", "node"]
 
 

@@ -11,6 +11,8 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.inputs import Input
 from coopnode.web.admin.forms import FormErrors, format_form, parse_form
 
+pytestmark = pytest.mark.slow
+
 
 class Sample(Struct):
     name: str

@@ -17,6 +17,8 @@ from tests.unit.integrations.test_webhooks import wait_for_attempts
 from tests.unit.web.admin.test_admin_pages import AdminSession, coop, member, node
 from tests.unit.web.harness import LocalCoop, RunningNode
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["coop", "inbox", "member", "node"]
 
 

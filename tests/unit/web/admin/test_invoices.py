@@ -24,6 +24,8 @@ from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 CUSTOMER: dict[str, Any] = {
     "name": "Clara <b>Muster</b>",
     "email": "clara@example.org",

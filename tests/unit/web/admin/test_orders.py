@@ -28,6 +28,8 @@ from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 ORDERS = "/admin/orders"
 
 

@@ -34,6 +34,8 @@ from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 Event = tuple[str, str, dict[str, Any]]
 """(member, action, fields)"""
 

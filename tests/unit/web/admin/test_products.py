@@ -20,6 +20,8 @@ from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import HttpResponse, LocalCoop, listing_record, running_node, stock_record
 from tests.unit.web.shop.test_catalog import HtmlPage, parse_page
 
+pytestmark = pytest.mark.slow
+
 LIST, EDITOR = "/admin/stock", "/admin/stock/product"
 
 

@@ -26,6 +26,8 @@ from tests.unit.web.admin.test_admin_pages import AdminSession, coop, member, no
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, wait_until
 from tests.unit.web.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["coop", "member", "node", "smtp"]
 PASSPHRASE = "seven sacks of rye"
 HOUR_MS = 3_600_000

@@ -16,6 +16,8 @@ from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 PACKAGE = Path(coopnode.__file__).parent
 PAGE_FILES = r"web/(admin|rendering|setup|shop)/|modules/.*/(admin|shop|account_pages|forms|panels)[/.]"
 NOT_CALLED_BY_PAGES = {

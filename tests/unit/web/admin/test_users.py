@@ -41,6 +41,8 @@ from tests.unit.web.admin.test_admin_pages import (
 from tests.unit.web.harness import HttpResponse, LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 PASSWORD, NEW_PASSWORD = "seven brown loaves", "nine purple kettles"
 IBAN = "DE89370400440532013000"
 MINUTE_MS, DAY_MS = 60_000, 86_400_000

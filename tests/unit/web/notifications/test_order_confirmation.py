@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.sales.guests.rpc_schemas import SetGuestLimits
 from coopnode.sales.legal.rpc_schemas import SetLegalText
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod, PaymentMethodSettings
@@ -11,6 +13,8 @@ from tests.unit.web.guest_browser import member_ids
 from tests.unit.web.harness import LocalCoop, RunningNode
 from tests.unit.web.shop.test_account import GIL, buy_flour, coop, shop
 from tests.unit.web.shop.test_orders import CORNER, MILL, seller_action
+
+pytestmark = pytest.mark.slow
 
 __all__ = ["coop", "shop"]
 

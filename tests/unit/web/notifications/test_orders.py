@@ -33,6 +33,8 @@ from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode, wait_until
 from tests.unit.web.notifications.test_scheduler import let_scheduler_run
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["inbox"]
 PASSWORD = "seven brown loaves"
 

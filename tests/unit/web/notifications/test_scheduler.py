@@ -22,6 +22,8 @@ from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notificatio
 from tests.unit.web.api.test_governance import MEMBER_NAMES, four_members, serve_member
 from tests.unit.web.harness import RunningNode, wait_until
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["MEMBER_NAMES", "four_members", "inbox"]
 HOUR_MINUTES = 60.0
 

@@ -21,6 +21,8 @@ from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 from tests.unit.web.shop.test_orders import run_retention
 
+pytestmark = pytest.mark.slow
+
 GIL, EVE = "gil@example.org", "eve@example.org"
 MINUTE_MS, DAY_MS = 60_000, 86_400_000
 ADDRESS = {

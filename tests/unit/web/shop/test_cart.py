@@ -22,6 +22,8 @@ from tests.unit.web.guest_browser import CUSTOMER, GuestBrowser, hidden_fields, 
 from tests.unit.web.harness import RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 MILL, HARDWARE, CORNER = "The Mill", "Bolts and More", "Corner Shop"
 
 

@@ -17,6 +17,8 @@ from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
 from tests.unit.web.api.test_governance import ALL_YES, MEMBER_NAMES, four_members, serve_member
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["four_members"]
 FEE = {"kind": "set_by_median", "name": "fee_bp"}
 

@@ -32,6 +32,8 @@ from tests.unit.web.guest_browser import GuestBrowser, hidden_fields, input_elem
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node, wait_until
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 MILL, HARDWARE, CORNER = "The Mill", "Bolts and More", "Corner Shop"
 DAY_MS = 86_400_000
 

@@ -22,6 +22,8 @@ from coopnode.storage import (
 from coopnode.storage.integrity import check_version
 from tests.support import postgres
 
+pytestmark = pytest.mark.slow
+
 try:
     from coopnode.modules.hub.postgres import connect, database
     from coopnode.modules.hub.postgres.connection import translate_postgres_error

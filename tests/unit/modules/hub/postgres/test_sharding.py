@@ -16,6 +16,8 @@ from coopnode.storage import Database, StorageError, Transaction
 from coopnode.storage.trie.chunk_cache import ChunkCache
 from tests.support import postgres
 
+pytestmark = pytest.mark.slow
+
 ANNA = StreamId(bytes(20), 0)
 SHARDED_TABLES = {"chunk_entries": "entries", "chunk_bodies": "body"}
 Records = dict[bytes, bytes]

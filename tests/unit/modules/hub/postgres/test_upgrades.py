@@ -21,6 +21,8 @@ from tests.support.backups import read_single_copy
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 from tests.unit.storage.test_versions import read_applied_migrations
 
+pytestmark = pytest.mark.slow
+
 try:
     from coopnode.modules.hub.postgres import database
 except (ImportError, StorageError):

@@ -16,6 +16,8 @@ from coopnode.storage.tables.catalogs import CatalogTable
 from coopnode.storage.trie.collections import CollectionChanges
 from tests.unit.web.harness import LocalCoop, listing_record, stock_record
 
+pytestmark = pytest.mark.slow
+
 
 def test_poller_reports_changes_since_last_poll(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)

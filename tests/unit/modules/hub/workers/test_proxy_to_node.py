@@ -15,6 +15,8 @@ from coopnode.modules.hub.workers.proxy_to_node import WORKER_VIA, NodeProxy
 from coopnode.web.middleware import responses
 from coopnode.web.middleware.reverse_proxy import filter_proxy_headers
 
+pytestmark = pytest.mark.slow
+
 
 def proxy_server(url: str) -> TestServer:
     """Return a server that forwards every request to *url*."""

@@ -15,6 +15,8 @@ from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, listing_record, running_node, stock_record, wait_until
 from tests.unit.web.shop.test_catalog import parse_page
 
+pytestmark = pytest.mark.slow
+
 GTIN = "4006381333931"
 
 

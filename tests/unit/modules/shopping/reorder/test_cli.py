@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.unit.cli.runner import NodeCli
+
+pytestmark = pytest.mark.slow
 
 GTIN = "4006381333931"
 

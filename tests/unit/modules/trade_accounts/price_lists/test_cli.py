@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.unit.cli.runner import NodeCli
+
+pytestmark = pytest.mark.slow
 
 
 def test_price_list_is_imported_edited_exported_and_removed(tmp_path: Path) -> None:
