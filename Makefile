@@ -23,7 +23,7 @@ PYTEST := $(BIN)/python -m pytest
 PARALLEL := --numprocesses=$(WORKERS) --dist=worksteal $(if $(CI),--durations=25)
 # A test that runs at low priority may get no CPU time for minutes.
 BATCH_TIMEOUT := --timeout=1500
-PROTOCOL_TESTS := tests/unit/protocol tests/conformance/vectors
+PROTOCOL_TESTS := tests/protocol tests/conformance/vectors
 
 .PHONY: help
 help: ## list the targets
@@ -92,7 +92,7 @@ test-batch: venv ## the slow tests that only compute
 .PHONY: test-stories
 test-stories: venv ## buy and sell on PostgreSQL and as a hosted member
 	$(PYTEST) $(PARALLEL) --postgresql tests/e2e/test_checkout.py tests/browser/test_company_story.py $(ARGS)
-	$(PYTEST) $(PARALLEL) --hosted tests/unit/web/admin/test_orders.py tests/unit/web/admin/test_invoices.py $(ARGS)
+	$(PYTEST) $(PARALLEL) --hosted tests/shop/orders/test_admin.py tests/shop/invoices/test_admin.py $(ARGS)
 
 .PHONY: test-wheel
 test-wheel: ## rehearse `make release` in build/wheel
@@ -138,11 +138,12 @@ test-long: venv ## large simulations and exhaustive variants of unit tests (a qu
 
 .PHONY: test-postgres
 test-postgres: venv ## the unit, end-to-end and browser tests on PostgreSQL (an hour and a half)
-	$(PYTEST) $(PARALLEL) --postgresql -m 'not long' tests/unit tests/e2e tests/browser $(ARGS)
+	$(PYTEST) $(PARALLEL) --postgresql -m 'not long' tests/node tests/shop tests/modules tests/e2e tests/browser $(ARGS)
 
 .PHONY: test-hosted
 test-hosted: venv ## the admin's tests as a hosted member (five minutes)
-	$(PYTEST) $(PARALLEL) --hosted -m 'not long' tests/unit/web/admin $(ARGS)
+	$(PYTEST) $(PARALLEL) --hosted -m 'not long' tests/shop/*/test_admin.py \
+		$(patsubst %,tests/shop/site/test_%.py,access_control admin_pages features forms page_states settings terminal_parity) $(ARGS)
 
 .PHONY: test-image
 test-image: venv ## build and smoke-test the container image (requires root, debootstrap and buildah)

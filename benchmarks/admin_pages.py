@@ -15,11 +15,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from benchmarks.results import BenchmarkResult
-from coopnode.core.context import NodeContext
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow, OrderTable
-from tests.unit.web.admin.test_admin_pages import log_in_admin
-from tests.unit.web.harness import LocalCoop, listing_record, running_node, stock_record
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
+from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.web_harness import LocalCoop, listing_record, running_node, stock_record
 
 TARGET_MS = 100
 REPEATS = 7

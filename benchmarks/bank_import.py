@@ -10,15 +10,15 @@ from pathlib import Path
 
 from benchmarks.results import BenchmarkResult
 from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name
-from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.bank.csv_reader import CsvLayout
 from coopnode.modules.bank.reader import read_statements
 from coopnode.modules.bank.rpc_schemas import ImportBankStatements, RecordBankTransactions
-from coopnode.node.registry import get_operation
-from coopnode.sales.payments.references import derive_payment_reference
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.runtime.registry import get_operation
+from coopnode.shop.payments.references import derive_payment_reference
 from tests.support import bank_files
+from tests.support.order_environment import SALT, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
-from tests.unit.sales.order_environment import SALT, OrderEnvironment, create_environment
 
 TARGET_S = 5.0
 

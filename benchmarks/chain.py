@@ -12,14 +12,14 @@ from typing import Any
 from benchmarks.chain_builder import DAY_MS, ChainBuilder, batched
 from benchmarks.microbenchmarks import measure_bare_signature_rate
 from benchmarks.results import BenchmarkResult
-from coopnode.core import local_coop_state as core_membership
+from coopnode.node.state import local_coop_state as core_membership
+from coopnode.node.storage import Transaction, open_database
 from coopnode.protocol.governance import blocks, statements
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.invitation import compute_nonce, sign_proof
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.limits import MAX_FOUNDERS
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.storage import Transaction, open_database
 
 DAYS_PER_YEAR = 365
 ADMISSIONS_PER_BLOCK = 12

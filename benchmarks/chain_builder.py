@@ -16,9 +16,9 @@ from msgspec import structs
 from benchmarks.coop_builder import create_data_dir
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
-from coopnode.core import local_coop_state
-from coopnode.core.context import NodeContext, open_context
-from coopnode.core.keystore import generate_keys
+from coopnode.node.state import local_coop_state
+from coopnode.node.state.context import NodeContext, open_context
+from coopnode.node.state.keystore import generate_keys
 from coopnode.protocol.governance import block_validation, blocks, statements
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.simplex import quorum_size

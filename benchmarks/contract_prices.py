@@ -18,22 +18,22 @@ from pathlib import Path
 
 from benchmarks.listing_generator import ListingGenerator
 from benchmarks.results import BenchmarkResult
-from coopnode.accounts.buyers import sign_in
-from coopnode.core.context import NodeContext
 from coopnode.modules.trade_accounts.price_lists import files, operations
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
-from coopnode.p2p.messaging import outbox
-from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging import outbox
+from coopnode.node.p2p.messaging.addresses_and_relays import build_messaging_fields
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.orders.price_lists import MAX_PRICE_LINES
-from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserTable
-from coopnode.web.rendering.templates import get_buyer_cookie_name
-from coopnode.web.shop.catalog import PRODUCTS_PER_PAGE
+from coopnode.shop.buyers import sign_in
+from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
+from coopnode.shop.products.pages.catalog import PRODUCTS_PER_PAGE
+from coopnode.shop.site.rendering import get_buyer_cookie_name
 from tests.support.companies import create_company
-from tests.unit.web.harness import LocalCoop, RunningNode, running_node, stock_record
+from tests.support.web_harness import LocalCoop, RunningNode, running_node, stock_record
 
 COMPANY_COUNT, QUERY_COUNT, ORDER_LINES, ORDER_COUNT = 1_000, 150, 500, 9
 MAX_SEARCH_RATIO, MAX_ORDER_MS = 1.3, 500

@@ -12,12 +12,12 @@ from pathlib import Path
 from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
-from coopnode.core import keystore
-from coopnode.core.charter_presets import CHARTER_PRESETS
-from coopnode.core.context import NodeContext, open_context
+from coopnode.node.state import keystore
+from coopnode.node.state.charter_presets import CHARTER_PRESETS
+from coopnode.node.state.context import NodeContext, open_context
+from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.governance import blocks
-from coopnode.storage import Transaction
 
 ENV = Environment()
 

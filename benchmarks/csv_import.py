@@ -27,9 +27,9 @@ from benchmarks.results import BenchmarkResult
 from benchmarks.worker import get_peak_memory_mb, serve_while, wait_until_indexed, wait_until_ranked
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
-from coopnode.core.context import open_context
-from coopnode.inventory.rpc_schemas import AddListing, ChangeStock, StockChange
-from coopnode.node.runtime import NodeRuntime
+from coopnode.node.inventory.rpc_schemas import AddListing, ChangeStock, StockChange
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.state.context import open_context
 
 SEED = 7
 _WORDS = ("oak", "ash", "steel", "brass", "rye", "wheat", "lamp", "bolt", "screw", "apple", "honey", "rope", "paint")

@@ -21,9 +21,9 @@ from statistics import fmean
 import tantivy
 
 from benchmarks.results import BenchmarkResult, format_table
-from coopnode.catalog.models import SearchQuery
-from coopnode.catalog.search.index import SearchIndex
-from coopnode.catalog.search.ranking_context import RankingContext
+from coopnode.node.catalog.models import SearchQuery
+from coopnode.node.catalog.search.index import SearchIndex
+from coopnode.node.catalog.search.ranking_context import RankingContext
 from coopnode.protocol.encoding import encode
 
 TOP_K = 10

@@ -32,11 +32,11 @@ from benchmarks.listing_generator import ListingGenerator
 from benchmarks.propagation import NodeProcess, quantile
 from benchmarks.query_mixes import build_query_mixes
 from benchmarks.results import BenchmarkResult
-from coopnode.catalog.models import SearchQuery, SearchSort
-from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
-from coopnode.catalog.search.engine import SCHEMA
 from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
+from coopnode.node.catalog.models import SearchQuery, SearchSort
+from coopnode.node.catalog.search.documents import CATEGORY_SEPARATOR
+from coopnode.node.catalog.search.engine import SCHEMA
 
 CHANGES = 40
 _BARE_SERVER_SCRIPT = """

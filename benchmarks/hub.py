@@ -15,12 +15,14 @@ from pathlib import Path
 from benchmarks.coop_builder import ENV, create_charter, create_data_dir
 from benchmarks.listing_generator import ListingGenerator
 from benchmarks.worker import get_peak_memory_mb, report_to_parent, serve_while, wait_until_indexed, wait_until_ranked
-from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext, open_context
-from coopnode.core.ingest.pipeline import get_head_slot
-from coopnode.node.runtime import NodeRuntime
+from coopnode.node.catalog.search.indexer import SearchIndexer
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext, open_context
+from coopnode.node.state.ingest.pipeline import get_head_slot
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.trie.collections import CollectionChanges
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import ZERO_HASH, StreamId, StreamVersion
@@ -28,8 +30,6 @@ from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STO
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.limits import MAX_FOUNDERS, STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.storage import Transaction
-from coopnode.storage.trie.collections import CollectionChanges
 
 SEED = 5
 

@@ -14,13 +14,13 @@ from typing import Any
 
 from benchmarks.coop_builder import ENV
 from benchmarks.worker import get_peak_memory_mb, report_to_parent, serve_while
-from coopnode.catalog.search.index import SearchIndex
 from coopnode.common.data_dir import DataDirectory
-from coopnode.core.context import open_context
-from coopnode.node.runtime import NodeRuntime
+from coopnode.node.catalog.search.index import SearchIndex
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.state.context import open_context
+from coopnode.node.storage.post_commit import PostCommit
+from coopnode.node.storage.tables.catalogs import CatalogTable, StreamState
 from coopnode.protocol.catalog import head
-from coopnode.storage.post_commit import PostCommit
-from coopnode.storage.tables.catalogs import CatalogTable, StreamState
 
 Observation = tuple[str, int, float]
 """(member ID, revision, timestamp)."""

@@ -12,7 +12,7 @@ from importlib import import_module
 from benchmarks.results import BenchmarkResult
 from coopnode.common.garbage_collector import reduce_collections
 from coopnode.protocol.orders.totals import TaxCategory
-from coopnode.sales.invoices import files, models
+from coopnode.shop.invoices import files, models
 
 TARGET_S = 0.5
 
@@ -21,7 +21,7 @@ def benchmark_invoices(repeats: int = 9) -> Iterator[BenchmarkResult]:
     """Measure the processor time for the first PDF of a process, which loads library and fonts, and for later ones."""
     # As in a node, which has its own modules loaded, but not the PDF library.
     reduce_collections()
-    import_module("coopnode.sales.invoices.layout")
+    import_module("coopnode.shop.invoices.layout")
     for name, line_count, count in (("first", 10, 1), ("later", 10, repeats), ("later", 100, repeats)):
         invoice, times_s = _build_invoice(line_count), []
         for _ in range(count):

@@ -31,18 +31,18 @@ from benchmarks.propagation import quantile
 from benchmarks.query_mixes import build_query_mixes
 from benchmarks.results import BenchmarkResult
 from benchmarks.worker import get_peak_memory_mb, report_to_parent, serve_while, wait_until_indexed, wait_until_ranked
-from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext, open_context
-from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.node.runtime import NodeRuntime
+from coopnode.node.catalog.search.indexer import SearchIndexer
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext, open_context
+from coopnode.node.storage import Transaction, open_database
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
 from coopnode.protocol.encoding import unpack
 from coopnode.protocol.limits import MAX_FOUNDERS
-from coopnode.storage import Transaction, open_database
 from tests.support.metrics import parse_unlabeled_metrics
 from tests.support.postgres import PostgresServer
 

@@ -25,9 +25,9 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.matching import open_shop
-from coopnode.catalog.search.tokenizer import fold_text
 from coopnode.modules.shopping.match_models import LineMatch
 from coopnode.modules.shopping.parser.parse import parse_line
+from coopnode.node.catalog.search.tokenizer import fold_text
 
 CATALOG_LANGUAGES = {
     "rewe": "de",

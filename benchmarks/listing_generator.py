@@ -9,7 +9,7 @@ import random
 from collections.abc import Iterator
 from itertools import accumulate, cycle
 
-from coopnode.catalog.categories.tree import get_default_tree
+from coopnode.node.catalog.categories.tree import get_default_tree
 from coopnode.protocol.catalog import records
 
 VOCABULARY_SIZE = 6_000

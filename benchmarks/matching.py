@@ -15,13 +15,13 @@ from typing import Any
 from benchmarks.datasets.products import load_products
 from benchmarks.datasets.queries import RELEVANT, load_queries
 from benchmarks.results import BenchmarkResult
-from coopnode.catalog.models import SearchQuery
 from coopnode.modules.shopping import recipe_lines
 from coopnode.modules.shopping.match_scoring import MatchScore
 from coopnode.modules.shopping.matching import MAX_PRODUCTS
 from coopnode.modules.shopping.parser.models import ShoppingListLine
-from tests.unit.modules.shopping.builders import PRICED, ShoppingScenario, open_scenario
-from tests.unit.web.harness import LocalCoop, listing_record
+from coopnode.node.catalog.models import SearchQuery
+from tests.modules.shopping.builders import PRICED, ShoppingScenario, open_scenario
+from tests.support.web_harness import LocalCoop, listing_record
 
 UNAVAILABLE_PRODUCTS = (
     *("passport photo", "printer toner", "concrete mixer", "guitar strings", "hdmi cable", "usb stick", "sim card"),

@@ -16,14 +16,14 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from benchmarks.listing_generator import ListingGenerator
 from benchmarks.results import BenchmarkResult
-from coopnode.catalog.search.index import SearchIndex
+from coopnode.node.catalog.search.index import SearchIndex
+from coopnode.node.storage import Database, Transaction, open_database
+from coopnode.node.storage.tables.catalogs import StreamState
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import proof, records, trie
 from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.crypto import identity, keys, signing
-from coopnode.storage import Database, Transaction, open_database
-from coopnode.storage.tables.catalogs import StreamState
 
 SEED = bytes(range(32))
 COOP_ID = hashlib.sha256(b"benchmark").digest()

@@ -22,7 +22,7 @@ from benchmarks.propagation import NodeProcess, quantile
 from benchmarks.results import BenchmarkResult
 from coopnode.common.config import update_setting
 from coopnode.common.data_dir import DataDirectory, read_runtime_info
-from coopnode.node.backups.service import INTERVAL_S
+from coopnode.node.runtime.backups.service import INTERVAL_S
 
 ORDERS, SEQUENTIAL_ORDERS, MESSAGES = 2_000, 200, 10_000
 CONCURRENCY = 16

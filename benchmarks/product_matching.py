@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.datasets.product_pairs import JudgedPair
-from coopnode.catalog import product_matching
+from coopnode.node.catalog import product_matching
 
 DATASETS = ("Textual/Abt-Buy", "Structured/Amazon-Google", "Structured/Walmart-Amazon")
 MIN_MERGE_PRECISION = 0.98

@@ -6,8 +6,8 @@ import random
 from collections.abc import Sequence
 
 from benchmarks.listing_generator import ListingGenerator
-from coopnode.catalog.categories.classifier import classify_category
-from coopnode.catalog.models import SearchLocation, SearchQuery, SearchSort
+from coopnode.node.catalog.categories.classifier import classify_category
+from coopnode.node.catalog.models import SearchLocation, SearchQuery, SearchSort
 
 MEMBERS = 200
 QUERY_COUNT = 100

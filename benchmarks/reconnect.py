@@ -21,20 +21,20 @@ from msgspec.structs import replace
 from benchmarks.coop_builder import ENV, create_charter, create_data_dir, find_free_ports
 from benchmarks.results import BenchmarkResult
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
-from coopnode.core import keystore
-from coopnode.core.context import open_context
-from coopnode.core.ingest.pipeline import get_head_slot
-from coopnode.core.local_coop_state import membership_from_genesis
-from coopnode.node.runtime import NodeRuntime
-from coopnode.p2p.connection import PeerConnection, ResponseT
+from coopnode.node.p2p.connection import PeerConnection, ResponseT
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.app import create_runner
+from coopnode.node.state import keystore
+from coopnode.node.state.context import open_context
+from coopnode.node.state.ingest.pipeline import get_head_slot
+from coopnode.node.state.local_coop_state import membership_from_genesis
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import head, trie
 from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.governance.blocks import CoopGenesis
 from coopnode.protocol.p2p import messages
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.storage import Transaction
-from coopnode.web.app import create_runner
 
 CHANGES = 100
 TIMEOUT_S = 60.0

@@ -19,7 +19,7 @@ from benchmarks.datasets.product_pairs import load_pairs
 from benchmarks.datasets.products import JudgedProduct, load_products
 from benchmarks.datasets.queries import ACCEPTABLE, RELEVANT, JudgedQuery, load_queries
 from benchmarks.results import BenchmarkResult
-from coopnode.catalog.search.index import SearchIndex
+from coopnode.node.catalog.search.index import SearchIndex
 from coopnode.protocol.encoding import encode
 
 TOP_K = 10

@@ -17,8 +17,8 @@ from pathlib import Path
 from benchmarks.listing_generator import ListingGenerator
 from benchmarks.results import BenchmarkResult
 from coopnode.protocol.catalog import records
-from coopnode.web.shop.catalog import PRODUCTS_PER_PAGE
-from tests.unit.web.harness import LocalCoop, Record, running_node, stock_record
+from coopnode.shop.products.pages.catalog import PRODUCTS_PER_PAGE
+from tests.support.web_harness import LocalCoop, Record, running_node, stock_record
 
 TARGET_MS = 2
 TARGET_MCP_RATIO = 1.3

@@ -27,7 +27,7 @@ from benchmarks.hub import serve, store_catalog
 from benchmarks.propagation import quantile
 from benchmarks.results import BenchmarkResult
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
-from coopnode.core.context import NodeContext, open_context
+from coopnode.node.state.context import NodeContext, open_context
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, POLICY, PROFILE, PROFILE_KEY, STOCK
 

@@ -14,12 +14,12 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.chain_builder import ChainBuilder, OfflineNode, batched
+from coopnode.node.storage.post_commit import PostCommit
 from coopnode.protocol.governance import ballot_timeliness, statements
 from coopnode.protocol.governance.blocks import parse_block
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.statements import ACCEPT, BALLOT, BALLOT_LIST, BLOCK, FINAL, SignedStatement
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.storage.post_commit import PostCommit
 
 BATCH_SIZE = 100
 """Number of ballots that arrive together and are stored in one transaction."""

@@ -21,10 +21,15 @@ from benchmarks.listing_generator import ListingGenerator
 from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext, open_context
-from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
-from coopnode.inventory.importers.rpc_schemas import (
+from coopnode.node.governance.members.rpc_schemas import CreateCoop, CreateInvitation
+from coopnode.node.p2p.join import join_coop
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.app import serve
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext, open_context
+from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.records import LISTING
+from coopnode.shop.imports.rpc_schemas import (
     AddImportRows,
     BeginImport,
     CommitImport,
@@ -32,11 +37,6 @@ from coopnode.inventory.importers.rpc_schemas import (
     ImportReport,
     PreviewImport,
 )
-from coopnode.node.runtime import NodeRuntime
-from coopnode.p2p.join import join_coop
-from coopnode.protocol.catalog.records import LISTING
-from coopnode.storage import Transaction
-from coopnode.web.app import serve
 
 BATCH_SIZE = 2_000
 ENV = Environment()

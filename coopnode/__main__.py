@@ -1,5 +1,5 @@
 """Entry point for `python -m coopnode`."""
 
-from coopnode.cli import main
+from coopnode.node.cli import main
 
 main(prog_name="coopnode")

@@ -59,7 +59,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.fixture(scope="session", autouse=True)
 def hosted(request: pytest.FixtureRequest) -> Iterator[None]:
-    """With --hosted, make the nodes of `tests.unit.web.harness` hosted ones."""
+    """With --hosted, make the nodes of `tests.support.web_harness` hosted ones."""
     with pytest.MonkeyPatch.context() as patch:
         if request.config.getoption("--hosted"):
             from tests.support import hosted_mode
@@ -75,7 +75,7 @@ def postgresql(request: pytest.FixtureRequest) -> Iterator[None]:
 
     with pytest.MonkeyPatch.context() as patch:
         if request.config.getoption("--postgresql"):
-            from coopnode.storage import database
+            from coopnode.node.storage import database
             from tests.e2e.shop_process import ShopProcess
             from tests.support.postgres_backend import RedirectedDatabase
 
@@ -102,7 +102,7 @@ def copy_schema() -> Iterator[None]:
     from tests.support.schema_template import SchemaTemplate
 
     with closing(SchemaTemplate()) as template, pytest.MonkeyPatch.context() as patch:
-        patch.setattr("coopnode.storage.versions.upgrade_schema", template.upgrade_schema)
+        patch.setattr("coopnode.node.storage.versions.upgrade_schema", template.upgrade_schema)
         yield
 
 
@@ -148,7 +148,7 @@ def raise_panel_errors() -> Iterator[None]:
         raise
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("coopnode.web.rendering.panels.report_failure", raise_again)
+        patch.setattr("coopnode.shop.site.panels.report_failure", raise_again)
         yield
 
 

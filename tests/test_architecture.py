@@ -199,7 +199,7 @@ def test_modules_use_the_same_file_names() -> None:
             (module.jobs, {"jobs", "service"}),
         ):
             assert {file.rpartition(".")[2] for file in files} <= allowed, name
-        assert (ROOT / "tests/unit/modules" / name).is_dir()
+        assert (ROOT / "tests/modules" / name).is_dir()
 
 
 def test_modules_without_a_switch_never_need_to_be_active() -> None:

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import click
 
-from coopnode.cli import main
 from coopnode.common.config import NodeConfig
+from coopnode.node.cli import main
 from tests.tools.reference_pages import render_settings
 
 ROOT = Path(__file__).resolve().parents[1]

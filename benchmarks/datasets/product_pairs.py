@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from coopnode.catalog.product_matching import build_profile, match_products
+from coopnode.node.catalog.product_matching import build_profile, match_products
 from coopnode.protocol.catalog.listings import ListingRecord
 
 _PATH = Path(__file__).with_name("pairs.txt")

@@ -11,22 +11,7 @@ Needs no API key and no extra dependencies.
 Sellers manage their own products and orders with `coopnode.client.admin.AdminClient` and a token.
 """
 
-from coopnode.catalog.product_api_schemas import (
-    OfferFilterRequest,
-    OfferSchema,
-    ProductOffersResponse,
-    ProductSchema,
-    ProductSearchRequest,
-)
-from coopnode.catalog.schemas import (
-    ChangeEventSchema,
-    ListingSchema,
-    ListingSearchRequest,
-    MemberSchema,
-    NodeStatusResponse,
-)
 from coopnode.client.client import ApiClient
-from coopnode.governance.schemas import ProposalDetailResponse, ProposalSchema
 from coopnode.modules.goal_rooms.schemas import (
     OpenRoomRequest,
     OpenRoomResponse,
@@ -36,7 +21,22 @@ from coopnode.modules.goal_rooms.schemas import (
 )
 from coopnode.modules.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
 from coopnode.modules.storefronts.schemas import StorefrontDetailResponse, StorefrontSchema
-from coopnode.sales.schemas import (
+from coopnode.node.catalog.product_api_schemas import (
+    OfferFilterRequest,
+    OfferSchema,
+    ProductOffersResponse,
+    ProductSchema,
+    ProductSearchRequest,
+)
+from coopnode.node.catalog.schemas import (
+    ChangeEventSchema,
+    ListingSchema,
+    ListingSearchRequest,
+    MemberSchema,
+    NodeStatusResponse,
+)
+from coopnode.node.governance.schemas import ProposalDetailResponse, ProposalSchema
+from coopnode.shop.schemas import (
     CartEstimateRequest,
     CartEstimateResponse,
     CartItemInput,

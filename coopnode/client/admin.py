@@ -16,12 +16,12 @@ import msgspec
 from coopnode.client.transport import HttpTransport
 from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.common.schemas import ApiRequest
-from coopnode.integrations.schemas import AdminOrder
 from coopnode.modules.admin_api import endpoints, schemas
 from coopnode.modules.admin_api.endpoints import AdminEndpoint
 from coopnode.modules.admin_api.schemas import AdminProduct, StockLevel
+from coopnode.node.server.api.endpoints import ResponseT
 from coopnode.protocol.decimals import Quantity
-from coopnode.web.api.endpoints import ResponseT
+from coopnode.shop.webhooks.schemas import AdminOrder
 
 PageT = TypeVar("PageT", bound=schemas.CursorPage)
 

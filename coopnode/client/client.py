@@ -11,16 +11,8 @@ from collections.abc import Iterator
 
 import msgspec
 
-from coopnode.catalog import schemas
-from coopnode.catalog.product_api_schemas import (
-    OfferFilterRequest,
-    ProductOffersResponse,
-    ProductSchema,
-    ProductSearchRequest,
-)
 from coopnode.client.transport import CONNECTION_ERRORS, HttpTransport
 from coopnode.common.errors import NodeError
-from coopnode.governance.schemas import ProposalDetailResponse, ProposalSchema
 from coopnode.modules.goal_rooms.endpoints import ROOM, ROOM_ACTION, ROOM_OPEN
 from coopnode.modules.goal_rooms.schemas import (
     OpenRoomRequest,
@@ -35,16 +27,24 @@ from coopnode.modules.shopping.endpoints import SHOPPING_LIST_MATCH, SHOPPING_LI
 from coopnode.modules.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
 from coopnode.modules.storefronts.endpoints import STOREFRONT, STOREFRONTS
 from coopnode.modules.storefronts.schemas import StorefrontDetailResponse, StorefrontListResponse
-from coopnode.sales.legal.schemas import LegalTextsResponse
-from coopnode.sales.schemas import (
+from coopnode.node.catalog import schemas
+from coopnode.node.catalog.product_api_schemas import (
+    OfferFilterRequest,
+    ProductOffersResponse,
+    ProductSchema,
+    ProductSearchRequest,
+)
+from coopnode.node.governance.schemas import ProposalDetailResponse, ProposalSchema
+from coopnode.node.server.api import endpoints
+from coopnode.shop.cart.endpoints import CART_ESTIMATE, CHECKOUT, CHECKOUT_ORDERS, LEGAL_TEXTS, ORDER_EVENT
+from coopnode.shop.legal.schemas import LegalTextsResponse
+from coopnode.shop.schemas import (
     CartEstimateRequest,
     CartEstimateResponse,
     CheckoutRequest,
     CheckoutResponse,
     OrderEventRequest,
 )
-from coopnode.web.api import endpoints
-from coopnode.web.api.cart_endpoints import CART_ESTIMATE, CHECKOUT, CHECKOUT_ORDERS, LEGAL_TEXTS, ORDER_EVENT
 
 RETRY_DELAY_S = 5.0
 _MAX_RETRIES = 5

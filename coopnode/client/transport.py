@@ -20,7 +20,7 @@ import msgspec
 from coopnode.common.errors import NodeError
 from coopnode.common.schemas import ApiRequest
 from coopnode.modules.api_docs.openapi import ProblemDetails
-from coopnode.web.api.endpoints import ApiEndpoint, ResponseT
+from coopnode.node.server.api.endpoints import ApiEndpoint, ResponseT
 
 MAX_CACHED_RESPONSES = 100
 _NEXT_LINK = re.compile(r'<([^>]*)>; rel="next"')

@@ -1,7 +1,7 @@
 """Manifests: what each feature offers, known without importing its code.
 
-A module (an optional feature) has its manifest in `coopnode/modules/<name>/__init__.py`, and a package of the base in
-`coopnode/<package>/manifest.py`. See docs/development/modules.md.
+A shop feature or a module (an optional feature) has its manifest in its `__init__.py`, and a package of the node in
+`manifest.py`. See docs/development/modules.md.
 """
 
 from __future__ import annotations
@@ -78,9 +78,9 @@ class Manifest:
     tasks: Mapping[str, str] = field(default_factory=dict)
     """`file:attribute` of background loops by name. Each takes the `NodeRuntime`, and restarts if a setting changes."""
     hooks: NamesByFile = field(default_factory=dict)
-    """Names of `storage.hooks.Hook`s. The file has a function of each name."""
+    """Names of `node.storage.hooks.Hook`s. The file has a function of each name."""
     priority: int = 0
-    """Hooks and panels run by ascending priority, then by package name."""
+    """Among shop features, and among modules, hooks and panels run by ascending priority, then by name."""
     providers: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """`file:attribute` by kind of `Providers` and name."""
 
@@ -106,7 +106,7 @@ class Manifest:
 
 @dataclass(frozen=True, eq=False, repr=False, kw_only=True)
 class Module(Manifest):
-    """The manifest of an optional feature. `storage.module_states` says when it is enabled and active."""
+    """The manifest of an optional feature. `node.storage.module_states` says when it is enabled and active."""
 
     title: Message = _UNTITLED
     description: Message = _UNTITLED
@@ -134,7 +134,7 @@ class Module(Manifest):
     """Whether settings or files outside the database call for it, which enables it when the node starts."""
     menu: Sequence[MenuEntry] = ()
     panels: Sequence[str] = ()
-    """The slots of other pages that it fills while it is active; see `web.rendering.panels`."""
+    """The slots of other pages that it fills while it is active; see `shop.site.panels`."""
     entry_panels: Sequence[str] = ()
     """The slots that it always fills, with the links and fields through which it is first used."""
 
@@ -180,13 +180,23 @@ def get_modules() -> Mapping[str, Module]:
 
 
 def iter_manifests(containing: str = "") -> Iterator[Manifest]:
-    """Yield the manifests of the base, then those of the modules, importing each only when it is reached.
+    """Yield the manifests of the node, the shop, the modules and the demo, importing each only when it is reached.
 
     Skips those whose source lacks the text *containing*. Searching a file is several times faster than importing it.
     """
-    for name in _find_packages(_ROOT, "manifest.py", containing):
-        yield import_module(f"coopnode.{name}.manifest").MANIFEST
+    for name in _find_packages(_ROOT / "node", "manifest.py", containing):
+        yield import_module(f"coopnode.node.{name}.manifest").MANIFEST
+    yield from _load_shop_features(containing)
     yield from _load_modules(containing) if containing else get_modules().values()
+    if (_ROOT / "shop").exists():  # which the demo needs
+        for name in _find_packages(_ROOT, "manifest.py", containing):
+            yield import_module(f"coopnode.{name}.manifest").MANIFEST
+
+
+def _load_shop_features(containing: str) -> list[Manifest]:
+    names = _find_packages(_ROOT / "shop", "__init__.py", containing)
+    manifests: list[Manifest] = [import_module(f"coopnode.shop.{name}").MANIFEST for name in names]
+    return sorted(manifests, key=lambda manifest: (manifest.priority, manifest.name))
 
 
 def _load_modules(containing: str = "") -> list[Module]:

@@ -45,7 +45,7 @@ class SettingEditor(Enum):
 
 
 class AfterRecovery(Enum):
-    """What a recovery does to a setting whose value may be a thief's; see `core.destinations`."""
+    """What a recovery does to a setting whose value may be a thief's; see `node.state.destinations`."""
 
     TRUST = "trust"
     """Nothing, because it sends nothing anywhere, lets nobody in, and neither stops the shop nor deletes its data."""

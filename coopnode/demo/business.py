@@ -9,11 +9,11 @@ from coopnode.demo.images import store_illustration
 from coopnode.demo.processes import DemoNode
 from coopnode.demo.shops import POSTAL_AREAS
 from coopnode.modules.places.rpc_schemas import ImportPlaces
-from coopnode.node.rpc_schemas import SetProfile
+from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.protocol.catalog.legal_texts import LegalTextKind
-from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
-from coopnode.sales.legal.rpc_schemas import GetLegalTemplate, SetLegalText
-from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
+from coopnode.shop.legal.rpc_schemas import GetLegalTemplate, SetLegalText
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 
 
 def set_up_business(node: DemoNode) -> None:

@@ -10,9 +10,9 @@ from types import FrameType
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import with_examples
 from coopnode.common.safe_text import sanitize_text
+from coopnode.node.cli import output
+from coopnode.node.cli.context import with_examples
 
 
 @click.command()

@@ -13,8 +13,8 @@ from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.errors import NodeError
 from coopnode.demo.processes import DemoFailedError
 from coopnode.demo.shops import SHOPS
-from coopnode.node.control_client import SocketRpcClient
-from coopnode.node.rpc_schemas import StopNode
+from coopnode.node.runtime.control_client import SocketRpcClient
+from coopnode.node.runtime.rpc_schemas import StopNode
 
 MARKER_NAME = "coopnode-demo"
 TAKEOVER_TIMEOUT_S = 30.0

@@ -6,8 +6,8 @@ from functools import cache
 
 from coopnode.demo.illustrations import Illustration, choose_illustration, render_illustration
 from coopnode.demo.processes import DemoNode
-from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory, SaveProduct, VariantInput
-from coopnode.storage.image_store import ImageStore
+from coopnode.node.inventory.rpc_schemas import GetInventoryItem, ListInventory, SaveProduct, VariantInput
+from coopnode.node.storage.image_store import ImageStore
 
 
 @cache

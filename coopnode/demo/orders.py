@@ -13,11 +13,11 @@ from coopnode.client import (
     SellerOrderInput,
 )
 from coopnode.demo.processes import DemoNode
-from coopnode.inventory.rpc_schemas import ListInventory
+from coopnode.node.inventory.rpc_schemas import ListInventory
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
-from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
-from coopnode.sales.schemas import MoneyInput, OrderItemInput, SellerCartSchema
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
+from coopnode.shop.schemas import MoneyInput, OrderItemInput, SellerCartSchema
 
 _READY = (OrderEventKind.SHIPMENT, {"status": "ready"})
 PAST_ORDERS: dict[str, Sequence[tuple[OrderEventKind, dict[str, str]]]] = {

@@ -14,12 +14,12 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from coopnode.cli.rpc_client import RpcClient
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
 from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.demo.shops import DemoShop
-from coopnode.node.control_client import SocketRpcClient
+from coopnode.node.cli.rpc_client import RpcClient
+from coopnode.node.runtime.control_client import SocketRpcClient
 
 STOP_TIMEOUT_S = 10
 _RESPONSE_TIMEOUT_S = 10

@@ -7,15 +7,15 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.common.errors import NodeError
 from coopnode.demo.illustrations import Illustration
 from coopnode.demo.mail_server import SHOP_DOMAIN
 from coopnode.modules.pickup_routes.rpc_schemas import SetPickupRoute
 from coopnode.modules.places.rpc_schemas import PostalArea
-from coopnode.node.rpc_schemas import ProfileInput
-from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
-from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from coopnode.node.catalog.schemas import CoordinatesSchema
+from coopnode.node.runtime.rpc_schemas import ProfileInput
+from coopnode.shop.payments.rpc_schemas import PaymentMethodSettings
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 
 REPO_ROOT = Path(__file__).resolve().parents[2]
 

@@ -14,9 +14,6 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from coopnode.catalog.rpc_schemas import SearchListings
-from coopnode.cli import output
-from coopnode.cli.commands.search import print_listings
 from coopnode.client import (
     ApiClient,
     CartEstimateRequest,
@@ -35,24 +32,27 @@ from coopnode.demo.mail_server import DemoMailServer
 from coopnode.demo.orders import PAST_ORDERS, build_order, fulfill_past_orders, has_accepted_all, place_past_orders
 from coopnode.demo.processes import DemoFailedError, DemoNode
 from coopnode.demo.shops import SHOPS, get_stock_files
-from coopnode.governance.labels import format_percent
-from coopnode.governance.members.rpc_schemas import AttestMember, CreateCoop, CreateInvitation, JoinCoop
-from coopnode.governance.rpc_schemas import (
+from coopnode.modules.shopping.cli import print_plan
+from coopnode.modules.shopping.rpc_schemas import PlanShoppingTrip
+from coopnode.modules.shopping.schemas import ListOfferSchema
+from coopnode.modules.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront
+from coopnode.modules.trade_accounts.rpc_schemas import ListCustomers
+from coopnode.node.catalog.rpc_schemas import SearchListings
+from coopnode.node.cli import output
+from coopnode.node.cli.commands.search import print_listings
+from coopnode.node.governance.labels import format_percent
+from coopnode.node.governance.members.rpc_schemas import AttestMember, CreateCoop, CreateInvitation, JoinCoop
+from coopnode.node.governance.rpc_schemas import (
     CastBallot,
     CreateProposal,
     GetPolicyParameter,
     MedianEffect,
     SetPolicyEffect,
 )
-from coopnode.inventory.importers.runner import ImportOptions, run_import
-from coopnode.modules.shopping.cli import print_plan
-from coopnode.modules.shopping.rpc_schemas import PlanShoppingTrip
-from coopnode.modules.shopping.schemas import ListOfferSchema
-from coopnode.modules.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront
-from coopnode.modules.trade_accounts.rpc_schemas import ListCustomers
-from coopnode.node.rpc_schemas import GetStatus
-from coopnode.node.setup.new_node import create_node
+from coopnode.node.runtime.rpc_schemas import GetStatus
+from coopnode.node.runtime.setup.new_node import create_node
 from coopnode.protocol.durations import DAY_MS
+from coopnode.shop.imports.runner import ImportOptions, run_import
 
 COOP_NAME = "Valley Traders"
 STEP_TIMEOUT_S = 60.0

@@ -1,1 +1,1 @@
-"""The running process: runtime, feature registry, backups, upgrades, diagnostics and hosting."""
+"""A member's node: it publishes stock, gossips, answers searches and votes. It runs without the shop."""

@@ -8,13 +8,13 @@ import aiohttp
 import pytest
 from playwright.async_api import Page, expect
 
-from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.modules.hub.workers.service import WorkerPool
+from coopnode.node.governance.rpc_schemas import CreateProposal
 from tests.browser.page_checks import check_page
 from tests.browser.test_pages import log_in
+from tests.node.runtime.test_liveness import create_settled_coop, wait_for_connections
 from tests.support.network import run_cluster
-from tests.unit.node.test_liveness import create_settled_coop, wait_for_connections
-from tests.unit.web.harness import RunningNode
+from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow
 

@@ -10,13 +10,13 @@ from urllib.parse import parse_qsl
 import pytest
 from playwright.async_api import Page, expect
 
-from coopnode.core import destinations
-from coopnode.integrations.rpc_schemas import AddWebhook
-from coopnode.storage.tables.users import UserTable
+from coopnode.node.state import destinations
+from coopnode.shop.users.tables.users import UserTable
+from coopnode.shop.webhooks.rpc_schemas import AddWebhook
 from tests.browser.conftest import INSECURE_HOST
 from tests.browser.page_checks import check_page
-from tests.unit.web.admin.test_admin_pages import new_login_token
-from tests.unit.web.harness import LocalCoop, RunningNode, running_node
+from tests.shop.site.test_admin_pages import new_login_token
+from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
 pytestmark = pytest.mark.slow
 

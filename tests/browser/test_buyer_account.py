@@ -9,10 +9,10 @@ from playwright.async_api import Page, expect
 
 from tests.browser.page_checks import check_page
 from tests.browser.test_accounts import AUTHENTICATOR
-from tests.unit.web.buyer_browser import BuyerBrowser, find_path, take_emails
-from tests.unit.web.harness import RunningNode
-from tests.unit.web.notifications.test_order_confirmation import order_by_parcel, set_up_seller
-from tests.unit.web.shop.test_account import GIL, coop, shop
+from tests.shop.buyers.test_account import GIL, coop, shop
+from tests.shop.notifications.test_order_confirmation import order_by_parcel, set_up_seller
+from tests.support.buyer_browser import BuyerBrowser, find_path, take_emails
+from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow
 

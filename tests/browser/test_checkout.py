@@ -12,23 +12,23 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, Page, expect
 
-from coopnode.core.context import open_context
 from coopnode.modules.pickup_routes.rpc_schemas import SetPickupRoute
-from coopnode.p2p.messaging.addresses_and_relays import get_contact
-from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales.cart.pricing_inputs import SellerTerms as PriceList
-from coopnode.sales.discounts.rpc_schemas import SetDiscount
-from coopnode.sales.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
-from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
-from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
-from coopnode.storage import Transaction
-from coopnode.web.middleware import admin_sessions
+from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import open_context
+from coopnode.node.storage import Transaction
+from coopnode.shop.cart.pricing_inputs import SellerTerms as PriceList
+from coopnode.shop.discounts.rpc_schemas import SetDiscount
+from coopnode.shop.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
+from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from coopnode.shop.users import admin_sessions
 from tests.browser.page_checks import PHONE, check_page, expand_details
+from tests.modules.shopping.builders import create_default_coop
+from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
-from tests.unit.modules.shopping.builders import create_default_coop
-from tests.unit.sales.order_environment import INVOICE_SETTINGS
-from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode, running_node, wait_until
+from tests.support.web_harness import LocalCoop, MemberNode, RunningNode, running_node, wait_until
 
 pytestmark = pytest.mark.slow
 

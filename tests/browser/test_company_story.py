@@ -17,22 +17,22 @@ from lxml import etree
 from playwright.async_api import Browser, Page, expect
 
 from coopnode.common.data_dir import DataDirectory
-from coopnode.core.context import open_context
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList
+from coopnode.node.state.context import open_context
 from coopnode.protocol.orders.price_lines import PriceLine
-from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
-from coopnode.sales.orders.rpc_schemas import ExportOrders, ListOrders
-from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
+from coopnode.shop.orders.rpc_schemas import ExportOrders, ListOrders
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.page_checks import DESKTOP, check_page
 from tests.browser.test_checkout import ShopNetwork
 from tests.browser.test_pages import log_in
 from tests.conformance.einvoices import schematron
+from tests.modules.shopping.builders import product_records, profile_record
 from tests.support.backups import restore_file, write_file
+from tests.support.buyer_browser import enable_email, find_path, get_text, take_emails
+from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
-from tests.unit.modules.shopping.builders import product_records, profile_record
-from tests.unit.sales.order_environment import INVOICE_SETTINGS
-from tests.unit.web.buyer_browser import enable_email, find_path, get_text, take_emails
-from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode
+from tests.support.web_harness import LocalCoop, MemberNode, RunningNode
 
 pytestmark = pytest.mark.slow
 

@@ -9,9 +9,9 @@ from playwright.async_api import Page, expect
 
 from tests.browser.page_checks import check_page, expand_details
 from tests.browser.test_pages import log_in
+from tests.shop.cart.test_quick_order import GTIN, shop, sign_in_company
 from tests.support.spreadsheets import write_ods
-from tests.unit.web.harness import RunningNode
-from tests.unit.web.shop.test_quick_order import GTIN, shop, sign_in_company
+from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow
 

@@ -12,9 +12,9 @@ from playwright.async_api import Browser, Page, expect
 from coopnode.common.permissions import Role
 from tests.browser.page_checks import PHONE, check_page, expand_details
 from tests.e2e.shop_process import ShopProcess, start_all
-from tests.unit.modules.goal_rooms.room_environment import RoomEnvironment, create_environment
-from tests.unit.web.admin.test_page_states import log_in_as
-from tests.unit.web.api.test_governance import serve_member
+from tests.modules.goal_rooms.room_environment import RoomEnvironment, create_environment
+from tests.node.server.api.test_governance import serve_member
+from tests.shop.site.test_page_states import log_in_as
 
 pytestmark = pytest.mark.slow
 

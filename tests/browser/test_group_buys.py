@@ -9,14 +9,14 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, Locator, Page, expect
 
-from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.node.rpc_schemas import SetProfile
-from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.runtime.rpc_schemas import SetProfile
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.page_checks import DESKTOP, check_page
 from tests.browser.test_checkout import ShopNetwork
 from tests.browser.test_payments import log_in
 from tests.support.rpc import rpc
-from tests.unit.web.harness import LocalCoop
+from tests.support.web_harness import LocalCoop
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 MEMBERS = ("Wholesale", "Corner Shop", "Bakery", "Cafe", "Canteen", "Deli")

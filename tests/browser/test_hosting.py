@@ -10,8 +10,8 @@ import pytest
 from playwright.async_api import Browser, Page, expect
 
 from tests.browser.page_checks import check_page
+from tests.common.test_image_processing import make_image
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_until
-from tests.unit.common.test_image_processing import make_image
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 

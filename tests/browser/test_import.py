@@ -9,8 +9,8 @@ from playwright.async_api import Page, expect
 
 from tests.browser.page_checks import check_page
 from tests.browser.test_pages import log_in
-from tests.unit.web.harness import RunningNode
-from tests.unit.web.shop.test_quick_order import shop
+from tests.shop.cart.test_quick_order import shop
+from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow
 

@@ -12,7 +12,7 @@ from tests.browser import test_first_day
 from tests.browser.page_checks import check_page
 from tests.browser.test_tutorial import Person, enter_details, finish_setup
 from tests.e2e import test_https
-from tests.unit.web.harness import wait_until
+from tests.support.web_harness import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 link, mail = test_first_day.link, test_https.mail

@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 from playwright.async_api import Browser, Page, expect
 
-from coopnode.sales.legal.rpc_schemas import SetLegalText
-from coopnode.sales.orders.rpc_schemas import ListOrders
-from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from coopnode.shop.legal.rpc_schemas import SetLegalText
+from coopnode.shop.orders.rpc_schemas import ListOrders
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.page_checks import PHONE, check_page
+from tests.shop.cart.test_pages import shop as shop
 from tests.support.rpc import rpc
-from tests.unit.web.harness import RunningNode
-from tests.unit.web.shop.test_cart import shop as shop
+from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow
 

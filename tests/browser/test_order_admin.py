@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, FilePayload, Page, expect
 
-from coopnode.web.middleware import admin_sessions
+from coopnode.shop.users import admin_sessions
 from tests.browser.page_checks import PHONE, check_layout, check_page
-from tests.unit.sales import order_environment
-from tests.unit.sales.order_environment import OrderEnvironment
-from tests.unit.web.admin.test_products import make_png
-from tests.unit.web.api.test_governance import serve_member
-from tests.unit.web.harness import RunningNode
+from tests.node.server.api.test_governance import serve_member
+from tests.shop.products.test_admin import make_png
+from tests.support import order_environment
+from tests.support.order_environment import OrderEnvironment
+from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow
 

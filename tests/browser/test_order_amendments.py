@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, expect
 
-from coopnode.sales.cart import checkout
-from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.orders.buyer_automation import PriceLimit
+from coopnode.shop.cart import checkout
+from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.orders.buyer_automation import PriceLimit
 from tests.browser.page_checks import check_page
 from tests.browser.test_order_admin import log_in
-from tests.unit.sales.order_environment import ADDRESS, create_environment
-from tests.unit.sales.orders.test_amendments import stock_shop
-from tests.unit.web.api.test_governance import serve_member
+from tests.node.server.api.test_governance import serve_member
+from tests.shop.orders.test_amendments import stock_shop
+from tests.support.order_environment import ADDRESS, create_environment
 
 pytestmark = pytest.mark.slow
 

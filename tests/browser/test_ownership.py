@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, expect
 
-from coopnode.core import own_records
-from coopnode.treasury.rpc_schemas import RecordJournalEntry
+from coopnode.node.state import own_records
+from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry
 from tests.browser.page_checks import check_page
 from tests.browser.test_order_admin import log_in
-from tests.unit.sales.order_environment import create_environment
-from tests.unit.treasury.test_reports import appoint_treasurer
-from tests.unit.web.api.test_governance import serve_member
+from tests.node.server.api.test_governance import serve_member
+from tests.shop.treasury.test_reports import appoint_treasurer
+from tests.support.order_environment import create_environment
 
 pytestmark = pytest.mark.slow
 

@@ -15,20 +15,20 @@ import pytest
 from playwright.async_api import Browser, Page, expect
 
 from coopnode.common.i18n import LANGUAGES
-from coopnode.governance.ballot_status import get_ballot_status
-from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.feeds.run_log import FeedTrigger
 from coopnode.modules.feeds.service import get_scheduler
 from coopnode.modules.storefronts.rpc_schemas import SetStorefront
+from coopnode.node.governance.ballot_status import get_ballot_status
+from coopnode.node.governance.rpc_schemas import CreateProposal
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
-from coopnode.web.middleware import admin_sessions
+from coopnode.shop.users import admin_sessions
 from tests.browser.page_checks import PHONE, check_page
+from tests.shop.invoices import test_admin
+from tests.shop.site.test_admin_pages import wait_until_poll_opens
 from tests.support.rpc import rpc
-from tests.unit.web.admin import test_invoices
-from tests.unit.web.admin.test_admin_pages import wait_until_poll_opens
-from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
+from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -210,9 +210,9 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
     response = await shop.get("/?q=lamp")
     product = re.search("/product/[0-9]+", response.text)
     assert product is not None
-    order = await test_invoices.create_order(shop)
-    await test_invoices.apply_order_action(shop, order, "invoice", lines=[[0, 6]])
-    invoice = await test_invoices.latest_document_number(shop, order, "invoice")
+    order = await test_admin.create_order(shop)
+    await test_admin.apply_order_action(shop, order, "invoice", lines=[[0, 6]])
+    invoice = await test_admin.latest_document_number(shop, order, "invoice")
     fields = {"member": me, "sku": "lamp", "category": "unsafe", "explanation": "It gets hot.", "good_faith": "1"}
     report = await shop.request("POST", "/report", data=fields)
     return {

@@ -10,29 +10,29 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, Route, expect
 
-from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.modules.bank.direct_debits.service import load_mandate
 from coopnode.modules.stripe import jobs as stripe_reconciler
 from coopnode.modules.trade_accounts.rpc_schemas import SetCustomerTerms
-from coopnode.node import job_runner
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.runtime import job_runner
+from coopnode.node.state.publisher import RESTORED_AT_KEY
+from coopnode.node.storage import Transaction
 from coopnode.protocol.treasury.statements import MemberStatement, StatementRun
-from coopnode.sales.cart.checkout import is_link_expected
-from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
-from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter, OrderTable
-from coopnode.treasury import billing_statements, reports
-from coopnode.treasury.rpc_schemas import SetTreasuryAccount
-from coopnode.web.middleware import admin_sessions
+from coopnode.shop.cart.checkout import is_link_expected
+from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
+from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
+from coopnode.shop.treasury import billing_statements, reports
+from coopnode.shop.treasury.rpc_schemas import SetTreasuryAccount
+from coopnode.shop.users import admin_sessions
 from tests.browser.page_checks import check_page
 from tests.browser.test_checkout import ShopNetwork, fill_cart
+from tests.modules.shopping.builders import create_default_coop
 from tests.support.bank_files import camt, camt_entry, parse_valid_pain
+from tests.support.buyer_browser import enable_email, get_text, take_emails
 from tests.support.rpc import rpc
 from tests.support.stripe_server import API_KEY, StripeServer, running_stripe
-from tests.unit.modules.shopping.builders import create_default_coop
-from tests.unit.web.buyer_browser import enable_email, get_text, take_emails
-from tests.unit.web.harness import RunningNode, wait_until
+from tests.support.web_harness import RunningNode, wait_until
 
 pytestmark = pytest.mark.slow
 

@@ -7,13 +7,13 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from playwright.async_api import Page, expect
 
-from coopnode.governance.procedure.rpc_schemas import AmendProposal
-from coopnode.governance.rpc_schemas import CreateProposal, GetProposal
+from coopnode.node.governance.procedure.rpc_schemas import AmendProposal
+from coopnode.node.governance.rpc_schemas import CreateProposal, GetProposal
 from coopnode.protocol.governance.state import CoopState
 from tests.browser.page_checks import check_layout, check_page
 from tests.browser.test_pages import coop, log_in, peer_node, shop
 from tests.support.rpc import rpc
-from tests.unit.web.harness import RunningNode, wait_until
+from tests.support.web_harness import RunningNode, wait_until
 
 pytestmark = pytest.mark.slow
 

@@ -11,15 +11,15 @@ from aiohttp import web
 from playwright.async_api import Page, expect
 
 from coopnode.common.features import get_modules
-from coopnode.sales.orders.rpc_schemas import ListOrders
-from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from coopnode.shop.orders.rpc_schemas import ListOrders
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.page_checks import check_page
 from tests.browser.test_order_admin import log_in
+from tests.modules.shopping.builders import create_default_coop
 from tests.support import cxml
+from tests.support.buyer_browser import BuyerBrowser, enable_email
 from tests.support.companies import create_company
-from tests.unit.modules.shopping.builders import create_default_coop
-from tests.unit.web.buyer_browser import BuyerBrowser, enable_email
-from tests.unit.web.harness import RunningNode, running_node
+from tests.support.web_harness import RunningNode, running_node
 
 pytestmark = pytest.mark.slow
 

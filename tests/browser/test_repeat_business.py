@@ -7,18 +7,18 @@ import re
 import pytest
 from playwright.async_api import Page, expect
 
-from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
-from coopnode.sales.shipping.rpc_schemas import ListDeliveryDays
-from coopnode.web.middleware import admin_sessions
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
+from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays
+from coopnode.shop.users import admin_sessions
 from tests.browser.page_checks import check_page
 from tests.browser.test_checkout import ShopNetwork, fill_cart, refresh_until_shown, shipping_network
+from tests.shop.buyers.test_account import GIL, coop, shop
+from tests.shop.cart.test_pages import MILL
+from tests.support.buyer_browser import find_path, take_emails
+from tests.support.guest_browser import member_ids
 from tests.support.rpc import rpc
-from tests.unit.web.buyer_browser import find_path, take_emails
-from tests.unit.web.guest_browser import member_ids
-from tests.unit.web.harness import RunningNode
-from tests.unit.web.shop.test_account import GIL, coop, shop
-from tests.unit.web.shop.test_cart import MILL
+from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow
 

@@ -13,7 +13,7 @@ from coopnode.protocol.goal_rooms import rfq_response
 from tests.browser.page_checks import PHONE, check_layout, check_page, expand_details
 from tests.browser.test_order_admin import log_in
 from tests.support.rpc import rpc
-from tests.unit.web.harness import LocalCoop, RunningNode, running_node
+from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
 pytestmark = pytest.mark.slow
 

@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, Locator, Page, expect
 
-from coopnode.node.rpc_schemas import SetProfile
-from coopnode.sales.orders.rpc_schemas import ListOrders
-from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from coopnode.node.runtime.rpc_schemas import SetProfile
+from coopnode.shop.orders.rpc_schemas import ListOrders
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.page_checks import PHONE, check_layout, check_page
 from tests.support.rpc import rpc
-from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
+from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
 pytestmark = pytest.mark.slow
 

@@ -10,8 +10,8 @@ import pytest
 from playwright.async_api import Browser, Page, expect
 
 from tests.browser.page_checks import PHONE, check_page, expand_details
-from tests.unit.modules.shopping.builders import create_default_coop
-from tests.unit.web.harness import RunningNode, running_node
+from tests.modules.shopping.builders import create_default_coop
+from tests.support.web_harness import RunningNode, running_node
 
 pytestmark = pytest.mark.slow
 

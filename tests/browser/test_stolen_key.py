@@ -17,7 +17,7 @@ from playwright.async_api import Page, expect
 from tests.browser.page_checks import check_page
 from tests.browser.test_hosting import log_in
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
-from tests.unit.cli.runner import NodeCli
+from tests.support.cli_runner import NodeCli
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600), pytest.mark.on_file]
 THIEFS_IBAN = "DE02120300000000202051"

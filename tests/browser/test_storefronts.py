@@ -11,16 +11,16 @@ import pytest
 from playwright.async_api import Browser, BrowserContext, Page, expect
 
 from coopnode.modules.storefronts.rpc_schemas import GrantLicense, ListCommissions
-from coopnode.sales.orders.rpc_schemas import ListOrders
-from coopnode.web.middleware import admin_sessions
+from coopnode.shop.orders.rpc_schemas import ListOrders
+from coopnode.shop.users import admin_sessions
 from tests.browser.page_checks import PHONE, check_page
 from tests.browser.test_checkout import ShopNetwork
+from tests.modules.shopping.builders import create_default_coop
+from tests.modules.storefronts.storefront_environment import create_environment
+from tests.node.server.api.test_governance import serve_member
+from tests.shop.site.test_admin_pages import log_in_admin
 from tests.support.rpc import rpc
-from tests.unit.modules.shopping.builders import create_default_coop
-from tests.unit.modules.storefronts.storefront_environment import create_environment
-from tests.unit.web.admin.test_admin_pages import log_in_admin
-from tests.unit.web.api.test_governance import serve_member
-from tests.unit.web.harness import RunningNode
+from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow
 

@@ -13,22 +13,22 @@ from types import SimpleNamespace
 import pytest
 from playwright.async_api import Browser, FilePayload, Page, expect
 
-from coopnode.node.rpc_schemas import SetProfile
+from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.protocol.treasury.models import to_month
-from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
-from coopnode.sales.orders.treasury_reporting import LAST_PUBLISHED_KEY
-from coopnode.treasury.rpc_schemas import ExportJournal, GetStatement, MarkStatementPaid, RecordJournalEntry
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
+from coopnode.shop.orders.treasury_reporting import LAST_PUBLISHED_KEY
+from coopnode.shop.treasury.rpc_schemas import ExportJournal, GetStatement, MarkStatementPaid, RecordJournalEntry
 from tests.browser.page_checks import DESKTOP, check_page
 from tests.browser.test_checkout import ShopNetwork
 from tests.browser.test_group_buys import reload_until, set_share
 from tests.browser.test_payments import log_in
+from tests.shop.imports.sample_files import EXAMPLES, SHARED
+from tests.shop.treasury.test_reports import write_accounts
+from tests.support.buyer_browser import enable_email, take_emails
+from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
-from tests.unit.inventory.importers.sample_files import EXAMPLES, SHARED
-from tests.unit.sales.order_environment import INVOICE_SETTINGS
-from tests.unit.treasury.test_reports import write_accounts
-from tests.unit.web.buyer_browser import enable_email, take_emails
-from tests.unit.web.harness import LocalCoop
+from tests.support.web_harness import LocalCoop
 
 pytestmark = [
     pytest.mark.slow,

@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 from playwright.async_api import Page, expect
 
-from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
-from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
+from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from tests.browser.page_checks import check_page
 from tests.browser.test_order_admin import log_in
-from tests.unit.modules.companies.test_account_pages import ADA, PATH, coop, open_checkout, set_up_company, shop
-from tests.unit.sales.order_environment import INVOICE_SETTINGS
-from tests.unit.web.harness import RunningNode
+from tests.modules.companies.test_account_pages import ADA, PATH, coop, open_checkout, set_up_company, shop
+from tests.support.order_environment import INVOICE_SETTINGS
+from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow
 

@@ -16,8 +16,8 @@ from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, TESTIMONIAL
 from coopnode.protocol.goal_rooms import testimonial as room_testimonial
 from coopnode.protocol.messaging.messages import make_party_id
 from tests.browser.conftest import INSECURE_HOST
-from tests.unit.protocol.offer_cases import OfferCase, offer_cases
-from tests.unit.web.harness import LocalCoop, Record, RunningNode, listing_record, running_node, stock_record
+from tests.protocol.offer_cases import OfferCase, offer_cases
+from tests.support.web_harness import LocalCoop, Record, RunningNode, listing_record, running_node, stock_record
 
 pytestmark = pytest.mark.slow
 

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from datetime import UTC, datetime
 from unittest.mock import patch
 
-from coopnode.cli import main
+from coopnode.node.cli import main
 
 _START_S = int(datetime(2026, 6, 1, 9, tzinfo=UTC).timestamp())
 _SHIFT_VARIABLE = "FIXTURE_CLOCK_SHIFT_NS"

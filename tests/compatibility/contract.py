@@ -10,13 +10,13 @@ import click
 import msgspec
 
 from coopnode import __version__
-from coopnode.cli import main
-from coopnode.cli.replaced_commands import REPLACED_COMMANDS
 from coopnode.common.config import SETTINGS
 from coopnode.common.rpc import get_result_type
 from coopnode.modules.api_docs.openapi import build_openapi
-from coopnode.node.archives.archive import ARCHIVED_FILES
-from coopnode.node.backups.old_files import INCLUDED_FILES
+from coopnode.node.cli import main
+from coopnode.node.cli.replaced_commands import REPLACED_COMMANDS
+from coopnode.node.runtime.archives.archive import ARCHIVED_FILES
+from coopnode.node.runtime.backups.old_files import INCLUDED_FILES
 from tests.support.operations import load_operations
 
 _ANNOTATIONS = {"description", "summary", "title", "example", "examples", "tags", "discriminator", "deprecated"}

@@ -17,13 +17,13 @@ from pathlib import Path
 from unittest.mock import patch
 
 from coopnode import __version__
-from coopnode.node.backups.old_files import INCLUDED_FILES
-from coopnode.storage.migrations import MIGRATIONS
+from coopnode.node.runtime.backups.old_files import INCLUDED_FILES
+from coopnode.node.storage.migrations import MIGRATIONS
 from tests.compatibility import clock
 from tests.compatibility.contract import build_contracts
 from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_until
 from tests.e2e.test_order_messaging import add_stock, place_order, wait_for_order_sync, wait_for_relays
-from tests.unit.cli.runner import NodeCli
+from tests.support.cli_runner import NodeCli
 
 RELEASES = Path(__file__).with_name("releases")
 PASSPHRASE = "fixture passphrase"

@@ -14,14 +14,14 @@ from typing import Any
 import pytest
 
 from coopnode import __version__
-from coopnode.cli.replaced_commands import REPLACED_COMMANDS
-from coopnode.storage import open_database
-from coopnode.storage.change_log import ChangeLog
-from coopnode.storage.migrations import DEFINITIONS_TABLE, MIGRATIONS
+from coopnode.node.cli.replaced_commands import REPLACED_COMMANDS
+from coopnode.node.storage import open_database
+from coopnode.node.storage.change_log import ChangeLog
+from coopnode.node.storage.migrations import DEFINITIONS_TABLE, MIGRATIONS
 from tests.compatibility.clock import fixture_clock
 from tests.compatibility.contract import ContractComparison, build_contracts, drop_replaced_commands
 from tests.compatibility.freeze import PASSPHRASE, RELEASES
-from tests.unit.cli.runner import NodeCli
+from tests.support.cli_runner import NodeCli
 
 pytestmark = [pytest.mark.slow, pytest.mark.on_file]
 every_release = pytest.mark.parametrize("release", sorted(RELEASES.iterdir()), ids=lambda path: path.name)

@@ -6,8 +6,8 @@ import asyncio
 from typing import Any
 from unittest.mock import patch
 
-from coopnode.cli import main
-from coopnode.p2p.dialer import PeerDialer
+from coopnode.node.cli import main
+from coopnode.node.p2p.dialer import PeerDialer
 
 dial = PeerDialer._dial
 

@@ -16,7 +16,7 @@ from functools import partial
 from zeroconf import IPVersion
 from zeroconf.asyncio import AsyncServiceInfo, AsyncZeroconf
 
-from coopnode.p2p.mdns import SERVICE_TYPE
+from coopnode.node.p2p.mdns import SERVICE_TYPE
 from tests.e2e.interceptor import Attack, Interceptor, eavesdrop, substitute_keys
 
 

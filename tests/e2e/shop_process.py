@@ -18,8 +18,8 @@ from typing import Any, ClassVar
 
 from coopnode.common import config as config_module
 from coopnode.common.data_dir import DataDirectory
-from coopnode.core import keystore
-from coopnode.node.control_client import SocketRpcClient
+from coopnode.node.runtime.control_client import SocketRpcClient
+from coopnode.node.state import keystore
 from tests.support.fork_server import ForkedCommand, list_changed_variables, run_forked
 
 TIMEOUT_SECONDS = 60.0

@@ -17,8 +17,8 @@ import pytest
 
 from coopnode.common.config import update_settings
 from coopnode.common.errors import NodeError
-from coopnode.core import keystore
-from coopnode.node.backups import search
+from coopnode.node.runtime.backups import search
+from coopnode.node.state import keystore
 from coopnode.protocol.governance.invitation import parse_invitation
 from tests.e2e.fault_proxy import ProxyNetwork
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until

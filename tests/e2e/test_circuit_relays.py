@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.config import load_config
-from coopnode.p2p.messaging.addresses_and_relays import get_member_addresses
+from coopnode.node.p2p.messaging.addresses_and_relays import get_member_addresses
+from coopnode.node.storage.engines import open_read_only
 from coopnode.protocol.p2p.circuits import get_direct_url, is_circuit_url
-from coopnode.storage.engines import open_read_only
 from tests.e2e.namespaces import VirtualBridge, get_skip_reason
 from tests.e2e.shop_process import ShopProcess, start_all, wait_for_sync, wait_until
 from tests.e2e.test_governance import wait_for_proposal_state

@@ -142,7 +142,7 @@ def test_fresh_install_serves_api_and_pages(image: ContainerRecipe, node: tuple[
     assert subprocess.run(health_command, env=environment, check=False).returncode == 0
     wrong_port_environment = environment | {"COOPNODE_PORT": str(find_free_port())}
     assert subprocess.run(health_command, env=wrong_port_environment, capture_output=True, check=False).returncode != 0
-    import_command = [health_command[0], "-c", "import coopnode.modules.https.acme_client"]
+    import_command = [health_command[0], "-c", "import coopnode.node.runtime.https.acme_client"]
     assert subprocess.run(import_command, env=environment, cwd="/", check=False).returncode == 0, "the https extra"
     run_cli("coop", "create", "Valley", "--json")
     run_cli("stock", "add", "A1", "Bread", "--price", "4.20", "--quantity", "3", "--json")

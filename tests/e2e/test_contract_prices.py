@@ -10,16 +10,16 @@ import pytest
 
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList, ListPriceLists
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
-from coopnode.p2p.query_forwarding import QueryForwarder
+from coopnode.node.p2p.query_forwarding import QueryForwarder
 from coopnode.protocol.orders.price_lines import PriceLine
-from coopnode.sales.orders.rpc_schemas import ListOrders
+from coopnode.shop.orders.rpc_schemas import ListOrders
+from tests.node.p2p.test_query_forwarding import NAILS, get, run_shops
+from tests.shop.cart.test_quick_order import list_fields
+from tests.shop.products.test_catalog import parse_page
+from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.guest_browser import GuestBrowser
 from tests.support.network import wait_until
-from tests.unit.p2p.test_query_forwarding import NAILS, get, run_shops
-from tests.unit.web.admin.test_admin_pages import log_in_admin
-from tests.unit.web.guest_browser import GuestBrowser
-from tests.unit.web.harness import RunningNode
-from tests.unit.web.shop.test_catalog import parse_page
-from tests.unit.web.shop.test_quick_order import list_fields
+from tests.support.web_harness import RunningNode
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

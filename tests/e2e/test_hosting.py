@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.data_dir import DataDirectory
-from coopnode.node.control_client import SocketRpcClient
+from coopnode.node.runtime.control_client import SocketRpcClient
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(240)]

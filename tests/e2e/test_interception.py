@@ -17,7 +17,7 @@ import pytest
 
 from coopnode.common import config
 from coopnode.protocol.governance.invitation import parse_invitation
-from coopnode.sales.orders.treasury_reporting import LAST_PUBLISHED_KEY
+from coopnode.shop.orders.treasury_reporting import LAST_PUBLISHED_KEY
 from tests.e2e.conftest import get_listen_address
 from tests.e2e.interceptor import FrameFault, FrameTamperer, Interceptor, eavesdrop, find_secrets
 from tests.e2e.namespaces import VirtualBridge, VirtualHost, get_skip_reason

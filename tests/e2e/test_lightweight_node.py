@@ -10,19 +10,27 @@ from urllib.request import urlopen
 
 import pytest
 
-from tests.unit.cli.runner import NodeCli
+from tests.support.cli_runner import NodeCli
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 DEFERRED_MODULES = (
     *("jinja2", "sqlite_utils", "segno", "stdnum", "aiosmtplib", "opening_hours", "prometheus_client"),
-    *("coopnode.sales.orders.handlers", "coopnode.modules.goal_rooms.service", "coopnode.modules.feeds.scheduler"),
-    *("coopnode.web.admin.dashboard", "coopnode.web.shop.catalog", "coopnode.web.control_operations"),
-    *("coopnode.node.notifications.scheduler", "coopnode.node.liveness.report", "coopnode.treasury.totals"),
+    *("coopnode.shop.orders.handlers", "coopnode.modules.goal_rooms.service", "coopnode.modules.feeds.scheduler"),
+    *(
+        "coopnode.shop.site.admin.dashboard",
+        "coopnode.shop.products.pages.catalog",
+        "coopnode.node.server.control_operations",
+    ),
+    *(
+        "coopnode.shop.notifications.scheduler",
+        "coopnode.node.runtime.liveness.report",
+        "coopnode.shop.treasury.totals",
+    ),
 )
 SCRIPT = """
 import sys, threading
-from coopnode.cli import main
+from coopnode.node.cli import main
 
 def report():
     for _ in sys.stdin:
@@ -53,7 +61,7 @@ def test_features_are_loaded_by_their_first_request(tmp_path: Path) -> None:
             url = next(match[0] for line in output if (match := re.search(r"http://127\.0\.0\.1:\d+", line)))
             assert list_modules_after(f"{url}/api/v1/products?q=flour").intersection(DEFERRED_MODULES) == set()
             loaded = list_modules_after(f"{url}/")
-            assert ("jinja2" in loaded, "coopnode.web.admin.dashboard" in loaded) == (True, False)
+            assert ("jinja2" in loaded, "coopnode.shop.site.admin.dashboard" in loaded) == (True, False)
             for path in ("/robots.txt", "/?q=flour", "/cart", "/members", "/login"):
                 assert [
                     name for name in list_modules_after(url + path) if re.match(r"coopnode\.modules\.\w+\.", name)

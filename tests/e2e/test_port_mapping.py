@@ -30,8 +30,8 @@ for path in sys.argv[3:]:
 """
 UPNP_SCRIPT = """
 import asyncio
-from coopnode.modules.port_mapping import gateway
-from coopnode.modules.port_mapping import upnp
+from coopnode.node.p2p.reachability import gateway
+from coopnode.node.p2p.reachability import upnp
 gateway.RETRANSMIT_TIMEOUTS_S = (0.25,) * 240  # miniupnpd may still be starting
 print(asyncio.run(upnp.UpnpClient(gateway.find_gateway_route(), 8420).add_mapping(8420, 600)).url)
 """

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.storage.import_draft import ImportDraft
+from coopnode.node.storage.import_draft import ImportDraft
 from tests.e2e.shop_process import (
     ShopProcess,
     count_yes_no,

@@ -11,8 +11,8 @@ from playwright.async_api import Browser, expect
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
-from coopnode.core.context import open_context
-from coopnode.sales.orders import order_file
+from coopnode.node.state.context import open_context
+from coopnode.shop.orders import order_file
 from tests.browser.conftest import browser as browser  # Shared with the browser tests.
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_for_sync, wait_until
 from tests.e2e.test_governance import pass_proposal

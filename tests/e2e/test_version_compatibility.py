@@ -32,8 +32,8 @@ from tests.e2e.test_order_messaging import (
     wait_for_order_sync,
     wait_for_relays,
 )
+from tests.support.cli_runner import NodeCli
 from tests.support.next_release import FUTURE_COLLECTION, build_next_release
-from tests.unit.cli.runner import NodeCli
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
 

@@ -17,7 +17,7 @@ from coopnode.common.features import get_modules
 from tests.browser.conftest import browser as browser
 from tests.e2e.shop_process import ShopProcess, count_yes_no, create_coop, get_proposal_state, start_all, wait_until
 from tests.support import interop
-from tests.unit.sales.order_environment import INVOICE_SETTINGS
+from tests.support.order_environment import INVOICE_SETTINGS
 
 ROOT = Path(__file__).resolve().parents[2]
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400), pytest.mark.on_file]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from unittest.mock import patch
 
-from coopnode.cli import main
+from coopnode.node.cli import main
 from coopnode.protocol.crypto.noise import TAG_BYTES, CipherState
 
 if __name__ == "__main__":

@@ -25,7 +25,7 @@ from typing import Any
 import aiohttp
 
 from coopnode.common.environment import Environment
-from coopnode.p2p.secure_socket import SecureSocket, dial_channel
+from coopnode.node.p2p.secure_socket import SecureSocket, dial_channel
 from coopnode.protocol.governance.blocks import compute_coop_id
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES
 from coopnode.protocol.p2p.channel import ChannelService

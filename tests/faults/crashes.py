@@ -18,14 +18,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from coopnode.node.storage import Database
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
-from coopnode.storage import Database
 from tests.faults import workloads
 from tests.faults.io_recorder import AcknowledgedStates, SyscallRecorder, build_recorder, read_log, run_recorded
 from tests.faults.process_crashes import kill_processes
 from tests.faults.suite import GuaranteeResult, SuiteBudget
 from tests.faults.workloads import PublishedHeads
-from tests.unit.sales.order_environment import OrderEnvironment
+from tests.support.order_environment import OrderEnvironment
 
 HEAD_MARKER = "head"
 TARGET_POINTS = 500

@@ -16,11 +16,11 @@ from pathlib import Path
 from typing import Any
 
 from coopnode.common.data_dir import DataDirectory
-from coopnode.node.doctor.data_directory_checks import DoctorReport, run_checks
-from coopnode.node.doctor.repair import repair_data_directory
-from coopnode.p2p.sync.retention import find_lagging_heads
+from coopnode.node.p2p.sync.retention import find_lagging_heads
+from coopnode.node.runtime.doctor.data_directory_checks import DoctorReport, run_checks
+from coopnode.node.runtime.doctor.repair import repair_data_directory
+from coopnode.node.storage import StorageError
 from coopnode.protocol.governance import blocks
-from coopnode.storage import StorageError
 from tests.faults.full_disk import (
     DiskAction,
     block_writes,
@@ -31,10 +31,10 @@ from tests.faults.full_disk import (
 )
 from tests.faults.full_disk import free_disk as free
 from tests.faults.suite import GuaranteeResult, SuiteBudget
+from tests.node.p2p.messaging.fake_transport import FakeTransport
+from tests.support import order_environment
 from tests.support.members import FakeClock, InMemoryCoop, make_environment
-from tests.unit.p2p.messaging.fake_transport import FakeTransport
-from tests.unit.sales import order_environment
-from tests.unit.sales.order_environment import OrderEnvironment
+from tests.support.order_environment import OrderEnvironment
 
 PAGE_BYTES = 4096
 VICTIM, PEER = "anna", "bert"

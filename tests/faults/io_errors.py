@@ -16,7 +16,7 @@ import time
 from pathlib import Path
 
 from coopnode.common.errors import NodeError
-from coopnode.storage import StorageError
+from coopnode.node.storage import StorageError
 from tests.faults import workloads
 from tests.faults.crashes import HEAD_MARKER, check_in_subprocess, open_recorded_nodes, run_forked, verify_recovery
 from tests.faults.io_recorder import SyscallRecorder, read_log, run_recorded

@@ -21,8 +21,8 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from coopnode.common import config, data_dir, image_processing
-from coopnode.core import high_water_mark, keystore
-from coopnode.storage import Database, Transaction
+from coopnode.node.state import high_water_mark, keystore
+from coopnode.node.storage import Database, Transaction
 
 T = TypeVar("T")
 ROOT = Path(__file__).resolve().parents[2]

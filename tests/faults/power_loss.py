@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 
-from coopnode.storage import Database
+from coopnode.node.storage import Database
 from tests.faults import workloads
 from tests.faults.crashes import HEAD_MARKER, check_in_subprocess, open_recorded_nodes, run_forked
 from tests.faults.io_recorder import AcknowledgedStates, RecordedEvent, SyscallRecorder, read_log, run_recorded

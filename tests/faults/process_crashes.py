@@ -11,11 +11,11 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from coopnode.cli.rpc_client import connect
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
 from coopnode.common.rpc import parse_request
-from coopnode.node.registry import get_operation
+from coopnode.node.cli.rpc_client import connect
+from coopnode.node.runtime.registry import get_operation
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 
 MAX_CRASH_POINT = 400

@@ -16,30 +16,30 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from coopnode.core import keystore
-from coopnode.core.publisher import PublisherPhase
-from coopnode.governance.members import keys
-from coopnode.governance.members.rpc_schemas import RecoverKeys
-from coopnode.governance.rpc_schemas import GetProposal
-from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.node.backups.restore import restore_old_file
-from coopnode.node.rpc_schemas import TakeOverPublishing
+from coopnode.node.governance.members import keys
+from coopnode.node.governance.members.rpc_schemas import RecoverKeys
+from coopnode.node.governance.rpc_schemas import GetProposal
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.runtime.backups.restore import restore_old_file
+from coopnode.node.runtime.rpc_schemas import TakeOverPublishing
+from coopnode.node.state import keystore
+from coopnode.node.state.publisher import PublisherPhase
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.sales.orders.rpc_schemas import BuyItems, GetOrder
-from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
-from coopnode.storage import Transaction
+from coopnode.shop.orders.rpc_schemas import BuyItems, GetOrder
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.e2e.shop_process import ShopProcess
 from tests.faults.suite import GuaranteeResult, SuiteBudget
+from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment
+from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.support.backups import write_old_file
 from tests.support.members import InMemoryCoop, create_data_dir, make_environment, seeded_random_bytes
+from tests.support.order_environment import CUSTOMER, FLOUR
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, assert_chain_consistent, cast_ballots, open_poll, sync_all
-from tests.unit.modules.goal_rooms.room_environment import GOAL, RoomEnvironment
-from tests.unit.p2p.messaging.fake_transport import FakeTransport
-from tests.unit.sales.order_environment import CUSTOMER, FLOUR
 
 NAMES = ("anna", "bert", "cora", "dora")
 RESTORES_PER_COOP = 10

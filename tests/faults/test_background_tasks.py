@@ -11,15 +11,15 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.catalog.search import indexer
-from coopnode.core import supervision
 from coopnode.modules.feeds.service import get_scheduler
 from coopnode.modules.standing_orders.service import StandingOrderService
+from coopnode.node.catalog.search import indexer
+from coopnode.node.state import supervision
 from tests.faults.hostile.honest_node import run_honest_node
+from tests.node.server.monitoring.test_endpoints import read_metrics
+from tests.shop.site.test_admin_pages import log_in_admin
 from tests.support.fork_server import run_forked
-from tests.unit.web.admin.test_admin_pages import log_in_admin
-from tests.unit.web.harness import wait_until
-from tests.unit.web.monitoring.test_endpoints import read_metrics
+from tests.support.web_harness import wait_until
 
 pytestmark = pytest.mark.slow
 

@@ -14,28 +14,28 @@ from typing import Any
 from PIL import Image
 
 from coopnode.common.rpc import RpcRequest, get_operation_name
-from coopnode.core.context import NodeContext
-from coopnode.core.publisher import PublisherPhase
-from coopnode.governance.members.rpc_schemas import RotateKey
-from coopnode.inventory.importers.rpc_schemas import AddImportRows, BeginImport
-from coopnode.inventory.importers.runner import ImportOptions, run_import
-from coopnode.inventory.periodic_tasks import run_due_work
-from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.node.registry import get_operation
+from coopnode.node.governance.members.rpc_schemas import RotateKey
+from coopnode.node.inventory.periodic_tasks import run_due_work
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.runtime.registry import get_operation
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.publisher import PublisherPhase
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.image_store import ImageStore
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
-from coopnode.storage import Transaction
-from coopnode.storage.image_store import ImageStore
+from coopnode.shop.imports.rpc_schemas import AddImportRows, BeginImport
+from coopnode.shop.imports.runner import ImportOptions, run_import
+from tests.modules.goal_rooms.room_environment import RoomEnvironment
+from tests.node.p2p.messaging.fake_transport import FakeTransport
+from tests.support import order_environment
 from tests.support.imports import finish_import
 from tests.support.members import BEGIN_US, FakeClock, InMemoryCoop
+from tests.support.order_environment import FLOUR, OrderEnvironment
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, open_poll
-from tests.unit.modules.goal_rooms.room_environment import RoomEnvironment
-from tests.unit.p2p.messaging.fake_transport import FakeTransport
-from tests.unit.sales import order_environment
-from tests.unit.sales.order_environment import FLOUR, OrderEnvironment
 
 MEMBERS = ("anna", "bert")
 HOUR_US = 3_600_000_000

@@ -17,35 +17,35 @@ from unittest.mock import patch
 from xml.etree.ElementTree import Element, SubElement
 
 from coopnode.common.errors import ParseError
-from coopnode.inventory.importers import archives
-from coopnode.inventory.importers import reader as import_reader
-from coopnode.inventory.importers.archives import ArchiveSource
-from coopnode.inventory.importers.column_mapping import suggest_mapping, validate_mapping
-from coopnode.inventory.importers.csv_reader import open_csv
-from coopnode.inventory.importers.file_type import ImportSource
-from coopnode.inventory.importers.formats.ndjson import NdjsonSource
-from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import BadRow, ImportFormat, ReadContext, RowResult
-from coopnode.inventory.importers.patches import encode_rows
-from coopnode.inventory.importers.reader import FORMATS
-from coopnode.inventory.importers.tables import RawRow, TableHeader, TableSource, UnknownColumnsError
 from coopnode.modules.feeds import connectors
 from coopnode.modules.feeds.connector_protocol import FeedRequest, FeedResponse, with_retries
 from coopnode.modules.feeds.http_client import FeedHttpClient
 from coopnode.modules.feeds.operations import build_feed_config
 from coopnode.modules.feeds.rpc_schemas import AddFeed
-from coopnode.modules.formats.readers import spreadsheets
-from coopnode.modules.formats.readers.html_tables import open_html_table
-from coopnode.modules.formats.readers.json_reader import open_json
-from coopnode.modules.formats.readers.record_files import RecordSource, open_records
-from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, open_xml
+from coopnode.node.inventory.html_to_text import html_to_text
 from coopnode.protocol.limits import KIB
+from coopnode.shop.imports import archives
+from coopnode.shop.imports import reader as import_reader
+from coopnode.shop.imports.archives import ArchiveSource
+from coopnode.shop.imports.column_mapping import suggest_mapping, validate_mapping
+from coopnode.shop.imports.csv_reader import open_csv
+from coopnode.shop.imports.file_type import ImportSource
+from coopnode.shop.imports.formats.ndjson import NdjsonSource
+from coopnode.shop.imports.formats.readers import spreadsheets
+from coopnode.shop.imports.formats.readers.html_tables import open_html_table
+from coopnode.shop.imports.formats.readers.json_reader import open_json
+from coopnode.shop.imports.formats.readers.record_files import RecordSource, open_records
+from coopnode.shop.imports.formats.readers.xml_reader import XmlRecord, XmlSource, open_xml
+from coopnode.shop.imports.models import BadRow, ImportFormat, ReadContext, RowResult
+from coopnode.shop.imports.patches import encode_rows
+from coopnode.shop.imports.reader import FORMATS
+from coopnode.shop.imports.table_sources import RawRow, TableHeader, TableSource, UnknownColumnsError
 from tests.fuzz import spreadsheet_worker
 from tests.fuzz.input_targets import EXPECTED_ERRORS, ROOT, decode_text, make_seeds, write_scratch_file
 from tests.fuzz.protocol_targets import FuzzCase, FuzzTarget
+from tests.modules.feeds import fake_odoo, fake_shopify, fake_woocommerce
+from tests.modules.feeds.harness import run_conversation, serve_http
 from tests.support.import_files import read_listings
-from tests.unit.modules.feeds import fake_odoo, fake_shopify, fake_woocommerce
-from tests.unit.modules.feeds.harness import run_conversation, serve_http
 
 EXAMPLES = sorted((ROOT / "examples" / "formats").iterdir())
 _SPREADSHEET_SUFFIXES = (".xlsx", ".ods")

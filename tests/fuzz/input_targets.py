@@ -21,27 +21,27 @@ from warnings import catch_warnings
 from aiohttp import StreamReader
 from PIL import Image
 
-from coopnode.catalog import opening_hours
-from coopnode.catalog.search import query_parser
-from coopnode.catalog.search.cursor import SearchCursor
 from coopnode.common import config, image_processing
 from coopnode.common.errors import NodeError
-from coopnode.core import keystore
-from coopnode.inventory.importers.tables import UnreadableFileError
 from coopnode.modules.goal_rooms import what_if_tables
 from coopnode.modules.hub.postgres import dsn
 from coopnode.modules.shopping import models as shopping_models
 from coopnode.modules.shopping.match_models import LinePreference
 from coopnode.modules.shopping.parser import parse
-from coopnode.node.backups import old_files
-from coopnode.p2p import join
+from coopnode.node.catalog import opening_hours
+from coopnode.node.catalog.search import query_parser
+from coopnode.node.catalog.search.cursor import SearchCursor
+from coopnode.node.p2p import join
+from coopnode.node.runtime.backups import old_files
+from coopnode.node.server.api import routing
+from coopnode.node.server.api.endpoints import list_endpoints
+from coopnode.node.state import keystore
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import KIB, MIB
-from coopnode.sales.cart import models as cart_models
-from coopnode.web.api import routing
-from coopnode.web.api.endpoints import list_endpoints
+from coopnode.shop.cart import models as cart_models
+from coopnode.shop.imports.table_sources import UnreadableFileError
 from tests.fuzz.protocol_targets import FuzzCase, FuzzTarget
-from tests.unit.catalog.builders import SearchHarness
+from tests.node.catalog.builders import SearchHarness
 
 ROOT = Path(__file__).parents[2]
 EXPECTED_ERRORS = (NodeError, UnreadableFileError, ProtocolError)
@@ -83,7 +83,7 @@ def make_seeds(*examples: bytes) -> Callable[[], list[FuzzCase]]:
 
 def _text_seeds(*names: str) -> Callable[[], list[FuzzCase]]:
     def load() -> list[FuzzCase]:
-        directory = ROOT / "tests" / "unit" / "modules" / "shopping"
+        directory = ROOT / "tests" / "modules" / "shopping"
         lines = [line.split("\t")[0] for name in names for line in (directory / name).read_text("utf-8").splitlines()]
         blocks = ["\n".join(lines[index : index + 12]) for index in range(0, len(lines), 12)]
         return [{"data": text.encode()} for text in (*lines[::3], *blocks) if text]
@@ -112,7 +112,7 @@ def _parse_shopping_list(case: FuzzCase) -> str:
 @cache
 def _get_search_fixture() -> SearchHarness:
     shops = SearchHarness(_get_scratch_dir() / "index")
-    goods = (ROOT / "tests" / "unit" / "modules" / "shopping" / "products.tsv").read_text("utf-8").splitlines()
+    goods = (ROOT / "tests" / "modules" / "shopping" / "products.tsv").read_text("utf-8").splitlines()
     shops.add_listings("anna", {f"sku-{index}": line.split("\t")[0] for index, line in enumerate(goods) if line})
     return shops
 

@@ -30,8 +30,8 @@ from coopnode.protocol.messaging import envelopes
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.p2p import catchup, channel, messages, reconciliation, session
 from tests.conformance import adapters
-from tests.unit.protocol.builders import COOP, derive_bytes, make_local_peer, make_member, make_sessions
-from tests.unit.protocol.goal_rooms import test_entry
+from tests.protocol.builders import COOP, derive_bytes, make_local_peer, make_member, make_sessions
+from tests.protocol.goal_rooms import test_entry
 
 FuzzCase = dict[str, Any]
 T = TypeVar("T")
@@ -215,7 +215,7 @@ def _testimonial_seeds() -> list[FuzzCase]:
 
 
 def _offer_seeds() -> list[FuzzCase]:
-    from tests.unit.protocol.offer_cases import offer_cases
+    from tests.protocol.offer_cases import offer_cases
 
     return [{"data": example.data} for example in offer_cases()]
 

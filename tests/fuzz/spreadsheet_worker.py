@@ -14,8 +14,8 @@ import sys
 from functools import cache
 from pathlib import Path
 
-from coopnode.modules.formats.readers import spreadsheet_worker
 from coopnode.protocol.limits import KIB
+from coopnode.shop.imports.formats.readers import spreadsheet_worker
 
 MAX_MEMORY_BYTES = 96 * KIB * KIB
 MAX_TEXT_BYTES = 16 * KIB

@@ -9,13 +9,13 @@ from pathlib import Path
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext
-from coopnode.node.archives import archive
-from coopnode.node.backups import files, old_files, records, restore
-from coopnode.node.backups.stores import LogDirectory
-from coopnode.storage import snapshot
-from coopnode.storage.change_log import RowChange
+from coopnode.node.runtime.archives import archive
+from coopnode.node.runtime.backups import files, old_files, records, restore
+from coopnode.node.runtime.backups.stores import LogDirectory
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import snapshot
+from coopnode.node.storage.change_log import RowChange
 from tests.support.members import seeded_random_bytes
 
 

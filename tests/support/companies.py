@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies import registration
 from coopnode.modules.companies.registration import CompanyDetails
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, CompanyUserRow
-from coopnode.sales.schemas import PostalAddress
-from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserRow, BuyerUserTable
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow, BuyerUserTable
+from coopnode.shop.schemas import PostalAddress
 
 ADDRESS = PostalAddress(name="Harbor Canteen GmbH", street="Quay 1", postcode="10115", city="Berlin", country="DE")
 

@@ -9,13 +9,13 @@ import pytest
 from msgspec import structs
 
 from coopnode.common.i18n import Message
-from coopnode.node.connectivity import report
-from coopnode.node.connectivity.report import NetworkSnapshot
-from coopnode.node.https.models import CertificateState, CertificateStatus
-from coopnode.node.runtime import NodeRuntime
-from coopnode.p2p.circuits.client import RelayClientStatus
-from coopnode.p2p.circuits.server import RelayServerStatus
-from coopnode.p2p.reachability.status import MappingProtocol, ReachabilityStatus
+from coopnode.node.p2p.circuits.client import RelayClientStatus
+from coopnode.node.p2p.circuits.server import RelayServerStatus
+from coopnode.node.p2p.reachability.status import MappingProtocol, ReachabilityStatus
+from coopnode.node.runtime.connectivity import report
+from coopnode.node.runtime.connectivity.report import NetworkSnapshot
+from coopnode.node.runtime.https.models import CertificateState, CertificateStatus
+from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.protocol.limits import MIB
 from coopnode.protocol.p2p.circuits import ReservationStatus
 

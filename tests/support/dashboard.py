@@ -1,8 +1,8 @@
 """What a member's dashboard lists as waiting."""
 
 from coopnode.common.permissions import Permission
-from coopnode.core.context import NodeContext
-from coopnode.web.admin.dashboard import list_tasks
+from coopnode.node.state.context import NodeContext
+from coopnode.shop.site.admin.dashboard import list_tasks
 
 
 def get_tasks(context: NodeContext) -> dict[str, int]:

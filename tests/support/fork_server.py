@@ -1,7 +1,7 @@
 """Run `coopnode` commands in processes forked from a server that has already imported the package.
 
 Importing takes seconds of CPU time, and the suite starts hundreds of nodes. A forked node is a real process in every
-other respect. `make demo` and tests/unit/cli cover starting from a new interpreter.
+other respect. `make demo` and tests/node/cli cover starting from a new interpreter.
 """
 
 from __future__ import annotations
@@ -104,7 +104,7 @@ def list_changed_variables() -> set[str]:
 def _run(
     args: list[str], environment: dict[str, str], stdout: Path, stderr: Path, setup: Callable[[], None] | None
 ) -> None:
-    from coopnode.cli import main
+    from coopnode.node.cli import main
 
     os.environ.clear()
     os.environ.update(environment)

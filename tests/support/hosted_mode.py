@@ -15,24 +15,24 @@ from typing import Any
 import msgspec
 import pytest
 
-from coopnode.catalog.forwarded_searches import SearchRequest
-from coopnode.catalog.proofs import RecordProver
-from coopnode.catalog.search.indexer import SearchIndexer
-from coopnode.catalog.search_service import SearchService
-from coopnode.catalog.visibility import load_visibility
 from coopnode.common.config import load_config, save_config
-from coopnode.core.context import NodeContext
-from coopnode.core.replica_scope import ReplicaScopeResolver
-from coopnode.node.runtime import NodeRuntime
-from coopnode.p2p.peer_client import SEARCH_PATH, TunnelResponse
-from coopnode.p2p.query_forwarding import ForwardingTarget
-from coopnode.p2p.sync.retention import trim_replicas
+from coopnode.node.catalog.forwarded_searches import SearchRequest
+from coopnode.node.catalog.proofs import RecordProver
+from coopnode.node.catalog.search.indexer import SearchIndexer
+from coopnode.node.catalog.search_service import SearchService
+from coopnode.node.catalog.visibility import load_visibility
+from coopnode.node.p2p.peer_client import SEARCH_PATH, TunnelResponse
+from coopnode.node.p2p.query_forwarding import ForwardingTarget
+from coopnode.node.p2p.sync.retention import trim_replicas
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.replica_scope import ReplicaScopeResolver
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import proved_records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
-from coopnode.storage import Transaction
-from tests.unit.web import harness
-from tests.unit.web.harness import LocalCoop
+from tests.support import web_harness
+from tests.support.web_harness import LocalCoop
 
 HOST_URL = "https://host.example"
 
@@ -40,9 +40,9 @@ HOST_URL = "https://host.example"
 def install(patch: pytest.MonkeyPatch) -> None:
     """Make every node that `running_node` starts for a member of a `LocalCoop` a hosted one."""
     coops: dict[bytes, LocalCoop] = {}
-    add_node, copy_stream = LocalCoop.add_node, harness._copy_stream
+    add_node, copy_stream = LocalCoop.add_node, web_harness._copy_stream
 
-    def add_and_remember(coop: LocalCoop, name: str, **options: Any) -> harness.MemberNode:
+    def add_and_remember(coop: LocalCoop, name: str, **options: Any) -> web_harness.MemberNode:
         shop = add_node(coop, name, **options)
         coops[shop.context.member_id] = coop
         return shop
@@ -80,10 +80,10 @@ def install(patch: pytest.MonkeyPatch) -> None:
         return node
 
     patch.setattr(LocalCoop, "add_node", add_and_remember)
-    patch.setattr(harness, "_copy_stream", copy_in_scope)
-    patch.setattr(harness, "NodeRuntime", create_runtime)
+    patch.setattr(web_harness, "_copy_stream", copy_in_scope)
+    patch.setattr(web_harness, "NodeRuntime", create_runtime)
     for name in ("QUERY_TIMEOUT_S", "REQUEST_TIMEOUT_S"):
-        patch.setattr(f"coopnode.p2p.query_forwarding.{name}", 60.0)
+        patch.setattr(f"coopnode.node.p2p.query_forwarding.{name}", 60.0)
 
 
 def _answer(coop: LocalCoop, tenant: NodeContext, path: str, body: bytes) -> bytes:
@@ -95,7 +95,7 @@ def _answer(coop: LocalCoop, tenant: NodeContext, path: str, body: bytes) -> byt
         try:
             LocalCoop._copy_blocks(shop, hosts.shops[1])
             for author in coop.shops:
-                harness.copy_streams(author.context, context)
+                web_harness.copy_streams(author.context, context)
             if path == SEARCH_PATH:
                 return _search(context, msgspec.msgpack.decode(body, type=SearchRequest))
             return context.database.read(_prove, context, msgspec.msgpack.decode(body)["listings"])

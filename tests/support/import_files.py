@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from coopnode.inventory.importers.column_mapping import MappingLookup
-from coopnode.inventory.importers.models import RowResult
-from coopnode.inventory.importers.patches import encode_rows
-from coopnode.inventory.importers.reader import open_import_file
+from coopnode.shop.imports.column_mapping import MappingLookup
+from coopnode.shop.imports.models import RowResult
+from coopnode.shop.imports.patches import encode_rows
+from coopnode.shop.imports.reader import open_import_file
 
 
 def read_listings(

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel
 from coopnode.protocol.catalog import records
+from coopnode.shop.imports.models import ImportedListing, ImportedStockLevel
 
 
 def encode_records(imported: ImportedListing, updated_at_ms: int) -> list[tuple[str, bytes, bytes]]:

@@ -6,10 +6,10 @@ from typing import Any
 
 from msgspec.structs import asdict
 
-from coopnode.core.context import NodeContext
-from coopnode.inventory.importers import journal, operations
-from coopnode.inventory.importers.rpc_schemas import CommitImport, ImportReport, PreviewImport
-from coopnode.storage import Transaction
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.imports import journal, operations
+from coopnode.shop.imports.rpc_schemas import CommitImport, ImportReport, PreviewImport
 
 
 def finish_import(tx: Transaction, context: NodeContext) -> dict[str, Any]:

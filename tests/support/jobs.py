@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from coopnode.node import job_runner
+from coopnode.node.runtime import job_runner
 
 
 async def run_due_jobs(runner: job_runner.JobRunner) -> None:

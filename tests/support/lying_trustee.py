@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Collection
 
-from coopnode.core.consensus.trustees import TrusteeService
+from coopnode.node.state.consensus.trustees import TrusteeService
+from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.belenios.group import SCALAR_BYTES, decode_scalar, encode_scalar
 from coopnode.protocol.governance.secret_ballots.progress import SecretStep
 from coopnode.protocol.governance.secret_ballots.trustees import TrusteeStep
-from coopnode.storage import Transaction
 
 MessageMaker = Callable[[TrusteeService, Transaction, TrusteeStep, bytes], bytes | None]
 LIES_VARIABLE = "TEST_TRUSTEE_LIES"

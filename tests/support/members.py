@@ -25,15 +25,17 @@ from coopnode.common import config
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
-from coopnode.core import keystore
-from coopnode.core.catalog_merge import BranchDownload
-from coopnode.core.charter_presets import CHARTER_PRESETS, CharterPreset
-from coopnode.core.context import NodeContext, open_context
-from coopnode.core.ingest.pipeline import IngestResult
-from coopnode.core.publisher import PublisherPhase
-from coopnode.p2p.join import save_invitation
-from coopnode.p2p.messaging import recovery
-from coopnode.p2p.request_handlers import handle_request, indicates_rollback
+from coopnode.node.p2p.join import save_invitation
+from coopnode.node.p2p.messaging import recovery
+from coopnode.node.p2p.request_handlers import handle_request, indicates_rollback
+from coopnode.node.state import keystore
+from coopnode.node.state.catalog_merge import BranchDownload
+from coopnode.node.state.charter_presets import CHARTER_PRESETS, CharterPreset
+from coopnode.node.state.context import NodeContext, open_context
+from coopnode.node.state.ingest.pipeline import IngestResult
+from coopnode.node.state.publisher import PublisherPhase
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.post_commit import PostCommit
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import ZERO_HASH, SignedHead, StreamId, StreamVersion
@@ -53,8 +55,6 @@ from coopnode.protocol.p2p.messages import (
     PeerResponse,
     TrieResponse,
 )
-from coopnode.storage import Transaction
-from coopnode.storage.post_commit import PostCommit
 
 P = ParamSpec("P")
 T = TypeVar("T")

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
-from coopnode.storage.migrations import MIGRATIONS
-from coopnode.storage.table_layouts import get_table_layouts
+from coopnode.node.storage.migrations import MIGRATIONS
+from coopnode.node.storage.table_layouts import get_table_layouts
 
 FIRST_PENDING_MIGRATION = "v901_add_notes"
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from contextlib import AbstractContextManager
 from unittest.mock import patch
 
-from coopnode.core import hooks
-from coopnode.core.context import NodeContext
-from coopnode.storage.hooks import Hook
+from coopnode.node.state import hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage.hooks import Hook
 
 
 def list_obligations(context: NodeContext, name: str) -> list[str]:

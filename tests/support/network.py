@@ -17,15 +17,17 @@ from coopnode.common import config
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
-from coopnode.core.context import NodeContext, open_context
-from coopnode.core.publisher import PublisherPhase
-from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
-from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.node.runtime import NodeRuntime
-from coopnode.p2p.connection import PeerConnection
-from coopnode.p2p.join import join_coop
-from coopnode.p2p.request_handlers import handle_request
-from coopnode.p2p.secure_socket import SecureSocket, dial_channel
+from coopnode.node.governance.members.rpc_schemas import CreateCoop, CreateInvitation
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.p2p.connection import PeerConnection
+from coopnode.node.p2p.join import join_coop
+from coopnode.node.p2p.request_handlers import handle_request
+from coopnode.node.p2p.secure_socket import SecureSocket, dial_channel
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.app import create_runner
+from coopnode.node.state.context import NodeContext, open_context
+from coopnode.node.state.publisher import PublisherPhase
+from coopnode.node.storage.tables.catalogs import StreamState
 from coopnode.protocol.catalog import chunks, head, trie
 from coopnode.protocol.catalog.head import ZERO_HASH, SignedHead, StreamId, StreamVersion
 from coopnode.protocol.catalog.trie import SubtreeSummary
@@ -52,8 +54,6 @@ from coopnode.protocol.p2p.session import (
     SessionRole,
     SessionState,
 )
-from coopnode.storage.tables.catalogs import StreamState
-from coopnode.web.app import create_runner
 from tests.support.members import create_data_dir
 from tests.support.rpc import rpc
 

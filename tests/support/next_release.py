@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 
 import coopnode
-from coopnode.catalog.search.index import INDEX_FORMAT
+from coopnode.node.catalog.search.index import INDEX_FORMAT
 from coopnode.protocol.governance.versions import SUPPORTED_VERSION
 
 NEXT_VERSION = "77.1.0"
@@ -22,11 +22,15 @@ INSERTIONS = (
         f"since={NEXT_RULES}),",
     ),
     (
-        "governance/proposal_builder.py",
+        "node/governance/proposal_builder.py",
         "        case rpc_schemas.ResolveEffect():",
         '        case rpc_schemas.SetPolicyEffect("custom_levy"): return {"kind": "levy"}',
     ),
-    ("governance/labels.py", '        case "grant_vote":', '        case "levy": return make_phrase("raises a levy")'),
+    (
+        "node/governance/labels.py",
+        '        case "grant_vote":',
+        '        case "levy": return make_phrase("raises a levy")',
+    ),
     # A parameter.
     (
         "protocol/governance/parameters.py",
@@ -49,7 +53,7 @@ INSERTIONS = (
     ),
     # A migration of the base.
     (
-        "storage/migrations.py",
+        "node/storage/migrations.py",
         "def build_migrations(",
         'MIGRATIONS.append(_create_migration("v900_next", "CREATE TABLE notes (text TEXT NOT NULL) STRICT"))',
     ),
@@ -64,7 +68,7 @@ MODULE = Module(
 )
 """,
     "handlers.py": """
-from coopnode.p2p.messaging.send_receive import MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageHandler
 def handle(box, thread_id):
     row = thread_id, box.load_thread(thread_id).first_message.recipients[0][:20].hex()
     box.tx.connection.execute("INSERT OR IGNORE INTO greetings VALUES (?, ?)", row)
@@ -83,11 +87,11 @@ SEND_GREETING = """
 def build_next_release(directory: Path, *, sends_greetings: bool = False) -> Path:
     """Write the package into `directory`, and return that. With `sends_greetings`, one accompanies every order."""
     package = shutil.copytree(Path(coopnode.__file__).parent, directory / "coopnode")  # with its bytecode, for speed
-    greeting = ("p2p/messaging/send_receive.py", "        self._enqueue(message)", SEND_GREETING * sends_greetings)
+    greeting = ("node/p2p/messaging/send_receive.py", "        self._enqueue(message)", SEND_GREETING * sends_greetings)
     for name, old, new in (
         ("__init__.py", coopnode.__version__, NEXT_VERSION),
         ("protocol/governance/versions.py", "SUPPORTED_VERSION = ", "SUPPORTED_VERSION = 1 + "),
-        ("catalog/search/index.py", f'"{INDEX_FORMAT}"', '"next"'),
+        ("node/catalog/search/index.py", f'"{INDEX_FORMAT}"', '"next"'),
         ("protocol/catalog/discounts.py", '"discount"', f'"{FUTURE_COLLECTION}"'),
         ("protocol/catalog/records.py", '"discount"', f'"{FUTURE_COLLECTION}"'),
         *((name, anchor, f"{line}\n{anchor}") for name, anchor, line in (*INSERTIONS, greeting)),

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from coopnode.core.context import NodeContext
-from coopnode.node.notifications import delivery
-from coopnode.node.notifications.channels import OutgoingNotification
-from coopnode.sales.guests.emails import EMAIL_JOB, SIGN_IN_EMAIL_JOB, QueuedEmail, decode_email
-from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.guests.emails import EMAIL_JOB, SIGN_IN_EMAIL_JOB, QueuedEmail, decode_email
+from coopnode.shop.notifications import delivery
+from coopnode.shop.notifications.channels import OutgoingNotification
+from coopnode.shop.notifications.tables.notifications import DeliveryChannel
 
 
 def get_due_notifications(tx: Transaction, context: NodeContext, url: str, kind: str) -> list[OutgoingNotification]:

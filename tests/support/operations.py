@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from coopnode.common.features import list_manifests
-from coopnode.core.rpc import RpcOperation
+from coopnode.node.state.rpc import RpcOperation
 
 
 def load_operations() -> dict[str, RpcOperation]:

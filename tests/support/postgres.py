@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.storage import Database
+from coopnode.node.storage import Database
 
 BIN_DIR_GLOB = "/usr/lib/postgresql/*/bin"
 """Where Debian installs the binaries of each version."""

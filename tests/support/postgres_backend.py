@@ -17,9 +17,9 @@ from typing import Any
 from coopnode.modules.hub.postgres import transfer
 from coopnode.modules.hub.postgres.database import PostgresDatabase
 from coopnode.modules.hub.postgres.dialect import GAPLESS_SEQ_TABLE
-from coopnode.storage import Database
-from coopnode.storage.migrations import MIGRATIONS
-from coopnode.storage.table_layouts import get_table_layouts
+from coopnode.node.storage import Database
+from coopnode.node.storage.migrations import MIGRATIONS
+from coopnode.node.storage.table_layouts import get_table_layouts
 from tests.support import postgres
 
 open_databases: list[RedirectedDatabase] = []

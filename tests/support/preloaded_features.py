@@ -4,12 +4,9 @@ from __future__ import annotations
 
 from unittest.mock import Mock
 
-import coopnode.cli.rpc_local
-import coopnode.node.notifications.scheduler
-import coopnode.web.control_operations  # noqa: F401
-from coopnode.p2p import mdns  # noqa: F401
-from coopnode.storage import _sqlite_utils  # noqa: F401
-from coopnode.web.app import create_app
+from coopnode.node.p2p import mdns  # noqa: F401
+from coopnode.node.server.app import create_app
+from coopnode.node.storage import _sqlite_utils  # noqa: F401
 from tests.support.operations import load_operations
 
 load_operations()

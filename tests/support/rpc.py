@@ -8,9 +8,9 @@ from typing import Any
 import msgspec
 
 from coopnode.common.rpc import RpcRequest, get_operation_name, get_result_type, parse_request
-from coopnode.core.context import NodeContext
-from coopnode.node.registry import get_operation
-from coopnode.storage import Transaction
+from coopnode.node.runtime.registry import get_operation
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 
 
 def rpc(request_type: type[RpcRequest[Any]]) -> Callable[..., Any]:

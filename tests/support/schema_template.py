@@ -9,12 +9,12 @@ from __future__ import annotations
 import sqlite3
 import threading
 
-from coopnode.storage import versions
-from coopnode.storage.migrations import MIGRATIONS
+from coopnode.node.storage import versions
+from coopnode.node.storage.migrations import MIGRATIONS
 
 
 class SchemaTemplate:
-    """Its `upgrade_schema` stands in for the one in `coopnode.storage.versions`."""
+    """Its `upgrade_schema` stands in for the one in `coopnode.node.storage.versions`."""
 
     def __init__(self) -> None:
         self._migrate = versions.upgrade_schema

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
-from coopnode.core.charter_presets import CHARTER_PRESETS
-from coopnode.core.context import open_context
+from coopnode.node.state.charter_presets import CHARTER_PRESETS
+from coopnode.node.state.context import open_context
 from tests.e2e.shop_process import ShopProcess, start_all, wait_until
 
 HOUR_MS = 3_600_000

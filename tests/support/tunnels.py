@@ -11,9 +11,15 @@ import aiohttp
 from aiohttp import web
 from aiohttp.client_proto import ResponseHandler
 
-from coopnode.core.context import NodeContext
-from coopnode.p2p.secure_socket import ChannelListener, ConnectionOrigin, SecureSocket, accept_websocket, dial_channel
-from coopnode.p2p.tunnel_transport import TunnelTransport
+from coopnode.node.p2p.secure_socket import (
+    ChannelListener,
+    ConnectionOrigin,
+    SecureSocket,
+    accept_websocket,
+    dial_channel,
+)
+from coopnode.node.p2p.tunnel_transport import TunnelTransport
+from coopnode.node.state.context import NodeContext
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.tunnel import sign_listener_proof
 from tests.support.network import CanaryServer, run_canary

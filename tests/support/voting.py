@@ -6,8 +6,8 @@ from collections import Counter
 from itertools import combinations
 from typing import Any
 
-from coopnode.governance.procedure.rpc_schemas import AnswerNomination
-from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetProposal
+from coopnode.node.governance.procedure.rpc_schemas import AnswerNomination
+from coopnode.node.governance.rpc_schemas import CastBallot, CreateProposal, GetProposal
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.actions.membership_changes import is_equivocation
 from coopnode.protocol.governance.blocks import decode_certificate

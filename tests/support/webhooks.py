@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from coopnode.integrations.rpc_schemas import AddWebhook, ListWebhooks
+from coopnode.shop.webhooks.rpc_schemas import AddWebhook, ListWebhooks
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 

@@ -14,7 +14,7 @@ from typing import Any
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
-from coopnode.node.control_client import SocketRpcClient
+from coopnode.node.runtime.control_client import SocketRpcClient
 from tests.support.fork_server import ForkedCommand, use_source
 from tests.system.clock import SharedInteger, WorldClock, measure_starvation_s
 from tests.system.network import LOCALHOST, Internet, find_free_port, to_loopback

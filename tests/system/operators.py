@@ -7,11 +7,11 @@ from collections.abc import Iterable
 from functools import partial
 
 from coopnode.protocol.durations import HOUR_MS
+from tests.support.order_environment import INVOICE_SETTINGS
 from tests.system import checks
 from tests.system.coop import Coop
 from tests.system.machine import Machine
 from tests.system.model import BOX_SKU, CAKE_SKU, INITIAL_STOCK, PRICE_MINOR
-from tests.unit.sales.order_environment import INVOICE_SETTINGS
 
 
 def found_coop(coop: Coop) -> None:

@@ -16,9 +16,9 @@ import pytest
 
 from coopnode.modules.books.rpc_schemas import CloseBooks
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice
-from coopnode.sales.discounts.rpc_schemas import SetDiscountCode
-from coopnode.sales.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
-from tests.unit.modules.books.test_operations import (
+from coopnode.shop.discounts.rpc_schemas import SetDiscountCode
+from coopnode.shop.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
+from tests.modules.books.test_operations import (
     BERLIN,
     LISTINGS,
     PARIS,
@@ -29,10 +29,10 @@ from tests.unit.modules.books.test_operations import (
     sell_for_cash,
     set_time,
 )
-from tests.unit.modules.trade_accounts.trade_environment import set_terms
-from tests.unit.sales.order_environment import ADDRESS, OrderEnvironment
-from tests.unit.sales.orders.test_amendments import amend
-from tests.unit.sales.test_daily_work import run
+from tests.modules.trade_accounts.trade_environment import set_terms
+from tests.shop.orders.test_amendments import amend
+from tests.shop.orders.test_daily_work import run
+from tests.support.order_environment import ADDRESS, OrderEnvironment
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 

@@ -8,8 +8,8 @@ from importlib import import_module
 from itertools import product
 from typing import Any
 
-from coopnode.sales.invoices.tax_ids import EU_COUNTRIES
-from coopnode.sales.taxes.decision import TaxSituation, VatOptions, decide_tax
+from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
+from coopnode.shop.taxes.decision import TaxSituation, VatOptions, decide_tax
 
 COUNTRIES = [*sorted(EU_COUNTRIES), "MC", "GB", "CH", "NO", "US"]
 LISTINGS: dict[str, Any] = {"generic_electronic_service": {"fulfillment": "digital"}}

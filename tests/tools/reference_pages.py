@@ -14,11 +14,11 @@ from unittest.mock import Mock
 import click
 
 from coopnode import __version__
-from coopnode.cli import main
 from coopnode.common.config import SETTINGS
 from coopnode.modules.api_docs.openapi import build_openapi
 from coopnode.modules.api_docs.reference import escape_html, format_table, render_markdown
-from coopnode.web.app import create_app
+from coopnode.node.cli import main
+from coopnode.node.server.app import create_app
 
 
 def on_page_markdown(markdown: str, **_: object) -> str:

@@ -44,7 +44,12 @@ def test_every_extra_for_operators_is_locked() -> None:
 def test_documented_installation_downloads_nothing_unchecked() -> None:
     root = dependencies.ROOT
     pages = [page for page in (root / "docs").rglob("*.md") if page.parent.name != "development"]
-    files = [*pages, root / "README.md", root / "Containerfile", root / "coopnode/web/templates/shop/invitation.html"]
+    files = [
+        *pages,
+        root / "README.md",
+        root / "Containerfile",
+        root / "coopnode/shop/governance/templates/shop/invitation.html",
+    ]
     commands = [match for file in files for match in re.findall(r"(?:pipx?|uv tool) install[^\n<]*", file.read_text())]
     assert commands
     for command in commands:

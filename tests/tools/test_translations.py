@@ -11,8 +11,8 @@ from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_money, parse_price
-from coopnode.governance import labels
-from coopnode.web.rendering import filters
+from coopnode.node.governance import labels
+from coopnode.shop.site import filters
 from tests.tools.translations import (
     TRANSLATED_LANGUAGES,
     MessageId,

@@ -19,34 +19,28 @@ from babel.messages.mofile import write_mo
 from babel.messages.pofile import read_po, write_po
 
 from coopnode.common.i18n import DOMAIN, ENGLISH, LANGUAGES, LOCALE_DIR
-from coopnode.inventory.importers.column_mapping import FIELD_LABELS, MappingReason
+from coopnode.node.server.middleware.responses import HTTP_PROBLEMS
 from coopnode.protocol.governance.parameters import PARAMETERS
-from coopnode.web.middleware.responses import HTTP_PROBLEMS
+from coopnode.shop.imports.column_mapping import FIELD_LABELS, MappingReason
 
 ROOT = Path(__file__).resolve().parents[2]
 MESSAGE_SOURCES = tuple(
     f"coopnode/{package}"
     for package in (
-        "accounts/rpc_schemas.py",
-        "accounts/buyers",
-        "accounts/destinations.py",
-        "catalog",
         "common",
-        "core",
-        "integrations",
-        "governance",
-        "inventory",
-        "moderation",
+        "node/catalog",
+        "node/governance",
+        "node/inventory",
+        "node/p2p/join.py",
+        "node/p2p/messaging/jobs.py",
+        "node/p2p/reachability",
+        "node/p2p/reconnect.py",
+        "node/p2p/sync/scheduler.py",
+        "node/runtime",
+        "node/server",
+        "node/state",
+        "shop",
         "modules",
-        "node",
-        "p2p/join.py",
-        "p2p/messaging/jobs.py",
-        "p2p/reachability",
-        "p2p/reconnect.py",
-        "p2p/sync/scheduler.py",
-        "sales",
-        "treasury",
-        "web",
     )
 )
 """Packages with messages that can appear on a web page or in an email."""
@@ -75,57 +69,49 @@ ERROR_CONSTRUCTORS = (
     "_SettingError",
 )
 ERROR_SOURCES = (
-    "coopnode/accounts",
-    "coopnode/catalog/barcode_lookup.py",
-    "coopnode/catalog/categories/operations.py",
-    "coopnode/catalog/categories/tree.py",
+    "coopnode/node/catalog/barcode_lookup.py",
+    "coopnode/node/catalog/categories/operations.py",
+    "coopnode/node/catalog/categories/tree.py",
     "coopnode/common/image_processing.py",
     "coopnode/common/inputs.py",
     "coopnode/common/money.py",
     "coopnode/common/regions.py",
     "coopnode/common/config.py",
     "coopnode/common/setting_changes.py",
-    "coopnode/core/jobs.py",
-    "coopnode/core/own_records.py",
-    "coopnode/governance/guide_markup.py",
-    "coopnode/governance/operations.py",
-    "coopnode/governance/parsing.py",
-    "coopnode/governance/proposal_builder.py",
-    "coopnode/governance/procedure/operations.py",
-    "coopnode/governance/procedure/schedule.py",
-    "coopnode/governance/proposal_checks.py",
-    "coopnode/governance/public_views.py",
-    "coopnode/governance/service.py",
-    "coopnode/integrations/names.py",
-    "coopnode/integrations/webhooks.py",
-    "coopnode/inventory",
-    "coopnode/catalog/member_names.py",
-    "coopnode/catalog/opening_hours.py",
+    "coopnode/node/state/jobs.py",
+    "coopnode/node/state/own_records.py",
+    "coopnode/node/governance/guide_markup.py",
+    "coopnode/node/governance/operations.py",
+    "coopnode/node/governance/parsing.py",
+    "coopnode/node/governance/proposal_builder.py",
+    "coopnode/node/governance/procedure/operations.py",
+    "coopnode/node/governance/procedure/schedule.py",
+    "coopnode/node/governance/proposal_checks.py",
+    "coopnode/node/governance/public_views.py",
+    "coopnode/node/governance/service.py",
+    "coopnode/node/inventory",
+    "coopnode/node/catalog/member_names.py",
+    "coopnode/node/catalog/opening_hours.py",
     "coopnode/modules",
-    "coopnode/node/backups/files.py",
-    "coopnode/node/backups/own_backup.py",
-    "coopnode/node/backups/rendezvous.py",
-    "coopnode/node/backups/search.py",
-    "coopnode/node/feature_operations.py",
-    "coopnode/node/https",
-    "coopnode/node/backups/schedule.py",
-    "coopnode/node/settings.py",
-    "coopnode/node/setup",
-    "coopnode/p2p/join.py",
-    "coopnode/p2p/reconnect.py",
-    "coopnode/sales",
-    "coopnode/treasury",
-    "coopnode/web/admin",
-    "coopnode/web/api/catalog.py",
-    "coopnode/web/middleware",
-    "coopnode/web/rendering",
-    "coopnode/web/services",
-    "coopnode/web/shop",
-    "coopnode/web/static_files.py",
+    "coopnode/node/runtime/backups/files.py",
+    "coopnode/node/runtime/backups/own_backup.py",
+    "coopnode/node/runtime/backups/rendezvous.py",
+    "coopnode/node/runtime/backups/search.py",
+    "coopnode/node/runtime/feature_operations.py",
+    "coopnode/node/runtime/https",
+    "coopnode/node/runtime/backups/schedule.py",
+    "coopnode/node/runtime/settings.py",
+    "coopnode/node/runtime/setup",
+    "coopnode/node/p2p/join.py",
+    "coopnode/node/p2p/reconnect.py",
+    "coopnode/shop",
+    "coopnode/node/server/api/catalog.py",
+    "coopnode/node/server/middleware",
+    "coopnode/node/server/services",
 )
 """Modules whose errors can appear on a web page. Errors are raised in English and translated on display."""
-TERMINAL_ONLY = re.compile(r"/modules/(admin_api/handlers|hub/|simulator/|.*/(cli|api)[/.])")
-"""The files of modules whose errors appear on no page."""
+TERMINAL_ONLY = re.compile(r"/modules/(admin_api/handlers|hub/|simulator/)|/(shop|modules)/.*/(cli|api)[/.]")
+"""The files whose errors appear on no page."""
 TRANSLATED_LANGUAGES = [name for name in LANGUAGES if name != ENGLISH]
 MessageId = str | tuple[str, str]
 CATALOG_DATE = datetime(2026, 1, 1, tzinfo=UTC)
@@ -157,9 +143,9 @@ def extract_messages() -> Iterator[tuple[MessageId, str]]:
                         if _is_translatable(message):
                             yield message, path.relative_to(ROOT).as_posix()
     for _code, problem in HTTP_PROBLEMS.values():
-        yield problem.id, "coopnode/web/middleware/responses.py"
+        yield problem.id, "coopnode/node/server/middleware/responses.py"
     for label in (*FIELD_LABELS.values(), *MappingReason):
-        yield str(label), "coopnode/inventory/importers/column_mapping.py"
+        yield str(label), "coopnode/shop/imports/column_mapping.py"
     for parameter in PARAMETERS.values():
         yield parameter.description, "coopnode/protocol/governance/parameters.py"
 

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.modules.admin_api import rpc_schemas
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import parse_form
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.rendering.flash import REMOVED
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import parse_form
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.flash import REMOVED
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:

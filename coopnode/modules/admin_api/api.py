@@ -16,32 +16,32 @@ import msgspec
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from coopnode.accounts import audit
-from coopnode.accounts.actors import Actor
-from coopnode.accounts.audit_schemas import AuditChannel
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.common.rpc import parse_request
 from coopnode.common.schemas import ApiRequest
-from coopnode.core.context import NodeContext
-from coopnode.integrations import idempotency
-from coopnode.integrations.schemas import AdminOrder
 from coopnode.modules.admin_api import handlers, tokens
 from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS, AdminEndpoint
 from coopnode.modules.admin_api.handlers import HANDLERS, ApiCall
 from coopnode.modules.admin_api.schemas import ImageInput
-from coopnode.node.runtime import NodeRuntime
-from coopnode.sales.invoices.rpc_schemas import OrderDocumentFile
-from coopnode.storage import StorageError, Transaction
-from coopnode.storage.tables.api_tokens import ApiTokenTable, IdempotencyRecord
-from coopnode.web.admin.images import ImageUploader
-from coopnode.web.api.endpoints import JSON
-from coopnode.web.api.routing import parse_json_body, parse_query
-from coopnode.web.middleware import responses
-from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_address
-from coopnode.web.rendering.headers import download_response
-from coopnode.web.services.container import WebServices
+from coopnode.node.runtime import audit
+from coopnode.node.runtime.actors import Actor
+from coopnode.node.runtime.audit_schemas import AuditChannel
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.api.endpoints import JSON
+from coopnode.node.server.api.routing import parse_json_body, parse_query
+from coopnode.node.server.headers import download_response
+from coopnode.node.server.middleware import responses
+from coopnode.node.server.middleware.rate_limit import ClientRateLimiter, get_client_address
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import StorageError, Transaction
+from coopnode.shop.invoices.rpc_schemas import OrderDocumentFile
+from coopnode.shop.products.admin.images import ImageUploader
+from coopnode.shop.webhooks import idempotency
+from coopnode.shop.webhooks.schemas import AdminOrder
+from coopnode.shop.webhooks.tables.api_tokens import ApiTokenTable, IdempotencyRecord
 
 LAST_USED_INTERVAL_MS = 60_000
 

@@ -13,11 +13,11 @@ from coopnode.common.features import list_manifests
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest, get_operation_name, get_result_type
 from coopnode.common.schemas import ApiRequest, ApiResponse, EmptyRequest
-from coopnode.integrations.schemas import AdminOrder
 from coopnode.modules.admin_api import schemas
 from coopnode.modules.admin_api.schemas import AdminProduct
-from coopnode.sales.payments.schemas import OrderPaymentSchema
-from coopnode.web.api.endpoints import JSON, XML, ApiEndpoint, ResponseT
+from coopnode.node.server.api.endpoints import JSON, XML, ApiEndpoint, ResponseT
+from coopnode.shop.payments.schemas import OrderPaymentSchema
+from coopnode.shop.webhooks.schemas import AdminOrder
 
 PDF = "application/pdf"
 _READ_SCOPES: dict[object, Permission] = {AdminOrder: Permission.ORDERS_READ, AdminProduct: Permission.PRODUCTS_READ}

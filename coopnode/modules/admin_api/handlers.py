@@ -12,21 +12,17 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from coopnode.accounts.actors import Actor, PermissionDeniedError
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.image_processing import add_uploaded_image
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
-from coopnode.core.context import NodeContext
-from coopnode.integrations.orders import find_sale, load_admin_order
-from coopnode.integrations.schemas import AdminOrder
-from coopnode.inventory.importers import runner
-from coopnode.inventory.importers.pipeline import acquire_import_lock
-from coopnode.inventory.importers.tables import UnreadableFileError
-from coopnode.inventory.operations import get_inventory_item, list_inventory
-from coopnode.inventory.rpc_schemas import (
+from coopnode.modules.admin_api import endpoints, schemas, tokens
+from coopnode.modules.admin_api.endpoints import AdminEndpoint
+from coopnode.modules.admin_api.schemas import AdminProduct, StockLevel
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.inventory.operations import get_inventory_item, list_inventory
+from coopnode.node.inventory.rpc_schemas import (
     AddListing,
     ChangeStock,
     GetInventoryItem,
@@ -36,24 +32,28 @@ from coopnode.inventory.rpc_schemas import (
     SetStock,
     StockChange,
 )
-from coopnode.modules.admin_api import endpoints, schemas, tokens
-from coopnode.modules.admin_api.endpoints import AdminEndpoint
-from coopnode.modules.admin_api.schemas import AdminProduct, StockLevel
-from coopnode.node import registry
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.runtime import registry
+from coopnode.node.runtime.actors import Actor, PermissionDeniedError
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import QUANTITY_PLACES, Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.invoices.models import DocumentKind
-from coopnode.sales.invoices.rpc_schemas import BillingDetails, ExportOrderDocument, IssueInvoice, OrderDocumentFile
-from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders.rpc_schemas import CorrectCustomer, CreateOrder, ListOrders, SubmitOrderAction
-from coopnode.sales.payments.rpc_schemas import RefundCardPayment
-from coopnode.sales.schemas import PostalAddress
-from coopnode.storage import Transaction
-from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.shop.imports import runner
+from coopnode.shop.imports.pipeline import acquire_import_lock
+from coopnode.shop.imports.table_sources import UnreadableFileError
+from coopnode.shop.invoices.models import DocumentKind
+from coopnode.shop.invoices.rpc_schemas import BillingDetails, ExportOrderDocument, IssueInvoice, OrderDocumentFile
+from coopnode.shop.invoices.tables import IssuedInvoiceTable
+from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, ListOrders, SubmitOrderAction
+from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.payments.rpc_schemas import RefundCardPayment
+from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.webhooks.orders import find_sale, load_admin_order
+from coopnode.shop.webhooks.schemas import AdminOrder
 
 T = TypeVar("T")
 _LISTING_FIELDS = frozenset(schemas.ListingFields.__struct_fields__)

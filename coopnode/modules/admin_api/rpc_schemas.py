@@ -10,7 +10,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.inputs import Input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
-from coopnode.integrations.rpc_schemas import IssuedSecret
+from coopnode.shop.webhooks.rpc_schemas import IssuedSecret
 
 API_SCOPES = tuple(
     Permission(f"{area}:{access}")

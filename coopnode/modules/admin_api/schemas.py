@@ -7,7 +7,6 @@ from typing import Annotated, Literal
 
 from msgspec import UNSET, Meta, UnsetType, field
 
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.schemas import (
     MAX_LIMIT,
     MAX_QUERY_CHARS,
@@ -17,10 +16,11 @@ from coopnode.common.schemas import (
     TimestampMs,
     describe_field,
 )
-from coopnode.integrations.schemas import AdminOrder
+from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.protocol.decimals import Quantity
-from coopnode.sales.orders.rpc_schemas import CustomerDetails, RemovableDetail
-from coopnode.sales.schemas import OrderId, OrderItemInput, PostalAddress, ShipmentSchema, Sku
+from coopnode.shop.orders.rpc_schemas import CustomerDetails, RemovableDetail
+from coopnode.shop.schemas import OrderId, OrderItemInput, PostalAddress, ShipmentSchema, Sku
+from coopnode.shop.webhooks.schemas import AdminOrder
 
 MAX_STOCK_CHANGES = 1_000
 _MAX_INTEGER = 2**53

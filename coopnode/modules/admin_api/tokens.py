@@ -12,16 +12,16 @@ from functools import partial
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.permissions import ROLE_PERMISSIONS, Permission, Role
-from coopnode.core import destinations
-from coopnode.core.context import NodeContext
-from coopnode.core.destinations import Destination, DestinationKey, ShopFiles
-from coopnode.core.rpc import mutation, query
-from coopnode.integrations.names import parse_name
-from coopnode.integrations.rpc_schemas import IssuedSecret
 from coopnode.modules.admin_api import rpc_schemas as schemas
+from coopnode.node.state import destinations
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.destinations import Destination, DestinationKey, ShopFiles
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
-from coopnode.storage import Transaction
-from coopnode.storage.tables.api_tokens import ApiTokenRow, ApiTokenTable
+from coopnode.shop.webhooks.names import parse_name
+from coopnode.shop.webhooks.rpc_schemas import IssuedSecret
+from coopnode.shop.webhooks.tables.api_tokens import ApiTokenRow, ApiTokenTable
 
 TOKEN_PREFIX = "coopnode_"  # noqa: S105
 """Lets secret scanners and the log formatter recognize a token."""
@@ -87,7 +87,7 @@ def revoke_token(tx: Transaction, context: NodeContext, request: schemas.RevokeA
 
 
 def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
-    """Yield the tokens, which a recovery pauses; see `core.destinations`."""
+    """Yield the tokens, which a recovery pauses; see `node.state.destinations`."""
     for token in tx.table(ApiTokenTable).list_all():
         label = Message("API token '{name}'", name=token.name)
         yield Destination(_get_key(token), label, token.scopes, partial(_delete_token, token.name))

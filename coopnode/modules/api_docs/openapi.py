@@ -14,10 +14,8 @@ from aiohttp import web
 
 from coopnode import __version__
 from coopnode.common.schemas import ApiResponse, Count, Json, get_query_schemas
-from coopnode.integrations.idempotency import IDEMPOTENCY_KEY_PATTERN
-from coopnode.integrations.schemas import OrderWebhookPayload
 from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS, AdminEndpoint
-from coopnode.web.api.endpoints import (
+from coopnode.node.server.api.endpoints import (
     JSON,
     JSON_LD,
     OPENAPI_DOCUMENT,
@@ -26,8 +24,10 @@ from coopnode.web.api.endpoints import (
     list_endpoints,
     list_response_types,
 )
-from coopnode.web.api.routing import bind_operation
-from coopnode.web.services.container import WebServices
+from coopnode.node.server.api.routing import bind_operation
+from coopnode.node.server.services.container import WebServices
+from coopnode.shop.webhooks.idempotency import IDEMPOTENCY_KEY_PATTERN
+from coopnode.shop.webhooks.schemas import OrderWebhookPayload
 
 OPENAPI_VERSION = "3.1.0"
 PROBLEM_MEDIA_TYPE = "application/problem+json"

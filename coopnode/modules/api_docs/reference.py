@@ -17,8 +17,8 @@ from markupsafe import Markup
 from coopnode import __version__
 from coopnode.common.schemas import Json
 from coopnode.modules.api_docs.openapi import SECURITY_SCHEME, build_openapi
-from coopnode.web.rendering import templates
-from coopnode.web.services.container import WebServices
+from coopnode.node.server.services.container import WebServices
+from coopnode.shop.site import rendering
 
 PATH = "/api-reference"
 _CONSTRAINTS = ("default", "minimum", "maximum", "maxLength", "maxItems")
@@ -30,7 +30,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
     async def show_reference(request: web.Request) -> web.Response:
         """Show all endpoints and schemas of the HTTP API."""
-        return await templates.render_page(
+        return await rendering.render_page(
             node, request, "api_reference.html", lambda *_: {"reference": _render_html()}
         )
 

@@ -10,6 +10,6 @@ MODULE = Module(
     is_opt_in=True,
     is_on_by_default=True,
     requires=["shopping"],  # only for `plan_shopping_list`, which is left out if that is not installed
-    routes={"api": ["/mcp$", "/.well-known/ucp$"], "shop": ["/buy$", "/buy/", "/cart/review$"]},
+    routes={"api": ["/mcp$", "/.well-known/ucp$"], "pages": ["/buy$", "/buy/", "/cart/review$"]},
     api_paths=["/mcp", "/.well-known/ucp"],
 )

@@ -12,20 +12,21 @@ import msgspec
 from aiohttp import web
 
 import coopnode
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.features import get_modules
 from coopnode.common.schemas import Json
 from coopnode.modules.assistants import profiles, schemas
 from coopnode.modules.assistants.catalog import UcpCatalog
-from coopnode.storage import Transaction
-from coopnode.web.api.catalog import get_site_url
-from coopnode.web.api.products import MAX_SHORT_SEARCH_CHARS
-from coopnode.web.middleware import csrf, fair_queue
-from coopnode.web.middleware.rate_limit import get_client_key
-from coopnode.web.request_bodies import read_body
-from coopnode.web.services.container import WebServices
-from coopnode.web.services.listing_lookup import get_outage_note
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.server.api.catalog import get_site_url
+from coopnode.node.server.api.products import MAX_SHORT_SEARCH_CHARS
+from coopnode.node.server.middleware import fair_queue
+from coopnode.node.server.middleware.rate_limit import get_client_key
+from coopnode.node.server.request_bodies import read_body
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.server.services.listing_lookup import get_outage_note
+from coopnode.node.storage import Transaction
+from coopnode.shop.site import csrf
 
 MCP_VERSIONS = ("2025-11-25", "2025-06-18")
 MAX_REQUEST_BYTES = 64 * 1024

@@ -6,23 +6,23 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
 
-from coopnode.catalog import product_details, variants
-from coopnode.catalog.categories.tree import parse_category_id
-from coopnode.catalog.listing_views import ListingView, require_price, to_priced_record
-from coopnode.catalog.models import OfferHit, SearchQuery
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.search_service import SearchService
-from coopnode.catalog.unit_prices import get_measure_unit, get_quantity_step
 from coopnode.common.errors import NotFoundError
 from coopnode.common.inline_work import require_thread
 from coopnode.common.money import format_minor
 from coopnode.common.schemas import MAX_LIMIT, Json
 from coopnode.modules.assistants.permalinks import format_variant_id, parse_variant_id
 from coopnode.modules.assistants.schemas import CatalogLookup, CatalogRequest, CatalogSearch, ProductLookup
+from coopnode.node.catalog import product_details, variants
+from coopnode.node.catalog.categories.tree import parse_category_id
+from coopnode.node.catalog.listing_views import ListingView, require_price, to_priced_record
+from coopnode.node.catalog.models import OfferHit, SearchQuery
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.search_service import SearchService
+from coopnode.node.catalog.unit_prices import get_measure_unit, get_quantity_step
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.totals import compute_line_amount, is_tax_included
-from coopnode.sales.orders.quotes import build_lines
-from coopnode.storage import Transaction
-from coopnode.web.rendering.filters import get_image_path, get_listing_path
+from coopnode.shop.orders.quotes import build_lines
+from coopnode.shop.site.filters import get_image_path, get_listing_path
 
 MAX_SUMMARY_CHARS = 200
 _TERMS = frozenset(("tax_bp", "min_quantity", "price_tiers", "weight_tolerance_bp", "unit", "pack_milli", "brand"))

@@ -14,9 +14,9 @@ from dataclasses import replace
 from decimal import Decimal
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.p2p.remote_catalogs import is_valid_sku
+from coopnode.node.p2p.remote_catalogs import is_valid_sku
 from coopnode.protocol.decimals import Quantity
-from coopnode.sales.cart.models import CartItem, ShoppingCart
+from coopnode.shop.cart.models import CartItem, ShoppingCart
 
 MAX_ITEMS_CHARS = 7_000
 """About a hundred items. Reverse proxies refuse URLs above 8 KB."""

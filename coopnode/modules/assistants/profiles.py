@@ -10,7 +10,7 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.common.quotas import Quota, RecentUsage
 from coopnode.common.schemas import Json
-from coopnode.p2p.peer_client import fetch_untrusted
+from coopnode.node.p2p.peer_client import fetch_untrusted
 from coopnode.protocol.durations import HOUR_MS, MINUTE_MS
 
 UCP_VERSION = "2026-08-25"

@@ -6,9 +6,9 @@ from typing import Annotated
 
 from msgspec import Meta, Struct, field
 
-from coopnode.catalog.product_api_schemas import MinorUnits, ProductId
-from coopnode.catalog.schemas import QueryText
 from coopnode.common.schemas import LatLonText
+from coopnode.node.catalog.product_api_schemas import MinorUnits, ProductId
+from coopnode.node.catalog.schemas import QueryText
 
 ShortText = Annotated[str, Meta(max_length=300)]
 

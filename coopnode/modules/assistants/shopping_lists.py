@@ -6,17 +6,17 @@ from collections.abc import Sequence
 from dataclasses import replace
 from decimal import Decimal
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
 from coopnode.modules.assistants import permalinks
 from coopnode.modules.assistants.schemas import PlanShoppingList
 from coopnode.modules.shopping.api import match_for_guest
 from coopnode.modules.shopping.schemas import LinePreferenceInput, ListLineSchema, ListMatchRequest
-from coopnode.node.runtime import NodeRuntime
-from coopnode.sales.cart import estimate
-from coopnode.sales.cart.models import CartItem, ShoppingCart
-from coopnode.storage import Transaction
-from coopnode.web.api.catalog import get_site_url
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.api.catalog import get_site_url
+from coopnode.node.storage import Transaction
+from coopnode.shop.cart import estimate
+from coopnode.shop.cart.models import CartItem, ShoppingCart
 
 
 async def plan_list(node: NodeRuntime, request: PlanShoppingList) -> Json:

@@ -19,12 +19,12 @@ from coopnode.modules.bank.csv_columns import FIELD_LABELS
 from coopnode.modules.bank.csv_reader import CsvLayout, CsvLayoutError
 from coopnode.modules.bank.csv_table import DATE_ORDERS
 from coopnode.modules.bank.reader import MAX_FILE_BYTES, read_statements
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import FormErrors
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.rendering.flash import flash
-from coopnode.web.rendering.headers import download_response
-from coopnode.web.request_bodies import read_posted_form
+from coopnode.node.server.headers import download_response
+from coopnode.node.server.request_bodies import read_posted_form
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import FormErrors
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.flash import flash
 
 PATH = "/admin/bank"
 _MAX_FORM_BYTES = 2 * MAX_FILE_BYTES

@@ -7,12 +7,12 @@ from typing import Any
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
-from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import NodeError
 from coopnode.modules.bank import rpc_schemas as schemas
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
+from coopnode.node.cli.option_types import CURRENCY
 
 
 @click.group("bank")

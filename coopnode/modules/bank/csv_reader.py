@@ -41,7 +41,7 @@ from coopnode.modules.bank.csv_table import (
     split_table,
 )
 from coopnode.modules.bank.models import BankStatement, StatementEntry, join_texts, to_minor
-from coopnode.sales.payments.references import find_payment_references
+from coopnode.shop.payments.references import find_payment_references
 
 _SIGNS = {
     **dict.fromkeys(("+", "c", "cr", "crdt", "credit", "h", "haben", "bij", "in", "inflow"), 1),

@@ -14,7 +14,7 @@ from functools import lru_cache
 
 from coopnode.modules.bank.models import BankStatement
 from coopnode.modules.bank.tables import BankTransactionRow
-from coopnode.sales.payments.references import find_payment_references
+from coopnode.shop.payments.references import find_payment_references
 
 MAX_DATE_SHIFT_DAYS = 5
 """Some files give the value date instead of the booking date."""

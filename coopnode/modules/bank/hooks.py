@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from coopnode.common.i18n import Message, _
-from coopnode.core import hooks
-from coopnode.core.context import NodeContext
 from coopnode.modules.bank.direct_debits import service as mandates
 from coopnode.modules.bank.rpc_schemas import TransactionStatus
 from coopnode.modules.bank.tables import BankTransactionTable
-from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.storage import Transaction
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 
 
 @hooks.list_obligations.implement

@@ -13,16 +13,16 @@ from coopnode.modules.bank.duplicates import is_similar_name, normalize_text
 from coopnode.modules.bank.tables import BankTransactionRow
 from coopnode.modules.bills import service
 from coopnode.modules.bills.tables import BillKey, BillRecord
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury.bills import CLEARED_COMMISSION, FEE
-from coopnode.sales.customer_accounts import get_accounts
-from coopnode.sales.orders.operations import find_order
-from coopnode.sales.payments import status
-from coopnode.sales.payments.recording import load_sale
-from coopnode.storage.tables.issued_invoices import IssuedInvoiceRow, IssuedInvoiceTable
-from coopnode.storage.tables.orders import OrderFilter, OrderRow, OrderTable
-from coopnode.treasury import reports
+from coopnode.shop.invoices.tables import IssuedInvoiceRow, IssuedInvoiceTable
+from coopnode.shop.orders.customer_accounts import get_accounts
+from coopnode.shop.orders.operations import find_order
+from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
+from coopnode.shop.payments import status
+from coopnode.shop.payments.recording import load_sale
+from coopnode.shop.treasury import reports
 
 _ALL_ROWS = 2**31 - 1
 _BILL_NUMBER = re.compile(r"(?:FEE\W*[0-9A-F]{6}|COM)\W*[0-9]+", re.IGNORECASE)

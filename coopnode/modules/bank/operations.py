@@ -7,8 +7,6 @@ from msgspec.structs import asdict
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor, format_money, parse_price_input
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.bank import recovery, service, short_payments, views
 from coopnode.modules.bank.invoice_numbers import InvoiceIndex
 from coopnode.modules.bank.models import BankStatement
@@ -33,17 +31,19 @@ from coopnode.modules.bank.rpc_schemas import (
 )
 from coopnode.modules.bank.service import ReviewReason
 from coopnode.modules.bank.tables import BankTransactionRow, BankTransactionTable
-from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
+from coopnode.node.p2p.messaging.send_receive import MessageBox, require_can_send
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.customer_accounts import get_accounts
-from coopnode.sales.invoices.settings import load_invoice_settings
-from coopnode.sales.orders.operations import find_order
-from coopnode.sales.payments import transfers
-from coopnode.sales.payments.recording import PaymentOutcome, load_sale
-from coopnode.sales.payments.rpc_schemas import TransferFile
-from coopnode.sales.payments.status import OPEN_STATUSES
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter, OrderTable
+from coopnode.shop.invoices.settings import load_invoice_settings
+from coopnode.shop.orders.customer_accounts import get_accounts
+from coopnode.shop.orders.operations import find_order
+from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
+from coopnode.shop.payments import transfers
+from coopnode.shop.payments.recording import PaymentOutcome, load_sale
+from coopnode.shop.payments.rpc_schemas import TransferFile
+from coopnode.shop.payments.status import OPEN_STATUSES
 
 BATCH_SIZE = 50
 """Each payment is a signed order event, so a large statement is recorded in steps that let other work through."""

@@ -10,10 +10,8 @@ from collections.abc import Iterator
 from datetime import UTC, date, timedelta
 from typing import NamedTuple
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message, to_date
-from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.modules.bank import MODULE, service
 from coopnode.modules.bank.duplicates import MAX_DATE_SHIFT_DAYS
 from coopnode.modules.bank.rpc_schemas import TransactionStatus
@@ -21,18 +19,20 @@ from coopnode.modules.bank.service import PAYMENT_ID_PREFIX, ReviewReason
 from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow, BankTransactionTable
 from coopnode.modules.bills.service import list_payments
 from coopnode.modules.bills.tables import BillKey
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.publisher import RESTORED_AT_KEY
+from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury.bills import FEE
-from coopnode.sales.customer_accounts import get_accounts
-from coopnode.sales.orders.loading import reduce_thread
-from coopnode.sales.payments.recording import PaymentOutcome
-from coopnode.sales.payments.status import iter_events
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter, OrderTable
-from coopnode.treasury import reports
+from coopnode.shop.orders.customer_accounts import get_accounts
+from coopnode.shop.orders.loading import reduce_thread
+from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
+from coopnode.shop.payments.recording import PaymentOutcome
+from coopnode.shop.payments.status import iter_events
+from coopnode.shop.treasury import reports
 
 WATCH_DAYS = 90
 """For this long after a restore, each import checks again, since a member who was offline returns their part late."""

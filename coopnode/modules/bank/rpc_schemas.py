@@ -7,13 +7,13 @@ from typing import Annotated
 
 from msgspec import Struct
 
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.bank.models import BankStatement
-from coopnode.sales.payments.rpc_schemas import TransferFile
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.shop.payments.rpc_schemas import TransferFile
 
 PAGE_SIZE = 50
 UNBALANCED_STATEMENT = "unbalanced_statement"

@@ -22,16 +22,16 @@ from coopnode.modules.bank.rpc_schemas import TransactionStatus
 from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow, BankTransactionTable
 from coopnode.modules.bills import service as bills
 from coopnode.modules.bills.tables import BillKey
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.events import PaymentKind
 from coopnode.protocol.orders.models import OrderState
-from coopnode.sales import customer_accounts
-from coopnode.sales.payments import recording, status
-from coopnode.sales.payments.recording import PaymentOutcome, ReportedTransaction
-from coopnode.sales.payments.references import find_payment_references
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.shop.orders import customer_accounts
+from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.payments import recording, status
+from coopnode.shop.payments.recording import PaymentOutcome, ReportedTransaction
+from coopnode.shop.payments.references import find_payment_references
 
 PAYMENT_ID_PREFIX = "bank:"
 REVERSED, REFUNDED, PREPAID, SETTLED, BILLED = "reversed", "refunded", "prepaid", "settled", "billed"

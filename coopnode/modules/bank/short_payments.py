@@ -7,15 +7,15 @@ from coopnode.modules.bank.invoice_numbers import InvoiceIndex
 from coopnode.modules.bank.rpc_schemas import TransactionStatus
 from coopnode.modules.bank.service import ReviewReason
 from coopnode.modules.bank.tables import BankTransactionRow, BankTransactionTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.invoices import list_invoices_to_credit
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.amendments.operations import amend_order
-from coopnode.sales.amendments.rpc_schemas import AmendOrder, OrderChanges
-from coopnode.sales.orders.operations import send_order_event
-from coopnode.sales.payments.recording import load_sale
-from coopnode.sales.payments.status import get_amount_due_minor
+from coopnode.shop.orders.amendments.operations import amend_order
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges
+from coopnode.shop.orders.operations import send_order_event
+from coopnode.shop.payments.recording import load_sale
+from coopnode.shop.payments.status import get_amount_due_minor
 
 MAX_SHORTFALL_PERCENT = 10
 

@@ -8,8 +8,6 @@ from functools import cached_property
 
 from msgspec import Struct
 
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.modules.bank import recovery, service, short_payments
@@ -18,13 +16,15 @@ from coopnode.modules.bank.invoice_numbers import InvoiceIndex
 from coopnode.modules.bank.rpc_schemas import AllocationView, BankTransactionView, OrderSuggestion, TransactionStatus
 from coopnode.modules.bank.service import ReviewReason
 from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.orders.loading import reduce_thread
-from coopnode.sales.payments import status
-from coopnode.sales.payments.recording import PaymentOutcome
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter, OrderRow, OrderTable
+from coopnode.shop.orders.loading import reduce_thread
+from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
+from coopnode.shop.payments import status
+from coopnode.shop.payments.recording import PaymentOutcome
 
 MAX_SUGGESTIONS = 3
 MAX_CANDIDATES = 1_000

@@ -9,12 +9,12 @@ from msgspec.structs import asdict
 
 from coopnode.common.rpc import parse_request
 from coopnode.modules.bills.rpc_schemas import ExportBill, IssueBill, ListBills, SetCoopDetails
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import parse_form
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import SAVED
-from coopnode.web.rendering.headers import download_response
+from coopnode.node.server.headers import download_response
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import parse_form
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.flash import SAVED
+from coopnode.shop.site.redirects import see_other
 
 PATH = "/admin/bills"
 

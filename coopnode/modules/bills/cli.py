@@ -6,11 +6,11 @@ from pathlib import Path
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
 from coopnode.common.rpc import parse_request
 from coopnode.modules.bills import rpc_schemas as schemas
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
 
 
 @click.group("bill")

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import _, format_month, use_locale
 from coopnode.modules.bills import service
 from coopnode.modules.bills.tables import BillRecord, BillTable
-from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.treasury.bills import BILL, DOCUMENT, FEE, check_message
-from coopnode.sales.guests.email_quotas import EmailPurpose
-from coopnode.sales.guests.emails import QueuedEmail, queue_email
-from coopnode.sales.invoices.settings import load_confirmed_settings
-from coopnode.treasury import reports
+from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
+from coopnode.shop.buyers.guests.emails import QueuedEmail, queue_email
+from coopnode.shop.invoices.settings import load_confirmed_settings
+from coopnode.shop.treasury import reports
 
 MAX_DOCUMENTS_PER_CHARGE = 50
 

@@ -14,14 +14,14 @@ from coopnode.common.money import format_tax_rate, parse_tax_rate
 from coopnode.common.regions import parse_country
 from coopnode.modules.bills import service
 from coopnode.modules.bills.tables import BillKey, BillRecord
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.totals import TaxCategory, TaxRate
 from coopnode.protocol.treasury.bills import DOCUMENT, FEE
-from coopnode.sales.invoices import issuing, models, parties, requirements, settings, tax_ids
-from coopnode.sales.invoices.models import BankAccount, DocumentKind, DocumentParty, Invoice, PaymentMeans
-from coopnode.sales.orders.numbering import allocate_number
-from coopnode.treasury import billing_statements, reports
+from coopnode.shop.invoices import issuing, models, parties, requirements, settings, tax_ids
+from coopnode.shop.invoices.models import BankAccount, DocumentKind, DocumentParty, Invoice, PaymentMeans
+from coopnode.shop.orders.numbering import allocate_number
+from coopnode.shop.treasury import billing_statements, reports
 
 _UNTAXED = {"reverse-charge": "AE", "exempt": "E", "out-of-scope": "O"}
 _BUYER_FIELDS = ("name", "address", "postcode", "city", "country", "vat_id")

@@ -7,25 +7,25 @@ from functools import partial
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import use_locale
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.bills import issuing, service
 from coopnode.modules.bills import rpc_schemas as schemas
 from coopnode.modules.bills.tables import BillKey, BillRecord
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.bills import FEE
-from coopnode.sales.invoices.models import DocumentFormat
-from coopnode.sales.invoices.rpc_schemas import InvoiceSettings
-from coopnode.sales.invoices.settings import validate_settings
-from coopnode.sales.orders.seller_automation import require_recovered
-from coopnode.storage import Transaction
-from coopnode.treasury import reports
-from coopnode.treasury.operations import parse_statement_period, publish_journal_records, require_treasurer
+from coopnode.shop.invoices.models import DocumentFormat
+from coopnode.shop.invoices.rpc_schemas import InvoiceSettings
+from coopnode.shop.invoices.settings import validate_settings
+from coopnode.shop.orders.seller_automation import require_recovered
+from coopnode.shop.treasury import reports
+from coopnode.shop.treasury.operations import parse_statement_period, publish_journal_records, require_treasurer
 
 
 def list_bills(tx: Transaction, context: NodeContext, request: schemas.ListBills) -> schemas.BillList:

@@ -6,10 +6,10 @@ from typing import Annotated, Literal
 
 from msgspec import Struct
 
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
+from coopnode.node.catalog.schemas import PriceSchema
 
 
 class BillDocumentView(Struct):

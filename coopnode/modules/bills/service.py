@@ -9,20 +9,20 @@ from typing import Any, NamedTuple
 import msgspec
 
 from coopnode.common.features import Providers
-from coopnode.core.context import NodeContext
 from coopnode.modules.bills.tables import BillKey, BillRecord, BillTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.bills import BILL, COMMISSION, DOCUMENT, FEE, FIELDS, PAID, RECEIVED
 from coopnode.protocol.treasury.journal import JournalEntryKind
-from coopnode.sales.invoices import archive, files
-from coopnode.sales.invoices.models import DocumentFormat, DocumentKind, Invoice
-from coopnode.sales.orders.sending import checking_input
-from coopnode.storage import Transaction
-from coopnode.treasury import billing_statements, reports
-from coopnode.treasury.operations import publish_journal_records, require_treasurer
-from coopnode.treasury.totals import AccountingPeriod
+from coopnode.shop.invoices import archive, files
+from coopnode.shop.invoices.models import DocumentFormat, DocumentKind, Invoice
+from coopnode.shop.orders.sending import checking_input
+from coopnode.shop.treasury import billing_statements, reports
+from coopnode.shop.treasury.operations import publish_journal_records, require_treasurer
+from coopnode.shop.treasury.totals import AccountingPeriod
 
 COMMISSIONS = Providers[Callable[[Transaction], Counter[BillKey]]]("commissions")
 

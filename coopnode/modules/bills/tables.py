@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 from msgspec import Struct, json
 
+from coopnode.node.storage.feature_table import FeatureTable
 from coopnode.protocol.treasury.bills import CLEARED_COMMISSION, COMMISSION, FEE
-from coopnode.storage.feature_table import FeatureTable
 
 
 class BillKey(NamedTuple):

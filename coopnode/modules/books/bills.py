@@ -6,15 +6,15 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import to_date, to_entered_date
 from coopnode.common.money import format_tax_rate
 from coopnode.modules.bills import service
 from coopnode.modules.bills.tables import BillRecord
 from coopnode.modules.books.rpc_schemas import BookEntry
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.treasury.bills import CLEARED_COMMISSION, DOCUMENT
-from coopnode.sales.invoices.tax_ids import get_vat_country
+from coopnode.shop.invoices.tax_ids import get_vat_country
 
 ID_PREFIX = "bill "
 

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
-from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.rpc import parse_request
 from coopnode.modules.books import rpc_schemas as schemas
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
+from coopnode.node.cli.option_types import CURRENCY
 
 
 @click.group("books")

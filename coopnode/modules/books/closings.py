@@ -10,10 +10,10 @@ from collections.abc import Iterable, Sequence
 from datetime import date
 from typing import NamedTuple
 
-from coopnode.core import own_records
-from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.modules.books.rpc_schemas import BookEntry
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records
+from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.protocol.catalog.records import CLOSINGS_KEY, POLICY, decode_record
 
 MAX_CLOSINGS = 36

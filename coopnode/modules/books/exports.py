@@ -13,8 +13,8 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import format_amount
 from coopnode.common.text import escape_csv_formula
 from coopnode.modules.books.rpc_schemas import BookEntry, ExportBooks
-from coopnode.sales.invoices.tax_ids import EU_COUNTRIES
-from coopnode.sales.payments.status import PREPAID_CREDIT
+from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
+from coopnode.shop.payments.status import PREPAID_CREDIT
 
 _PREPAID, _ROUNDING = "liabilities:prepaid", "revenue:rounding"
 _DATEV_ACCOUNTS = {

@@ -10,28 +10,28 @@ from contextlib import suppress
 from datetime import date, datetime, timedelta
 from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.features import Providers
 from coopnode.common.i18n import Message, to_date
-from coopnode.core.context import NodeContext
-from coopnode.core.publisher import RESTORED_AT_KEY
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.bills.service import load_attachment
 from coopnode.modules.books import bills, closings, exports, reports, service
 from coopnode.modules.books import rpc_schemas as schemas
 from coopnode.modules.books.tables import BookTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.publisher import RESTORED_AT_KEY
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.invoices import issuing
-from coopnode.sales.invoices.models import DocumentFormat
-from coopnode.sales.invoices.operations import load_document_file
-from coopnode.sales.invoices.settings import load_invoice_settings
-from coopnode.sales.orders import operations as orders
-from coopnode.sales.orders import seller_automation, sending
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.shop.invoices import issuing
+from coopnode.shop.invoices.models import DocumentFormat
+from coopnode.shop.invoices.operations import load_document_file
+from coopnode.shop.invoices.settings import load_invoice_settings
+from coopnode.shop.orders import operations as orders
+from coopnode.shop.orders import seller_automation, sending
+from coopnode.shop.orders.tables.orders import OrderTable
 
 _CLOSED_AT_KEY = "books_closed_at_ms"
 _RESTORE_CHECKS = Providers[Callable[[MessageBox], Iterator[Message]]]("restore_checks")

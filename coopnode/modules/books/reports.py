@@ -8,10 +8,10 @@ from datetime import date
 
 from msgspec.structs import replace
 
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.modules.books.rpc_schemas import BookEntry, ReportRow, ReportTable
-from coopnode.sales.invoices.tax_ids import EU_COUNTRIES
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
 
 _COLUMNS = {
     "currency": Message("Currency"),

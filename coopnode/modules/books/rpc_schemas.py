@@ -7,11 +7,11 @@ from typing import Annotated
 
 from msgspec import Struct, field
 
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import Argument
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
+from coopnode.node.catalog.schemas import PriceSchema
 
 EXPORT_FORMATS = ("journal", "datev", "zip", "sales", "purchases")
 

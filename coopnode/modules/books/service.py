@@ -10,14 +10,14 @@ from decimal import Decimal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import to_date, to_entered_date
 from coopnode.common.money import format_tax_rate
 from coopnode.common.schemas import Json
 from coopnode.modules.books import bills, closings
 from coopnode.modules.books.rpc_schemas import BookEntry
 from coopnode.modules.books.tables import BookTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import SERVICE
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.orders import invoices
@@ -25,12 +25,11 @@ from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, Shipmen
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
 from coopnode.protocol.orders.totals import TaxCategory, TaxSubtotal, get_tax_rate
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales import customer_accounts
-from coopnode.sales.invoices import archive, collective, issuing, tax_ids
-from coopnode.sales.invoices.models import DocumentTax
-from coopnode.sales.orders import loading
-from coopnode.sales.payments import status
-from coopnode.storage.tables.orders import OrderFilter, OrderTable
+from coopnode.shop.invoices import archive, collective, issuing, tax_ids
+from coopnode.shop.invoices.models import DocumentTax
+from coopnode.shop.orders import customer_accounts, loading
+from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
+from coopnode.shop.payments import status
 
 CLOSED_DAY_KEY = "books_closed_day"
 """The key in `meta` of the last closed day's ordinal."""

@@ -8,7 +8,7 @@ from msgspec import json
 from msgspec.structs import replace
 
 from coopnode.modules.books.rpc_schemas import BookEntry
-from coopnode.storage.feature_table import FeatureTable
+from coopnode.node.storage.feature_table import FeatureTable
 
 
 class BookTable(FeatureTable):

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.modules.companies.rpc_schemas import CloseCompany
-from coopnode.web.admin.auth import AdminAuth
-from coopnode.web.admin.pages import operation_route
-from coopnode.web.rendering.flash import SAVED
+from coopnode.shop.site.admin.auth import AdminAuth
+from coopnode.shop.site.admin.pages import operation_route
+from coopnode.shop.site.flash import SAVED
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:

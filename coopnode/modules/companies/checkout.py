@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from coopnode.accounts.buyers import saved_details
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import Json
 from coopnode.modules.companies import service, users
 from coopnode.modules.companies.service import PurchaseRequest
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseStatus
-from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.schemas import PostalAddress
-from coopnode.storage import Transaction
-from coopnode.web.middleware import admin_sessions
-from coopnode.web.shop.account.saved_pages import parse_address, to_address_fields
-from coopnode.web.shop.checkout import CheckoutExtension
-from coopnode.web.shop.checkout_form import CheckoutReview
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers import saved_details
+from coopnode.shop.buyers.pages.saved_pages import parse_address, to_address_fields
+from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.cart.pages.checkout import CheckoutExtension
+from coopnode.shop.cart.pages.checkout_form import CheckoutReview
+from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.users import admin_sessions
 
 TOKEN_FIELD = "company"  # noqa: S105 - (the name of a form field)
 """Holds the session's CSRF token, and marks a form that was filled in for a company."""

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, define_command
 from coopnode.modules.companies.rpc_schemas import CloseCompany, ListCompanies
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, define_command
 
 
 @define_command("companies", "coopnode guest companies")

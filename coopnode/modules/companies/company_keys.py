@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 
 from coopnode.common.errors import NodeError
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies.tables import CompanyRow
 from coopnode.modules.trade_accounts.accounts import CompanyCredentials
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext
 from coopnode.protocol.crypto import keys
 
 _LABEL = "company key"

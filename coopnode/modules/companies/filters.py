@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from coopnode.modules.companies.spend import CompanyOrder
-from coopnode.web.rendering.order_filters import get_cart_fields
+from coopnode.shop.orders.filters import get_cart_fields
 
 
 def get_company_cart_fields(orders: Sequence[CompanyOrder]) -> list[tuple[str, str]]:

@@ -4,22 +4,22 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from coopnode.accounts import hooks as account_hooks
-from coopnode.accounts.hooks import BusinessBuyer
 from coopnode.common.i18n import Message
-from coopnode.core import hooks as core_hooks
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies import notifications, users
 from coopnode.modules.companies.service import CompanyCheckout
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
-from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales import hooks as sales_hooks
-from coopnode.sales.guests import hooks as guest_hooks
-from coopnode.sales.guests.hooks import BuyerRecords, Erasure
-from coopnode.sales.hooks import LocalOrder
-from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserRow, BuyerUserTable
-from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers import hooks as account_hooks
+from coopnode.shop.buyers.guests import hooks as guest_hooks
+from coopnode.shop.buyers.guests.hooks import BuyerRecords, Erasure
+from coopnode.shop.buyers.hooks import BusinessBuyer
+from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow, BuyerUserTable
+from coopnode.shop.orders import hooks as sales_hooks
+from coopnode.shop.orders.hooks import LocalOrder
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow
 
 
 class CompanyMembershipExport(Struct):

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from coopnode.common import i18n
 from coopnode.common.i18n import Message
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales.guests import emails
-from coopnode.sales.invoices.emails import BILLING_EVENTS, queue_billing_email
-from coopnode.sales.orders import buyer_automation
-from coopnode.sales.orders.notifications import get_access_token
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.shop.buyers.guests import emails
+from coopnode.shop.invoices.emails import BILLING_EVENTS, queue_billing_email
+from coopnode.shop.orders import buyer_automation
+from coopnode.shop.orders.notifications import get_access_token
+from coopnode.shop.orders.tables.orders import OrderTable
 
 
 def queue_email(

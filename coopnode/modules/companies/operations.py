@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from coopnode.common.errors import NotFoundError, truncate_input
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.companies import transfer, users
 from coopnode.modules.companies.rpc_schemas import CloseCompany, HostedCompanies, HostedCompany, ListCompanies
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
-from coopnode.storage import Transaction
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 
 
 def list_companies(tx: Transaction, _context: NodeContext, _request: ListCompanies) -> HostedCompanies:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from coopnode.common.schemas import Json
 from coopnode.modules.companies import operations
 from coopnode.modules.companies.rpc_schemas import ListCompanies
-from coopnode.web.rendering.panels import PanelPage
+from coopnode.shop.site.panels import PanelPage
 
 
 def guest_settings(page: PanelPage) -> Json:

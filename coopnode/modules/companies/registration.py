@@ -7,20 +7,20 @@ from dataclasses import replace
 import msgspec
 from msgspec import Struct
 
-from coopnode.accounts.buyers import saved_details
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import get_locale
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies import company_keys, users
 from coopnode.modules.companies.tables import CompanyRow, CompanyTable, CompanyUserRow
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.crypto import keys
 from coopnode.protocol.orders import events
-from coopnode.sales.invoices import tax_ids
-from coopnode.sales.orders.sending import checking_input
-from coopnode.sales.schemas import PostalAddress
-from coopnode.storage import Transaction
+from coopnode.shop.buyers import saved_details
+from coopnode.shop.invoices import tax_ids
+from coopnode.shop.orders.sending import checking_input
+from coopnode.shop.schemas import PostalAddress
 
 MAX_COST_CENTERS, MAX_COST_CENTER_CHARS = 200, 60
 _ACCOUNT_ID_BYTES = 6

@@ -15,28 +15,28 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
-from coopnode.accounts.buyers import saved_details
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_money
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies import company_keys, notifications, registration, spend, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.modules.companies.users import CompanyAccess
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.models import compute_quote_total
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.cart import checkout
-from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.cart.pricing_inputs import require_orderable
-from coopnode.sales.orders import customers
-from coopnode.sales.orders import notifications as order_notifications
-from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.schemas import PostalAddress
-from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.shop.buyers import saved_details
+from coopnode.shop.buyers.tables.buyer_accounts import BuyerAccountTable
+from coopnode.shop.cart import checkout
+from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.cart.pricing_inputs import require_orderable
+from coopnode.shop.orders import customers
+from coopnode.shop.orders import notifications as order_notifications
+from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.schemas import PostalAddress
 
 ORDERS_PATH = f"{users.COMPANY_PATH}/orders"
 MAX_ORDER_NUMBER_BYTES, MAX_NOTE_CHARS, MAX_PENDING_PER_USER = 100, 1_000, 50

@@ -15,21 +15,21 @@ from typing import Annotated
 import msgspec
 from msgspec import Meta, Struct
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.money import format_amount
 from coopnode.common.text import escape_csv_formula
 from coopnode.modules.companies.tables import CompanyTable, PurchaseRow, PurchaseStatus
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.invoices import archive, files
-from coopnode.sales.invoices.models import DocumentFormat, DocumentKind
-from coopnode.sales.orders.exports import UTF8_BOM
-from coopnode.sales.orders.operations import load_order
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.shop.invoices import archive, files
+from coopnode.shop.invoices.models import DocumentFormat, DocumentKind
+from coopnode.shop.orders.exports import UTF8_BOM
+from coopnode.shop.orders.operations import load_order
+from coopnode.shop.orders.tables.orders import OrderTable
 
 CSV_COLUMNS = (
     *("date", "purchase_order_number", "seller", "order", "status", "cost_center", "requester", "approver"),

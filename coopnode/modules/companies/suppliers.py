@@ -10,7 +10,6 @@ import msgspec
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies import registration, users
 from coopnode.modules.companies.company_keys import load_credentials
 from coopnode.modules.companies.notifications import notify_administrators
@@ -18,10 +17,11 @@ from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTa
 from coopnode.modules.trade_accounts import accounts, operations
 from coopnode.modules.trade_accounts.local_companies import LocalCompany
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.trade_accounts import AccountStatus, TradeMessageType
-from coopnode.sales.guests import emails
-from coopnode.storage import Transaction
+from coopnode.shop.buyers.guests import emails
 
 SUPPLIERS_PATH = f"{users.COMPANY_PATH}/suppliers"
 _LINK_TEXT = Message("See your suppliers, terms and balances:")

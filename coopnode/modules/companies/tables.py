@@ -6,7 +6,7 @@ from dataclasses import astuple, dataclass, replace
 from enum import IntFlag, StrEnum
 from typing import Any
 
-from coopnode.storage.feature_table import FeatureTable
+from coopnode.node.storage.feature_table import FeatureTable
 
 _COMPANY_TABLES = ("companies", "company_users", "company_cost_centers", "company_purchases", "company_past_orders")
 

@@ -18,16 +18,10 @@ from typing import Annotated, Any, NamedTuple
 import msgspec
 from msgspec import Meta, Raw, Struct
 
-from coopnode.accounts import passwords
-from coopnode.accounts.buyers import saved_details
-from coopnode.accounts.buyers.saved_details import ACCOUNT_LISTS
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies import company_keys, registration, service, spend, suppliers, tables, users
 from coopnode.modules.companies.notifications import notify_administrators
 from coopnode.modules.companies.registration import CompanyDetails
@@ -35,18 +29,24 @@ from coopnode.modules.companies.service import PurchaseRequest
 from coopnode.modules.companies.spend import Amount, CompanyOrder
 from coopnode.modules.companies.users import MAX_USERS
 from coopnode.modules.trade_accounts.accounts import announce_import
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto import keys
 from coopnode.protocol.encoding import check_value_count
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_ORDER_LINES
-from coopnode.sales.cart import checkout, guest_retention
-from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.guests.hooks import Erasure
-from coopnode.sales.schemas import PostalAddress
-from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import NotificationTable
-from coopnode.storage.tables.orders import OrderRow, OrderTable
+from coopnode.shop.buyers import saved_details
+from coopnode.shop.buyers.guests.hooks import Erasure
+from coopnode.shop.buyers.saved_details import ACCOUNT_LISTS
+from coopnode.shop.cart import checkout, guest_retention
+from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.notifications.tables.notifications import NotificationTable
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
+from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.users import passwords
 
 MAGIC = b"coopnode company account v1\n"
 MAX_ARCHIVE_VALUES = 2_000_000

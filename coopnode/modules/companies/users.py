@@ -12,14 +12,14 @@ from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies.notifications import notify_administrators
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, CompanyUserRow, PurchaseStatus
-from coopnode.sales.guests import email_quotas, emails
-from coopnode.sales.guests.email_quotas import EmailPurpose
-from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserRow, BuyerUserTable
-from coopnode.storage.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.guests import email_quotas, emails
+from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
+from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow, BuyerUserTable
+from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 
 COMPANY_PATH = "/account/company"
 ALL_ROLES = ~CompanyRole(0)

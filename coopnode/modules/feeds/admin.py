@@ -26,10 +26,10 @@ from coopnode.modules.feeds.rpc_schemas import (
 )
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.modules.feeds.service import get_scheduler
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import flash
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.flash import flash
+from coopnode.shop.site.redirects import see_other
 
 FEEDS_PATH = "/admin/feeds"
 RUNS_SHOWN = 30

@@ -14,9 +14,9 @@ from coopnode.modules.feeds import credentials, webhooks
 from coopnode.modules.feeds import models as feed_models
 from coopnode.modules.feeds.service import get_scheduler
 from coopnode.modules.feeds.tables import FeedTable
-from coopnode.storage import Transaction
-from coopnode.web.request_bodies import MAX_BODY_BYTES, read_body
-from coopnode.web.services.container import WebServices
+from coopnode.node.server.request_bodies import MAX_BODY_BYTES, read_body
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.storage import Transaction
 
 PATH = "/webhooks/{token:[0-9a-f]{32}}"
 MAX_WEBHOOK_BYTES = 8 * 1024 * 1024

@@ -18,22 +18,6 @@ from msgspec import structs
 
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message, join_sentences
-from coopnode.core.context import NodeContext
-from coopnode.core.host import NodeHost
-from coopnode.core.own_records import load_own_records
-from coopnode.inventory.importers import operations as import_operations
-from coopnode.inventory.importers.diff import ImportDiff, RecordDiff
-from coopnode.inventory.importers.models import with_key
-from coopnode.inventory.importers.patches import WITHDRAWAL, decode_patch
-from coopnode.inventory.importers.pipeline import ImportReport
-from coopnode.inventory.importers.plan import ImportPlanner
-from coopnode.inventory.importers.rpc_schemas import (
-    CommitImport,
-    ContinueImport,
-    ImportStatus,
-    PrepareImport,
-    PreviewImport,
-)
 from coopnode.modules.feeds.download import FetchResult
 from coopnode.modules.feeds.models import CONFIRMED_DOUBTS_PREFIX, FeedConfig, MissingProductPolicy
 from coopnode.modules.feeds.run_log import MAX_LOGGED_DETAILS, FeedRunResult, FeedRunStatus
@@ -41,12 +25,22 @@ from coopnode.modules.feeds.safety_checks import FeedImpact, check_impact
 from coopnode.modules.feeds.shop_product_validator import get_product_id
 from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.feeds.writeback.deductions import SalesDeduction
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.host import NodeHost
+from coopnode.node.state.own_records import load_own_records
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.import_draft import ImportDraft
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.limits import STREAM_PUBLIC
-from coopnode.storage import Transaction
-from coopnode.storage.import_draft import ImportDraft
+from coopnode.shop.imports import operations as import_operations
+from coopnode.shop.imports.diff import ImportDiff, RecordDiff
+from coopnode.shop.imports.models import with_key
+from coopnode.shop.imports.patches import WITHDRAWAL, decode_patch
+from coopnode.shop.imports.pipeline import ImportReport
+from coopnode.shop.imports.plan import ImportPlanner
+from coopnode.shop.imports.rpc_schemas import CommitImport, ContinueImport, ImportStatus, PrepareImport, PreviewImport
 
 RemovedKeys = list[tuple[str, bytes]]
 """(collection, key) of records that are no longer in the source."""

@@ -9,14 +9,14 @@ from typing import Any
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.commands.inventory_import import print_differences
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
-from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import NodeError
 from coopnode.modules.feeds import rpc_schemas
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedRunStatus
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
+from coopnode.node.cli.option_types import CURRENCY
+from coopnode.shop.imports.cli import print_differences
 
 CREDENTIALS_ENV_VAR = "COOPNODE_FEED_CREDENTIALS"
 _SHOP_KINDS = ("woocommerce", "shopify", "odoo")

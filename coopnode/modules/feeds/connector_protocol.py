@@ -21,7 +21,7 @@ from msgspec import Struct
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.text import load_json
-from coopnode.inventory.importers.models import RowResult
+from coopnode.shop.imports.models import RowResult
 
 log = logging.getLogger(__name__)
 MAX_ATTEMPTS = 6

@@ -12,10 +12,10 @@ from urllib.parse import urlsplit
 
 from coopnode.common.config import is_private_host
 from coopnode.common.errors import InvalidInputError
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext
 from coopnode.modules.feeds.connector_protocol import FeedSourceError
 from coopnode.modules.feeds.models import FeedConfig
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext
 
 MAX_BYTES = 4_096
 

@@ -1,4 +1,4 @@
-"""Feeds, which a recovery pauses: their sources set prices and learn of sales. See `core.destinations`."""
+"""Feeds, which a recovery pauses: their sources set prices and learn of sales. See `node.state.destinations`."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from functools import partial
 
 from coopnode.common.i18n import Message
-from coopnode.core import destinations
-from coopnode.core.context import NodeContext
-from coopnode.core.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.modules.feeds import models
 from coopnode.modules.feeds.tables import FeedRow, FeedTable
-from coopnode.storage import Transaction
+from coopnode.node.state import destinations
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.destinations import Destination, DestinationKey, ShopFiles
+from coopnode.node.storage import Transaction
 
 
 def get_feed_key(row: FeedRow) -> DestinationKey:

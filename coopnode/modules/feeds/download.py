@@ -17,14 +17,14 @@ import msgspec
 
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.inventory.importers.patches import EncodedRecord
-from coopnode.inventory.importers.pipeline import MAX_REPORTED_BAD_ROWS, ImportReport
 from coopnode.modules.feeds import connectors, file_source
 from coopnode.modules.feeds.connector_protocol import ConnectorSteps, FullSyncRequiredError, ProductBatch, with_retries
 from coopnode.modules.feeds.credentials import FeedSecrets, build_auth_headers
 from coopnode.modules.feeds.http_client import FeedHttpClient
 from coopnode.modules.feeds.models import LOCAL_KINDS, FeedConfig, FeedKind
 from coopnode.modules.feeds.shop_product_validator import ShopProductValidator
+from coopnode.shop.imports.patches import EncodedRecord
+from coopnode.shop.imports.pipeline import MAX_REPORTED_BAD_ROWS, ImportReport
 
 FULL_SYNC_INTERVAL_MS = 25 * 60 * 60 * 1_000
 """Time between full syncs of a shop, which detect deletions that incremental syncs miss.

@@ -7,13 +7,13 @@ from collections.abc import Iterator
 import msgspec
 
 from coopnode.common.i18n import Message, _, ngettext, translate_message
-from coopnode.core import hooks as core_hooks
-from coopnode.core.context import NodeContext
-from coopnode.inventory import hooks as inventory_hooks
 from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.feeds.writeback.deductions import SalesDeduction
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
-from coopnode.storage import Transaction
+from coopnode.node.inventory import hooks as inventory_hooks
+from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 
 MAX_SILENT_SALE_ATTEMPTS = 3
 """Failed attempts to report a sale to a connected shop before the operator is warned."""

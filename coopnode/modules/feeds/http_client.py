@@ -26,7 +26,13 @@ from coopnode.modules.feeds.connector_protocol import (
     ProductBatch,
 )
 from coopnode.modules.feeds.oauth1 import build_oauth_query
-from coopnode.p2p.address_policy import AddressKind, AddressNotAllowedError, AddressPolicy, classify_url, open_client
+from coopnode.node.p2p.address_policy import (
+    AddressKind,
+    AddressNotAllowedError,
+    AddressPolicy,
+    classify_url,
+    open_client,
+)
 
 MIB = 1024 * 1024
 MAX_RESPONSE_BYTES = 32 * MIB

@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 
 from coopnode.common.i18n import Message
-from coopnode.core.context import NodeContext
-from coopnode.core.jobs import JobKind
 from coopnode.modules.feeds.destinations import is_feed_paused
 from coopnode.modules.feeds.service import get_scheduler
 from coopnode.modules.feeds.writeback.service import RETRY_DELAYS_S
 from coopnode.modules.feeds.writeback.tables import WRITEBACK_JOB, FeedSaleStatus, FeedSaleTable
-from coopnode.storage import Transaction
-from coopnode.storage.tables.jobs import JobRow
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.jobs import JobKind
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.jobs import JobRow
 
 
 def _abandon_sale(tx: Transaction, context: NodeContext, job: JobRow) -> None:

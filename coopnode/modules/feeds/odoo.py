@@ -18,10 +18,6 @@ from typing import Any, cast
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
-from coopnode.inventory.importers import fields, models
-from coopnode.inventory.importers.html_to_text import truncate_utf8
-from coopnode.inventory.importers.row_prices import round_price
-from coopnode.inventory.importers.sizes import parse_size
 from coopnode.modules.feeds import checkpoints
 from coopnode.modules.feeds.checkpoints import SyncCursor
 from coopnode.modules.feeds.connector_protocol import (
@@ -34,8 +30,13 @@ from coopnode.modules.feeds.connector_protocol import (
     Steps,
 )
 from coopnode.modules.feeds.models import FeedConfig
+from coopnode.node.inventory import fields
+from coopnode.node.inventory.html_to_text import truncate_utf8
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI, MAX_TEXT_BYTES
+from coopnode.shop.imports import models
+from coopnode.shop.imports.row_prices import round_price
+from coopnode.shop.imports.sizes import parse_size
 
 PAGE_SIZE = 500
 _PRODUCT_FIELDS = (

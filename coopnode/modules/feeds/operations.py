@@ -11,9 +11,6 @@ from urllib.parse import urlsplit
 from msgspec import structs
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, node_operation, query
-from coopnode.inventory.exporters.operations import get_seller_info
 from coopnode.modules.feeds import credentials, models, rpc_schemas, webhooks
 from coopnode.modules.feeds.credentials import FeedSecrets
 from coopnode.modules.feeds.destinations import delete_feed
@@ -22,12 +19,15 @@ from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger, parse_log
 from coopnode.modules.feeds.tables import FeedRow, FeedTable
 from coopnode.modules.feeds.views import build_sale_view, get_last_run, require_feed
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, node_operation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import LISTING
-from coopnode.storage import Transaction
+from coopnode.shop.imports.exporters.operations import get_seller_info
 
 if TYPE_CHECKING:
     from coopnode.modules.feeds.scheduler import FeedScheduler
-    from coopnode.node.runtime import NodeRuntime
+    from coopnode.node.runtime.node_runtime import NodeRuntime
 
 MAX_FEEDS = 50
 """The maximum number of feeds on one node."""

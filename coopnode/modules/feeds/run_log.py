@@ -8,7 +8,7 @@ import msgspec
 from msgspec.structs import replace
 
 from coopnode.common.i18n import Message
-from coopnode.inventory.importers.rpc_schemas import ListingChange
+from coopnode.shop.imports.rpc_schemas import ListingChange
 
 MAX_LOGGED_DETAILS = 20
 """The number of bad rows and changes stored in the log. All are counted."""

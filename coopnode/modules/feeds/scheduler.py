@@ -20,14 +20,6 @@ from msgspec import structs
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
-from coopnode.core import destinations
-from coopnode.core.host import NodeHost
-from coopnode.core.supervision import contain_errors, idle
-from coopnode.inventory.importers import operations as import_operations
-from coopnode.inventory.importers import pipeline as import_pipeline
-from coopnode.inventory.importers import reimport_protection
-from coopnode.inventory.importers.rpc_schemas import AddImportRows, BeginImport
-from coopnode.inventory.importers.tables import UnreadableFileError
 from coopnode.modules.feeds import credentials, file_source, models
 from coopnode.modules.feeds.apply_changes import FeedPlan, apply_feed_plan, ask_about_layout, plan_feed_run
 from coopnode.modules.feeds.destinations import get_feed_key
@@ -48,11 +40,19 @@ from coopnode.modules.feeds.views import build_sale_view, get_last_run, require_
 from coopnode.modules.feeds.writeback.deductions import SalesDeduction
 from coopnode.modules.feeds.writeback.service import SalesWriteback
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
+from coopnode.node.state import destinations
+from coopnode.node.state.host import NodeHost
+from coopnode.node.state.supervision import contain_errors, idle
+from coopnode.node.storage import StorageError, Transaction
 from coopnode.protocol.durations import MINUTE_S
-from coopnode.storage import StorageError, Transaction
+from coopnode.shop.imports import operations as import_operations
+from coopnode.shop.imports import pipeline as import_pipeline
+from coopnode.shop.imports import reimport_protection
+from coopnode.shop.imports.rpc_schemas import AddImportRows, BeginImport
+from coopnode.shop.imports.table_sources import UnreadableFileError
 
 if TYPE_CHECKING:
-    from coopnode.inventory.importers.review import FileReading
+    from coopnode.shop.imports.review import FileReading
 
 log = logging.getLogger(__name__)
 MAX_POLL_INTERVAL_S = 60.0
@@ -302,7 +302,7 @@ class FeedScheduler:
             return len(rows) - import_operations.add_import_rows(tx, context, AddImportRows(own_rows)).records
 
         if fetched.shop_sync is None:
-            from coopnode.inventory.importers.review import FileReading  # loads every format
+            from coopnode.shop.imports.review import FileReading  # loads every format
 
             country = await self._host.read(import_operations.get_seller_country, context)
             options, now_ms = import_pipeline.ImportOptions(currency, fetched.format_name), context.env.now_ms()

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from coopnode.modules.feeds.scheduler import FeedScheduler
-from coopnode.node.module_services import ModuleService
-from coopnode.node.runtime import NodeRuntime
+from coopnode.node.runtime.module_services import ModuleService
+from coopnode.node.runtime.node_runtime import NodeRuntime
 
 
 class FeedService(ModuleService[NodeRuntime]):

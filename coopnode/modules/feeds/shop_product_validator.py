@@ -9,11 +9,11 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from coopnode.common.i18n import Message
-from coopnode.inventory.importers.models import BadRow, ImportedListing
-from coopnode.inventory.importers.patches import EncodedRecord, encode_rows
-from coopnode.inventory.importers.pipeline import ImportReport
-from coopnode.inventory.price_schedules import PRICE_FIELDS
 from coopnode.modules.feeds.connector_protocol import ProductBatch
+from coopnode.node.inventory.price_schedules import PRICE_FIELDS
+from coopnode.shop.imports.models import BadRow, ImportedListing
+from coopnode.shop.imports.patches import EncodedRecord, encode_rows
+from coopnode.shop.imports.pipeline import ImportReport
 
 SHOP_FIELDS = PRICE_FIELDS | {
     *("text", "brand", "gtin", "category", "tags", "image_urls", "variant_of", "attributes", "weight_g", "tax_bp"),

@@ -17,10 +17,6 @@ from urllib.parse import urlencode
 
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
-from coopnode.inventory.importers.html_to_text import truncate_utf8
-from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel, RowResult
-from coopnode.inventory.importers.table_formats import ApiRowParser
-from coopnode.inventory.importers.tables import TableRow
 from coopnode.modules.feeds import checkpoints
 from coopnode.modules.feeds.checkpoints import SyncCursor
 from coopnode.modules.feeds.connector_protocol import (
@@ -34,8 +30,12 @@ from coopnode.modules.feeds.connector_protocol import (
     Steps,
 )
 from coopnode.modules.feeds.models import FeedConfig
-from coopnode.modules.formats.importers.shopify import PRODUCTS, prepare_variants
+from coopnode.node.inventory.html_to_text import truncate_utf8
 from coopnode.protocol.limits import MAX_LOCATION_BYTES
+from coopnode.shop.imports.formats.importers.shopify import PRODUCTS, prepare_variants
+from coopnode.shop.imports.models import ImportedListing, ImportedStockLevel, RowResult
+from coopnode.shop.imports.table_formats import ApiRowParser
+from coopnode.shop.imports.table_sources import TableRow
 
 API_VERSION = "2026-10"
 PAGE_SIZE = 40

@@ -11,11 +11,11 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from coopnode.common.i18n import Message
+from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.import_draft import ImportDraft
+from coopnode.node.storage.tables.jobs import decode_error, encode_error
+from coopnode.node.storage.tables.pending_edits import PendingEditRow
 from coopnode.protocol.catalog.records import LISTING, STOCK
-from coopnode.storage.feature_table import FeatureTable
-from coopnode.storage.import_draft import ImportDraft
-from coopnode.storage.tables.jobs import decode_error, encode_error
-from coopnode.storage.tables.pending_edits import PendingEditRow
 
 MAX_RUNS_PER_FEED = 200
 """Number of run reports retained per feed."""

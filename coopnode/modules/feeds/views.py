@@ -7,7 +7,7 @@ from coopnode.modules.feeds.rpc_schemas import FeedSaleView
 from coopnode.modules.feeds.run_log import FeedRunResult, parse_log_entry
 from coopnode.modules.feeds.tables import FeedRow, FeedTable
 from coopnode.modules.feeds.writeback.tables import FeedSaleRow
-from coopnode.storage import Transaction
+from coopnode.node.storage import Transaction
 
 
 def build_sale_view(sale: FeedSaleRow) -> FeedSaleView:

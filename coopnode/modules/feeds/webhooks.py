@@ -10,9 +10,9 @@ import hmac
 from base64 import b64encode
 from collections.abc import Mapping
 
-from coopnode.core import keystore
-from coopnode.core.keystore import MemberKeys
 from coopnode.modules.feeds.models import FeedConfig, FeedKind
+from coopnode.node.state import keystore
+from coopnode.node.state.keystore import MemberKeys
 
 SIGNATURE_HEADERS = {FeedKind.WOOCOMMERCE: "X-WC-Webhook-Signature", FeedKind.SHOPIFY: "X-Shopify-Hmac-Sha256"}
 """The header that carries the base64 HMAC-SHA256 of the body."""

@@ -24,8 +24,6 @@ from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_tax_rate, parse_tax_rate
 from coopnode.common.schemas import Json
-from coopnode.inventory.importers.models import RowResult
-from coopnode.inventory.importers.tables import TableRow
 from coopnode.modules.feeds import checkpoints
 from coopnode.modules.feeds.checkpoints import SyncCursor
 from coopnode.modules.feeds.connector_protocol import (
@@ -40,9 +38,11 @@ from coopnode.modules.feeds.connector_protocol import (
 )
 from coopnode.modules.feeds.credentials import build_auth_headers
 from coopnode.modules.feeds.models import FeedConfig
-from coopnode.modules.formats.importers.woocommerce import WooCommerceRowParser
-from coopnode.p2p.address_policy import AddressKind, classify_url
+from coopnode.node.p2p.address_policy import AddressKind, classify_url
 from coopnode.protocol.decimals import ExactNumber
+from coopnode.shop.imports.formats.importers.woocommerce import WooCommerceRowParser
+from coopnode.shop.imports.models import RowResult
+from coopnode.shop.imports.table_sources import TableRow
 
 PAGE_SIZE = 100
 """Results per page; the API's maximum."""

@@ -8,9 +8,9 @@ from aiohttp import web
 
 from coopnode.common.permissions import Permission
 from coopnode.modules.food_hubs import MODULE
-from coopnode.modules.formats.exporters.dfc import CATALOG_PATH
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.pages import AdminPage, PageValues
+from coopnode.shop.imports.formats.exporters.dfc import CATALOG_PATH
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:

@@ -7,19 +7,19 @@ from collections.abc import Iterator
 
 from aiohttp import ETag, web
 
-from coopnode.catalog.visibility import CatalogVisibility, load_visibility
 from coopnode.common.errors import NodeError
-from coopnode.core.publisher import PublisherPhase
-from coopnode.inventory.exporters.models import ExportSeller
-from coopnode.inventory.exporters.operations import InventorySnapshot
-from coopnode.inventory.importers.models import ImportedListing
-from coopnode.modules.formats.exporters import dfc
-from coopnode.storage import Transaction
-from coopnode.web.api.catalog import get_site_url
-from coopnode.web.api.endpoints import JSON, JSON_LD
-from coopnode.web.middleware import responses
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.services.container import WebServices
+from coopnode.node.catalog.visibility import CatalogVisibility, load_visibility
+from coopnode.node.server.api.catalog import get_site_url
+from coopnode.node.server.api.endpoints import JSON, JSON_LD
+from coopnode.node.server.middleware import responses
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.state.publisher import PublisherPhase
+from coopnode.node.storage import Transaction
+from coopnode.shop.imports.exporters.models import ExportSeller
+from coopnode.shop.imports.exporters.operations import InventorySnapshot
+from coopnode.shop.imports.formats.exporters import dfc
+from coopnode.shop.imports.models import ImportedListing
+from coopnode.shop.site.redirects import see_other
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:

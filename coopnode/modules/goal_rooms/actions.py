@@ -17,7 +17,7 @@ from coopnode.common.money import parse_money
 from coopnode.modules.goal_rooms import open_items, parsing, what_if_tables
 from coopnode.modules.goal_rooms.open_items import get_pending_proposals, is_unanswered_by
 from coopnode.modules.goal_rooms.parsing import ActionInput, get_line, get_text, require_text, resolve_item
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import (
     COMMITMENT,

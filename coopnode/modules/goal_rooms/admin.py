@@ -9,7 +9,6 @@ from collections.abc import Iterable, Iterator
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
@@ -17,12 +16,13 @@ from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms import calendar, forms, operations, rpc_schemas, seats
 from coopnode.modules.goal_rooms import guests as room_guests
 from coopnode.modules.goal_rooms.room_templates import TEMPLATES
-from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import FormErrors
-from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
-from coopnode.web.rendering.flash import REMOVED, SAVED, flash
-from coopnode.web.rendering.headers import download_response
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.server.headers import download_response
+from coopnode.node.storage import Transaction
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import FormErrors
+from coopnode.shop.site.admin.pages import AdminPage, PageValues, operation_route
+from coopnode.shop.site.flash import REMOVED, SAVED, flash
 
 PATH = "/admin/rooms"
 _GUEST_ERASED = flash("guest_erased", "The guest's data has been deleted.")

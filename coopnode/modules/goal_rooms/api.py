@@ -16,9 +16,9 @@ from coopnode.modules.goal_rooms.guest_limits import GuestRoomLimits
 from coopnode.modules.goal_rooms.rpc_schemas import GetRoom, PerformRoomAction
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest, RoomActionRequest
 from coopnode.modules.goal_rooms.tables import RoomGuestRow
-from coopnode.web.api import catalog
-from coopnode.web.api.routing import bind_operation, no_store_json_response, parse_json_body
-from coopnode.web.services.container import WebServices
+from coopnode.node.server.api import catalog
+from coopnode.node.server.api.routing import bind_operation, no_store_json_response, parse_json_body
+from coopnode.node.server.services.container import WebServices
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:

@@ -14,21 +14,21 @@ from typing import TYPE_CHECKING
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message, to_datetime
 from coopnode.common.ical import build_event, render_calendar
-from coopnode.core import destinations
-from coopnode.core.context import NodeContext
-from coopnode.core.destinations import Destination, DestinationKey, ShopFiles
-from coopnode.core.rpc import mutation
-from coopnode.governance import calendar
-from coopnode.governance.views import GovernanceView
-from coopnode.inventory.exporters.operations import get_seller_info
 from coopnode.modules.goal_rooms import open_items, seats, service
 from coopnode.modules.goal_rooms.parsing import get_item_label
 from coopnode.modules.goal_rooms.rpc_schemas import CalendarUrl, GetCalendarUrl
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
+from coopnode.node.governance import calendar
+from coopnode.node.governance.views import GovernanceView
+from coopnode.node.state import destinations
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.destinations import Destination, DestinationKey, ShopFiles
+from coopnode.node.state.rpc import mutation
+from coopnode.node.storage import Transaction
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
-from coopnode.storage import Transaction
+from coopnode.shop.imports.exporters.operations import get_seller_info
 
 if TYPE_CHECKING:
     from icalendar import Event
@@ -61,7 +61,7 @@ def get_calendar_path(tx: Transaction, context: NodeContext) -> str:
 
 
 def list_destinations(tx: Transaction, _shop: ShopFiles) -> list[Destination]:
-    """Return the calendar's secret URL, which a recovery pauses; see `core.destinations`."""
+    """Return the calendar's secret URL, which a recovery pauses; see `node.state.destinations`."""
     label = Message("Calendar subscription link")
     return [Destination(_get_key(tx), label, "", lambda tx, _context: tx.meta.set(CALENDAR_TOKEN_KEY, None))]
 

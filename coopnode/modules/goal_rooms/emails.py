@@ -7,17 +7,17 @@ details.
 from __future__ import annotations
 
 from coopnode.common.i18n import _
-from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms import seats
 from coopnode.modules.goal_rooms.notifications import NOTIFICATION_SCOPE, RoomNotificationKind
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.node.notifications import guest_email
-from coopnode.node.notifications.builders import build_link_notification
-from coopnode.node.notifications.channels import OutgoingNotification
-from coopnode.sales.guests.email_consent import CONSENT_REQUEST_EVENT
-from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import NotificationRow
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.guests.email_consent import CONSENT_REQUEST_EVENT
+from coopnode.shop.notifications import guest_email
+from coopnode.shop.notifications.builders import build_link_notification
+from coopnode.shop.notifications.channels import OutgoingNotification
+from coopnode.shop.notifications.tables.notifications import NotificationRow
 
 
 def build_notification(

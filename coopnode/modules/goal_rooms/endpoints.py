@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from coopnode.modules.goal_rooms import schemas
-from coopnode.web.api.endpoints import ApiEndpoint
+from coopnode.node.server.api.endpoints import ApiEndpoint
 
 ROOM_OPEN = ApiEndpoint(
     "room_open",

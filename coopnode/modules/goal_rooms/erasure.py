@@ -10,13 +10,13 @@ from __future__ import annotations
 from coopnode.modules.goal_rooms import notifications, seats, service, testimonial_operations
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.goal_rooms.changes import ChangeKind
 from coopnode.protocol.goal_rooms.entry import ROOM_ENTRY_KIND
 from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id, make_thread_id
-from coopnode.sales.cart import guest_retention
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
-from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.shop.cart import guest_retention
+from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.shop.notifications.tables.notifications import NotificationTable
 
 
 def erase_guest(mailbox: MessageBox, room_id: bytes, seat: int) -> None:

@@ -11,20 +11,20 @@ import re
 import unicodedata
 
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.goal_rooms import parsing, seats, service
 from coopnode.modules.goal_rooms.actions import RoomActor
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, RoomFile, RoomReference
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto import encryption
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.goal_rooms.changes import FILE
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.limits import MAX_FILE_BYTES, MAX_FILE_PART_BYTES, MAX_NAME_BYTES, MIB
 from coopnode.protocol.messaging.messages import make_party_id
-from coopnode.storage import Transaction
 
 MAX_ROOM_PARTS = 400
 """Parts of one room that this node stores: up to 200 MiB."""

@@ -19,7 +19,7 @@ from coopnode.modules.goal_rooms.schemas import RoomParticipantSchema, RoomScena
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import GoalResult, RoomRole
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.orders import descriptions as order_descriptions
+from coopnode.shop.orders import descriptions as order_descriptions
 
 _ = i18n._
 WIDTH, HEIGHT, PADDING = 1_000, 100, 8

@@ -15,24 +15,24 @@ from urllib.parse import quote
 import msgspec
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
-from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms import files, operations, parsing, seats, service, testimonial_operations, views
 from coopnode.modules.goal_rooms import rpc_schemas as schemas
 from coopnode.modules.goal_rooms.operations import ROOM_ACTIONS
 from coopnode.modules.goal_rooms.schemas import FormFields
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.server.headers import download_response
+from coopnode.node.server.request_bodies import MultipartBody, PostedForm, check_resubmission
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.limits import KIB, MAX_FILE_BYTES, MIB
 from coopnode.protocol.messaging import messages
-from coopnode.sales.payments.methods import list_offer_methods
-from coopnode.storage import Transaction
-from coopnode.web.middleware import csrf
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.headers import download_response
-from coopnode.web.request_bodies import MultipartBody, PostedForm, check_resubmission
+from coopnode.shop.payments.methods import list_offer_methods
+from coopnode.shop.site import csrf
+from coopnode.shop.site.redirects import see_other
 
 Form = Mapping[str, str]
 TABS = ("overview", "scenarios", "plan", "offers", "messages", "people")

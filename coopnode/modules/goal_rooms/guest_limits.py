@@ -6,10 +6,10 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.quotas import Quota
 from coopnode.modules.goal_rooms.tables import RoomGuestRow
+from coopnode.node.server.middleware.rate_limit import ClientRateLimiter
+from coopnode.node.server.services.container import WebServices
 from coopnode.protocol.durations import DAY_MS
-from coopnode.web.middleware.rate_limit import ClientRateLimiter
-from coopnode.web.services.container import WebServices
-from coopnode.web.services.guest_quota import GuestQuota
+from coopnode.shop.buyers.guest_quota import GuestQuota
 
 MAX_ROOM_ACTIONS_PER_MINUTE = 30
 """Limit per guest. This node signs each action and sends it to all participants."""

@@ -9,19 +9,19 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.goal_rooms import erasure, notifications, seats, service
 from coopnode.modules.goal_rooms import rpc_schemas as schemas
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow, RoomSummaryRow
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.member_names import MIN_ID_PREFIX_LENGTH
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging import messages
-from coopnode.sales.guests import email_consent
-from coopnode.sales.guests.rpc_schemas import ErasedGuestData
-from coopnode.storage import Transaction
+from coopnode.shop.buyers.guests import email_consent
+from coopnode.shop.buyers.guests.rpc_schemas import ErasedGuestData
 
 MAX_LISTED_GUESTS = 200
 """Guests of the most recently changed rooms are listed first."""

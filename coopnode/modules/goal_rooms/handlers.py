@@ -23,7 +23,7 @@ from coopnode.modules.goal_rooms import (
 from coopnode.modules.goal_rooms.incoming_entry_limits import RoomMembership, get_room_membership
 from coopnode.modules.goal_rooms.service import LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol import validation
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from coopnode.common.i18n import Message
-from coopnode.core import hooks as core_hooks
-from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms.erasure import erase_guest
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales.guests import hooks as guest_hooks
-from coopnode.sales.guests.hooks import Erasure
-from coopnode.storage import Transaction
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.guests import hooks as guest_hooks
+from coopnode.shop.buyers.guests.hooks import Erasure
 
 
 @guest_hooks.erase_personal_data.implement

@@ -17,7 +17,7 @@ from weakref import WeakKeyDictionary
 from coopnode.modules.goal_rooms import service
 from coopnode.modules.goal_rooms.service import REDUCER_WORK, DecodedRoomEntry, LoadedRoom, load_room
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS, HOUR_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import entry

@@ -5,9 +5,9 @@ from __future__ import annotations
 import hashlib
 
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.integrity import ModuleSignedTable, SignedRow
 from coopnode.protocol.goal_rooms import entry
-from coopnode.storage import Transaction
-from coopnode.storage.integrity import ModuleSignedTable, SignedRow
 
 
 def _is_intact(row: SignedRow) -> bool:

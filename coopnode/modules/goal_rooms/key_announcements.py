@@ -13,7 +13,7 @@ from itertools import pairwise
 from coopnode.common.errors import NodeError
 from coopnode.modules.goal_rooms import service
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.goal_rooms.changes import ChangeKind
 from coopnode.protocol.limits import EPOCHS_PER_KEY

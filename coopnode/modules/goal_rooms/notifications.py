@@ -12,7 +12,7 @@ from coopnode.modules.goal_rooms import seats
 from coopnode.modules.goal_rooms.open_items import get_pending_actions, iter_due_times
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomSummaryRow
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, FILE, OFFER, TASK, ChangeKind
 from coopnode.protocol.goal_rooms.models import (
     FIRST_STAFF_SEAT,
@@ -23,10 +23,10 @@ from coopnode.protocol.goal_rooms.models import (
     RoomParticipant,
 )
 from coopnode.protocol.messaging.messages import get_party_member_id
-from coopnode.sales.guests.email_limits import EmailTopic, limit_email
-from coopnode.sales.orders import notifications as order_notifications
-from coopnode.storage.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
-from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.shop.buyers.guests.email_limits import EmailTopic, limit_email
+from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
+from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.shop.orders import notifications as order_notifications
 
 NOTIFICATION_SCOPE = "room"
 """Distinguishes room notifications from those of orders. For a guest, their number in the room is appended."""

@@ -1,4 +1,4 @@
-"""Offers in a goal room: quotes at negotiated prices (`sales.orders.offers`) that the buyer accepts by ordering.
+"""Offers in a goal room: quotes at negotiated prices (`shop.orders.offers`) that the buyer accepts by ordering.
 
 Other participants cannot read the order, so the seller's node posts its number and status to the offer.
 """
@@ -15,14 +15,15 @@ import msgspec
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message, _
 from coopnode.common.money import format_minor, parse_money, parse_tax_rate_input
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms import parsing, service
 from coopnode.modules.goal_rooms.actions import ChangeDict, RoomActor, edit_item
 from coopnode.modules.goal_rooms.parsing import ActionInput, get_line, get_text, require_text
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import OFFER
@@ -31,16 +32,15 @@ from coopnode.protocol.messaging.messages import get_party_member_id, make_party
 from coopnode.protocol.orders.bodies import QuoteBody, QuotedPayment, QuotedShipping
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.protocol.treasury.statements import is_central_billing_enabled
-from coopnode.sales.cart import checkout
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.customer_accounts import get_accounts
-from coopnode.sales.orders import notifications, offers
-from coopnode.sales.orders.buyer_automation import GUEST_SEAT
-from coopnode.sales.orders.offer_schemas import OfferItem, SellerOffer
-from coopnode.sales.payments import methods
-from coopnode.sales.payments.views import describe_payment_method
-from coopnode.storage import Transaction
-from coopnode.storage.tables.offers import OfferTable
+from coopnode.shop.cart import checkout
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders import notifications, offers
+from coopnode.shop.orders.buyer_automation import GUEST_SEAT
+from coopnode.shop.orders.customer_accounts import get_accounts
+from coopnode.shop.orders.offer_schemas import OfferItem, SellerOffer
+from coopnode.shop.orders.tables.offers import OfferTable
+from coopnode.shop.payments import methods
+from coopnode.shop.payments.views import describe_payment_method
 
 log = logging.getLogger(__name__)
 DEFAULT_VALID_DAYS = 30

@@ -11,13 +11,8 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from coopnode.accounts.users import normalize_username
-from coopnode.catalog.member_names import resolve_current_member
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import translate_message
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.goal_rooms import (
     actions,
     guests,
@@ -36,15 +31,20 @@ from coopnode.modules.goal_rooms.room_templates import TEMPLATES
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionResponse, RoomResponse
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.member_names import resolve_current_member
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import OFFER, TASK, ChangeKind, RoomHistoryAccess, RoomRole
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
-from coopnode.storage import Transaction
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
-from coopnode.storage.tables.notifications import NotificationTable
-from coopnode.storage.tables.users import UserTable
+from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.shop.notifications.tables.notifications import NotificationTable
+from coopnode.shop.users.tables.users import UserTable
+from coopnode.shop.users.users import normalize_username
 
 ID_SUFFIX_LENGTH = 6
 """Number of member ID digits appended to a duplicate participant name."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms import operations, testimonial_operations
 from coopnode.modules.goal_rooms.rpc_schemas import ListRooms, ListTestimonials
-from coopnode.web.rendering.panels import PanelPage
+from coopnode.shop.site.panels import PanelPage
 
 
 def dashboard_cards(page: PanelPage) -> Json:

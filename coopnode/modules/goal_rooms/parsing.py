@@ -10,11 +10,11 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from coopnode.catalog import member_names
 from coopnode.common.errors import InvalidInputError, NotFoundError, parsing_input, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import parse_date_ms
 from coopnode.common.money import parse_figure
+from coopnode.node.catalog import member_names
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem
 

@@ -11,7 +11,7 @@ from coopnode.modules.goal_rooms.notifications import RoomNotificationKind, queu
 from coopnode.modules.goal_rooms.open_items import iter_due_times
 from coopnode.modules.goal_rooms.service import LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages

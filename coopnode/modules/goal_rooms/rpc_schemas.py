@@ -12,13 +12,13 @@ from typing import Annotated
 
 from msgspec import Struct
 
-from coopnode.catalog.rpc_schemas import PublishResult
-from coopnode.catalog.schemas import TestimonialSchema
 from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.goal_rooms.schemas import RoomActionResponse, RoomResponse
-from coopnode.sales.guests.rpc_schemas import ErasedGuestData
+from coopnode.node.catalog.rpc_schemas import PublishResult
+from coopnode.node.catalog.schemas import TestimonialSchema
+from coopnode.shop.buyers.guests.rpc_schemas import ErasedGuestData
 
 ActionValue = str | int | bool | Sequence[str | Mapping[str, str]]
 ActionFields = Mapping[str, ActionValue]

@@ -9,8 +9,8 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, field
 
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.schemas import ApiRequest, ApiResponse, HexHash, MemberId, TimestampMs, describe_field
+from coopnode.node.catalog.schemas import PriceSchema
 
 RoomItemKey = Annotated[str, Meta(pattern="^[0-9a-f]{16}$", description="Key of an item in the room.")]
 RoomId = Annotated[str, Meta(pattern="^[0-9a-f]{32}$", description="Room ID.")]

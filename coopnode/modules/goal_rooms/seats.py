@@ -12,17 +12,17 @@ from __future__ import annotations
 import hashlib
 from base64 import urlsafe_b64encode
 
-from coopnode.accounts.users import normalize_username
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.permissions import ROLE_PERMISSIONS, Permission, Role
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.goal_rooms.models import FIRST_STAFF_SEAT, GoalRoom
 from coopnode.protocol.messaging import messages
-from coopnode.storage import Transaction
-from coopnode.storage.tables.users import UserTable
+from coopnode.shop.users.tables.users import UserTable
+from coopnode.shop.users.users import normalize_username
 
 TOKEN_BYTES = 21
 GUEST_SEATS, STAFF_SEATS = range(MEMBER_SEAT + 1, FIRST_STAFF_SEAT), range(FIRST_STAFF_SEAT, 256)

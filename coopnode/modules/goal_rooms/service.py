@@ -15,10 +15,11 @@ from typing import Any, NamedTuple
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.features import Providers, get_modules
-from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms.parsing import find_by_prefix
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, StoredRoomEntry
-from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
+from coopnode.node.p2p.messaging.send_receive import MessageBox, require_can_send
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import causal_order as room_causal_order
 from coopnode.protocol.goal_rooms import changes, entry
@@ -30,7 +31,6 @@ from coopnode.protocol.goal_rooms.models import GoalRoom, RoomParticipant
 from coopnode.protocol.limits import KIB, MAX_ENTRY_CHANGES, MAX_ENTRY_PARENTS
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import get_party_member_id
-from coopnode.storage import Transaction
 
 MEMBER_SEAT = 0
 """The participant number (seat) of the member itself. All other numbers are guests hosted by its node."""

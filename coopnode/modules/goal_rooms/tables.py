@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from dataclasses import astuple, dataclass
 from typing import NamedTuple
 
-from coopnode.storage.feature_table import FeatureTable
+from coopnode.node.storage.feature_table import FeatureTable
 
 _SELECT_ENTRIES = "SELECT entry_id, data, payload FROM room_entries"
 

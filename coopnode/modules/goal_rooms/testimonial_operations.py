@@ -10,14 +10,8 @@ from typing import NamedTuple
 
 from msgspec import Struct, structs
 
-from coopnode.catalog import publication_status, testimonials
-from coopnode.catalog.member_names import resolve_current_member
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import TestimonialSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.schemas import Json
-from coopnode.core import own_records, rpc
-from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms import parsing, service
 from coopnode.modules.goal_rooms.rpc_schemas import (
     HiddenTestimonial,
@@ -32,7 +26,14 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
 )
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.modules.goal_rooms.tables import ArchivedTestimonialRow, GoalRoomTable
-from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
+from coopnode.node.catalog import publication_status, testimonials
+from coopnode.node.catalog.member_names import resolve_current_member
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import TestimonialSchema
+from coopnode.node.p2p.messaging.send_receive import MessageBox, require_can_send
+from coopnode.node.state import own_records, rpc
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import TESTIMONIAL
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.goal_rooms import testimonial
@@ -41,7 +42,6 @@ from coopnode.protocol.goal_rooms.models import GoalOutcome, GoalRoom, RoomParti
 from coopnode.protocol.goal_rooms.testimonial import MetricRow, SignedTestimonial
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import get_party_member_id
-from coopnode.storage import Transaction
 
 _MAX_GOAL_BYTES = 500
 

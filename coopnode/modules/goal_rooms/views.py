@@ -12,13 +12,14 @@ from typing import Any, Literal, TypedDict
 
 from msgspec import convert, structs
 
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import translate_message
-from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms import offers, open_items, schemas, seats, what_if_tables
 from coopnode.modules.goal_rooms.rpc_schemas import RoomSummary
 from coopnode.modules.goal_rooms.tables import RoomSummaryRow
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, FILE, OFFER, READING, SCENARIO, TASK
 from coopnode.protocol.goal_rooms.models import (
@@ -32,7 +33,6 @@ from coopnode.protocol.goal_rooms.models import (
 )
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.totals import compute_total, list_quoted_lines
-from coopnode.storage import Transaction
 
 MAX_CHAT_MESSAGES = 500
 """Only the latest messages are shown."""

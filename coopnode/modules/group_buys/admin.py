@@ -6,24 +6,24 @@ from collections.abc import Callable, Iterator
 
 from aiohttp import web
 
-from coopnode.catalog.models import SearchQuery
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import parse_quantity_input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RequestT, parse_request
 from coopnode.common.schemas import Json
 from coopnode.modules.group_buys import rpc_schemas as schemas
-from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import parse_form
-from coopnode.web.admin.pages import AdminPage, PageValues, create_handler
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import SAVED, flash
-from coopnode.web.rendering.headers import download_response
-from coopnode.web.request_bodies import read_posted_form
-from coopnode.web.services.uploads import read_upload
+from coopnode.node.catalog.models import SearchQuery
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.search_service import SearchService
+from coopnode.node.server.headers import download_response
+from coopnode.node.server.request_bodies import read_posted_form
+from coopnode.node.storage import Transaction
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import parse_form
+from coopnode.shop.site.admin.pages import AdminPage, PageValues, create_handler
+from coopnode.shop.site.flash import SAVED, flash
+from coopnode.shop.site.redirects import see_other
+from coopnode.shop.site.uploads import read_upload
 
 PATH = "/admin/group-buys"
 SEARCH_RESULTS = 24

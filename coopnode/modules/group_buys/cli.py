@@ -7,13 +7,13 @@ from typing import Any
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import parse_price_input, parse_quantity_input
 from coopnode.common.rpc import parse_request
 from coopnode.modules.group_buys import rpc_schemas as schemas
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
 from coopnode.protocol.decimals import Quantity
 
 

@@ -14,12 +14,12 @@ from coopnode.common.text import escape_csv_formula
 from coopnode.modules.group_buys import labels, price_lists, queries
 from coopnode.modules.group_buys.rpc_schemas import GroupBuyView
 from coopnode.modules.group_buys.service import get_own_delivery_details
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyStatus
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.invoices.layout import DocumentLayout, ItemRow, TotalRow
-from coopnode.sales.orders.customers import prepare_customer
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.invoices.layout import DocumentLayout, ItemRow, TotalRow
+from coopnode.shop.orders.customers import prepare_customer
 
 
 def list_attachments(mailbox: MessageBox, key: bytes) -> list[tuple[str, bytes]]:
@@ -90,7 +90,7 @@ def _render_pdf(
     items: list[ItemRow],
     totals: list[TotalRow],
 ) -> bytes:
-    from coopnode.sales.invoices.pdf import render_layout
+    from coopnode.shop.invoices.pdf import render_layout
 
     profile = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id).get_profile()
     sender = [profile.get("name", mailbox.context.config.name)]

@@ -8,17 +8,17 @@ from pathlib import Path
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import parse_date_ms
-from coopnode.inventory.importers.models import ASSUMED_TOLERANCE, ASSUMED_TOLERANCE_BP
-from coopnode.inventory.importers.patch_merging import apply_patch
-from coopnode.inventory.importers.patches import decode_patch
-from coopnode.inventory.importers.pipeline import ImportOptions
-from coopnode.inventory.importers.review import FileReading
-from coopnode.inventory.importers.rpc_schemas import ImportReport
 from coopnode.modules.group_buys.price_lists import MAX_LISTINGS, TERMS, get_piece_step
 from coopnode.modules.group_buys.rpc_schemas import OutsideSupplierList
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.orders.bodies import select_fields
+from coopnode.shop.imports.models import ASSUMED_TOLERANCE, ASSUMED_TOLERANCE_BP
+from coopnode.shop.imports.patch_merging import apply_patch
+from coopnode.shop.imports.patches import decode_patch
+from coopnode.shop.imports.pipeline import ImportOptions
+from coopnode.shop.imports.review import FileReading
+from coopnode.shop.imports.rpc_schemas import ImportReport
 
 
 def read_price_list(

@@ -5,17 +5,17 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from coopnode.common.i18n import Message
-from coopnode.core import hooks as core_hooks
-from coopnode.core.context import NodeContext
 from coopnode.modules.group_buys import participation, queries, service
+from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GroupBuyStatus, is_group_buy_share
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales import hooks as sales_hooks
-from coopnode.sales.hooks import LocalOrder
-from coopnode.sales.orders.operations import STATUS_FILTERS
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow, OrderTable
+from coopnode.shop.orders import hooks as sales_hooks
+from coopnode.shop.orders.hooks import LocalOrder
+from coopnode.shop.orders.operations import STATUS_FILTERS
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 
 
 @sales_hooks.order_changed.implement

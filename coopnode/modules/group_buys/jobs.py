@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from coopnode.core import own_records
-from coopnode.p2p import hooks
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p import hooks
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import GROUP_BUY
-from coopnode.storage import Transaction
 
 
 @hooks.run_maintenance.implement

@@ -14,7 +14,7 @@ from coopnode.modules.group_buys.price_lists import compute_purchase, get_piece_
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyProduct, GroupBuyStatus
 from coopnode.protocol.orders.totals import BP_SCALE
-from coopnode.storage.tables.orders import OrderRow
+from coopnode.shop.orders.tables.orders import OrderRow
 
 
 def describe_group_buy(group_buy: GroupBuy, supplier_name: str) -> str:

@@ -7,23 +7,24 @@ from dataclasses import replace
 from decimal import Decimal
 from math import ceil
 
-from coopnode.catalog.member_names import resolve_current_member
-from coopnode.catalog.publication_status import get_publication_status
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.rpc_schemas import NamedMember
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import _, use_locale
 from coopnode.common.inputs import parse_percentage
 from coopnode.common.money import parse_price_input
 from coopnode.common.text import slugify
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.group_buys import documents, labels, participation, price_lists, queries, service, suppliers
 from coopnode.modules.group_buys import rpc_schemas as schemas
 from coopnode.modules.group_buys.queries import GroupBuyEntry
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.member_names import resolve_current_member
+from coopnode.node.catalog.publication_status import get_publication_status
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.rpc_schemas import NamedMember
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import scheduled_effects
@@ -34,14 +35,13 @@ from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyProduct, Group
 from coopnode.protocol.orders.models import compute_quote_total
 from coopnode.protocol.orders.totals import BP_SCALE, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.guests import emails
-from coopnode.sales.guests.email_quotas import EmailPurpose
-from coopnode.sales.orders import customers, seller_automation
-from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders.quotes import QuoteDraft, compute_quote
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow, OrderTable
+from coopnode.shop.buyers.guests import emails
+from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders import customers, seller_automation
+from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders.quotes import QuoteDraft, compute_quote
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 
 MAX_OPEN_DAYS = 180
 _STATUS_ORDER = tuple(GroupBuyStatus)

@@ -12,10 +12,11 @@ from dataclasses import replace
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
-from coopnode.core import own_records
 from coopnode.modules.group_buys import price_lists, queries, service
 from coopnode.modules.group_buys.queries import GroupBuyEntry, Pieces
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import SUPPLIER_PURCHASES
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.durations import DAY_MS
@@ -31,12 +32,11 @@ from coopnode.protocol.orders.group_buys import (
 )
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales.orders import buyer_automation
-from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.orders.offers import check_quantity
-from coopnode.sales.orders.operations import load_order
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow, OrderTable
+from coopnode.shop.orders import buyer_automation
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.offers import check_quantity
+from coopnode.shop.orders.operations import load_order
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 
 COMMITMENT_MS = 14 * DAY_MS
 """How long after closing a participant stays committed without receiving a quote."""

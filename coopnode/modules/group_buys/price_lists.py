@@ -11,10 +11,10 @@ from fractions import Fraction
 from math import ceil
 from typing import Any
 
-from coopnode.catalog.unit_prices import get_measure_unit, get_quantity_step
 from coopnode.modules.group_buys import queries
 from coopnode.modules.group_buys.queries import GroupBuyEntry
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.unit_prices import get_measure_unit, get_quantity_step
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import SUPPLIER, SUPPLIER_LISTING, decode_record
@@ -24,7 +24,7 @@ from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.orders.bodies import omit_fields, select_fields
 from coopnode.protocol.orders.group_buys import SMALLEST_STEP, GroupBuy, GroupBuyProduct
 from coopnode.protocol.orders.totals import BP_SCALE, OrderTotal, compute_total, get_tax_rate, is_tax_included
-from coopnode.sales.orders.quotes import build_lines
+from coopnode.shop.orders.quotes import build_lines
 
 MAX_LISTINGS = 20_000
 PRICE_TERMS = ("price_minor", "price_tiers", "base_quantity", "deposit_minor", "tax_bp", "tax_included")

@@ -14,9 +14,10 @@ from dataclasses import dataclass, replace
 from itertools import islice
 from typing import Any, cast
 
-from coopnode.core import own_records
-from coopnode.core.context import NodeContext
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.decimals import Quantity
@@ -29,7 +30,6 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY, GroupBuy
 from coopnode.protocol.orders.models import OrderState, sum_by_sku
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.storage import Transaction
 
 _MAX_PER_ORGANIZER = 200
 _PART_STARTS = range(0, MAX_GROUP_BUY_PRODUCTS, GROUP_BUY_PART_PRODUCTS)

@@ -10,11 +10,11 @@ from typing import Annotated, Literal
 
 from msgspec import Struct, field
 
-from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
-from coopnode.catalog.schemas import ListingPriceSchema, PriceSchema
 from coopnode.common.inputs import Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
+from coopnode.node.catalog.rpc_schemas import NamedMember, PublishResult
+from coopnode.node.catalog.schemas import ListingPriceSchema, PriceSchema
 from coopnode.protocol.decimals import Quantity
 
 PAGE_SIZE = 50

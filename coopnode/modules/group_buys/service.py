@@ -18,7 +18,6 @@ import msgspec
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
-from coopnode.core import own_records
 from coopnode.modules.group_buys import (
     CANCELLATION_MESSAGES,
     CLOSED_MESSAGE,
@@ -34,7 +33,8 @@ from coopnode.modules.group_buys import (
     queries,
 )
 from coopnode.modules.group_buys.queries import GroupBuyEntry, Pieces
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog import records
 from coopnode.protocol.decimals import Quantity, encode_decimal
@@ -79,19 +79,18 @@ from coopnode.protocol.orders.models import (
 from coopnode.protocol.orders.totals import BP_SCALE, OrderTotal, compute_line_amount, is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import statements
-from coopnode.sales import customer_accounts
-from coopnode.sales.amendments import drafts
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.guests.limits import load_limits
-from coopnode.sales.orders import buyer_automation, customers, sending
-from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
-from coopnode.sales.orders.operations import load_order
-from coopnode.sales.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME, SOLD_OUT, build_lines
-from coopnode.sales.orders.seller_automation import reject_order
-from coopnode.sales.payments import methods as payment_methods
-from coopnode.sales.payments.status import iter_events
-from coopnode.storage.tables.orders import OrderRow, OrderTable
+from coopnode.shop.buyers.guests.limits import load_limits
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders import buyer_automation, customer_accounts, customers, sending
+from coopnode.shop.orders.amendments import drafts
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.numbering import ORDER_SERIES, allocate_number
+from coopnode.shop.orders.operations import load_order
+from coopnode.shop.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME, SOLD_OUT, build_lines
+from coopnode.shop.orders.seller_automation import reject_order
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
+from coopnode.shop.payments import methods as payment_methods
+from coopnode.shop.payments.status import iter_events
 
 MAX_GROUP_BUY_PIECES = 10**6
 MAX_SHARE_PRODUCTS = MAX_ORDER_LINES // 2

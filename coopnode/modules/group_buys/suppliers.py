@@ -5,15 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from coopnode.catalog.schemas import ListingPriceSchema
-from coopnode.catalog.unit_prices import format_price
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import _
 from coopnode.common.money import parse_price_input, parse_tax_rate_input
-from coopnode.core import own_records
-from coopnode.core.context import NodeContext
-from coopnode.inventory.importers.operations import get_seller_country
 from coopnode.modules.group_buys import price_lists, queries
 from coopnode.modules.group_buys.price_lists import MAX_LISTINGS, PRICE_TERMS
 from coopnode.modules.group_buys.rpc_schemas import (
@@ -24,16 +19,21 @@ from coopnode.modules.group_buys.rpc_schemas import (
     ReceiveDelivery,
     RemoveSupplierList,
 )
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.schemas import ListingPriceSchema
+from coopnode.node.catalog.unit_prices import format_price
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import SUPPLIER, SUPPLIER_LISTING, decode_listing
 from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders.bodies import omit_fields, select_fields
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyProduct, GroupBuyStatus
-from coopnode.sales.orders.offers import check_quantity
-from coopnode.sales.orders.quotes import build_lines
-from coopnode.storage import Transaction
+from coopnode.shop.imports.operations import get_seller_country
+from coopnode.shop.orders.offers import check_quantity
+from coopnode.shop.orders.quotes import build_lines
 
 
 def list_suppliers(tx: Transaction, context: NodeContext, _request: ListOutsideSuppliers) -> OutsideSupplierList:

@@ -19,7 +19,7 @@ MODULE = Module(
         MenuEntry("coop", Message("Guides"), "/admin/guides", "governance:vote"),
         MenuEntry("coop", Message("Co-op brands"), "/admin/brands", "governance:read"),
     ],
-    routes={"shop": ["/guides", "/brands/"]},
+    routes={"pages": ["/guides", "/brands/"]},
     collections=["brand"],
     panels=["offer_badges"],
     entry_panels=["coop_tabs"],

@@ -11,11 +11,11 @@ from aiohttp import web
 from coopnode.common import i18n
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.modules.guides import rpc_schemas as schemas
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import FormErrors
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import REMOVED
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import FormErrors
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.flash import REMOVED
+from coopnode.shop.site.redirects import see_other
 
 PATH = "/admin/guides"
 TEXT_FIELDS = ("title", "text", "name", "language", "note")

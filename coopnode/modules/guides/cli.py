@@ -8,12 +8,12 @@ from typing import Any
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
-from coopnode.cli.option_types import LANGUAGE
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.guides import rpc_schemas as schemas
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
+from coopnode.node.cli.option_types import LANGUAGE
 
 
 @click.group()

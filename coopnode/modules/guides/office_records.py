@@ -10,14 +10,14 @@ from contextlib import suppress
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.core import own_records
-from coopnode.core.context import NodeContext
-from coopnode.governance import offices
-from coopnode.governance.countersignatures import OfficeRecords
+from coopnode.node.governance import offices
+from coopnode.node.governance.countersignatures import OfficeRecords
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import office_records
 from coopnode.protocol.catalog.office_records import OfficeRecord
 from coopnode.protocol.errors import ProtocolError
-from coopnode.storage import Transaction
 
 
 def holds_office(tx: Transaction, context: NodeContext, office: str) -> bool:

@@ -12,15 +12,9 @@ from collections.abc import Collection
 
 from msgspec.structs import asdict
 
-from coopnode.catalog import publication_status
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import ENGLISH
 from coopnode.common.text import slugify
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
-from coopnode.governance import guide_markup
 from coopnode.modules.guides import office_records
 from coopnode.modules.guides.rpc_schemas import (
     GetGuide,
@@ -32,8 +26,14 @@ from coopnode.modules.guides.rpc_schemas import (
     SavedGuide,
     SetGuide,
 )
+from coopnode.node.catalog import publication_status
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.rpc_schemas import PublishResult
+from coopnode.node.governance import guide_markup
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.office_records import EDITOR, GUIDE, HANDBOOK, OfficeRecord
-from coopnode.storage import Transaction
 
 GuideRecords = tuple[OfficeRecord, ...]
 """The versions of a guide in one language, newest first."""

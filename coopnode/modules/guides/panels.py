@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from coopnode.common.schemas import Json
 from coopnode.modules.guides.brands.operations import get_listing_brand
-from coopnode.web.rendering.panels import PanelPage
+from coopnode.shop.site.panels import PanelPage
 
 
 def offer_badges(page: PanelPage) -> Json:

@@ -12,11 +12,11 @@ from coopnode.common.permissions import Permission
 from coopnode.modules.hosting import rpc_schemas as schemas
 from coopnode.modules.hosting.operations import remove_moved, summarize_tenant
 from coopnode.modules.hosting.tenants import DEFAULT_MAX_DISK_MB, DEFAULT_MAX_LISTINGS, TenantRegistry
-from coopnode.web.admin import joining
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import FormErrors
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.middleware.redirects import see_other
+from coopnode.shop.governance.admin import joining
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import FormErrors
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.redirects import see_other
 
 PATH = "/admin/hosting"
 

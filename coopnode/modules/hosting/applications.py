@@ -12,20 +12,20 @@ import msgspec
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import _, use_locale
-from coopnode.core.context import NodeContext
-from coopnode.core.invitation_secrets import load_secrets
-from coopnode.governance.members.founding import list_invitations
-from coopnode.governance.members.rpc_schemas import ListInvitations
 from coopnode.modules.hosting import MODULE
 from coopnode.modules.hosting.tenants import TenantRegistry
-from coopnode.node.notifications.builders import describe_sender
-from coopnode.node.notifications.channels import OutgoingNotification, publish_webhook
-from coopnode.node.setup.draft import SetupDraft, load_draft, save_draft
-from coopnode.p2p.join import decode_invitation
+from coopnode.node.governance.members.founding import list_invitations
+from coopnode.node.governance.members.rpc_schemas import ListInvitations
+from coopnode.node.p2p.join import decode_invitation
+from coopnode.node.runtime.setup.draft import SetupDraft, load_draft, save_draft
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.invitation_secrets import load_secrets
+from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance.invitation import format_invitation, parse_invitation
-from coopnode.sales.guests import emails
-from coopnode.storage import Transaction
+from coopnode.shop.buyers.guests import emails
+from coopnode.shop.notifications.builders import describe_sender
+from coopnode.shop.notifications.channels import OutgoingNotification, publish_webhook
 
 META_KEY = "hosting_applications"
 CODE_CHARS = 8

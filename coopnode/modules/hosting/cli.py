@@ -10,10 +10,6 @@ from typing import Any
 import click
 from msgspec import structs
 
-from coopnode.cli import output
-from coopnode.cli.commands.init import get_new_passphrase, print_recovery_key
-from coopnode.cli.commands.run import wait_until_unlocked
-from coopnode.cli.context import CliContext, add_command, get_key_passphrase, with_examples
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.modules.hosting import rpc_schemas as schemas
 from coopnode.modules.hosting.tenants import (
@@ -23,7 +19,11 @@ from coopnode.modules.hosting.tenants import (
     TenantRegistry,
     TenantStatus,
 )
-from coopnode.node.control_client import SocketRpcClient
+from coopnode.node.cli import output
+from coopnode.node.cli.commands.init import get_new_passphrase, print_recovery_key
+from coopnode.node.cli.commands.run import wait_until_unlocked
+from coopnode.node.cli.context import CliContext, add_command, get_key_passphrase, with_examples
+from coopnode.node.runtime.control_client import SocketRpcClient
 
 STARTUP_TIMEOUT_S = 60.0
 _FILE_TYPE = click.Path(path_type=Path, dir_okay=False)
@@ -188,7 +188,7 @@ def export_tenant(state: CliContext, seller: str, file: Path) -> None:
     The seller imports it with `coopnode init --from FILE`, or another host with `coopnode host import`.
     """
     from coopnode.common.environment import Environment
-    from coopnode.node.archives import archive
+    from coopnode.node.runtime.archives import archive
 
     tenants = _load_tenants(state)
     before = tenants.get(seller)
@@ -226,8 +226,8 @@ def import_tenant(
     state: CliContext, file: Path, seller: str, code: str | None, max_listings: int | None, max_disk_mb: int | None
 ) -> None:
     """Import a seller from another host under the name SELLER."""
-    from coopnode.core import keystore
-    from coopnode.node.archives import archive
+    from coopnode.node.runtime.archives import archive
+    from coopnode.node.state import keystore
 
     tenants, client = _load_tenants(state), _require_running_node(state)
     tenants.check_name_available(seller)

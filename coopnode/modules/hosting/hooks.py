@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from coopnode.common.i18n import Message, _
-from coopnode.core import hooks
-from coopnode.core.context import NodeContext
 from coopnode.modules.hosting import applications
 from coopnode.modules.hosting.tenants import TenantRegistry
-from coopnode.p2p import hooks as p2p_hooks
-from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.storage import Transaction
+from coopnode.node.p2p import hooks as p2p_hooks
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 
 
 @hooks.list_obligations.implement

@@ -12,25 +12,25 @@ from dataclasses import replace
 from pathlib import Path
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext, open_context
-from coopnode.core.rpc import node_operation, query
-from coopnode.governance.members.rpc_schemas import CreateInvitation, JoinCoop, JoinResult
 from coopnode.modules.hosting import MODULE, applications, rpc_schemas
 from coopnode.modules.hosting.service import HostingService
 from coopnode.modules.hosting.tenants import HostedTenant, TenantStatus
-from coopnode.node.control_client import SocketRpcClient
-from coopnode.node.https import addresses
-from coopnode.node.rpc_schemas import Acknowledgment, CreateLoginLink, GetStatus, LoginLink
-from coopnode.node.runtime import NodeRuntime
-from coopnode.storage import Transaction
+from coopnode.node.governance.members.rpc_schemas import CreateInvitation, JoinCoop, JoinResult
+from coopnode.node.runtime.control_client import SocketRpcClient
+from coopnode.node.runtime.https import addresses
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.runtime.rpc_schemas import Acknowledgment, CreateLoginLink, GetStatus, LoginLink
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext, open_context
+from coopnode.node.state.rpc import node_operation, query
+from coopnode.node.storage import Transaction
 
 STARTUP_POLLS, STARTUP_POLL_INTERVAL_S = 1_200, 0.05
 
 
 async def add_tenant(node: NodeRuntime, request: rpc_schemas.AddTenant) -> rpc_schemas.AddedTenant:
     """Create a node, apply for its membership and start it. Nothing is kept if it cannot apply."""
-    from coopnode.node.setup import new_node
+    from coopnode.node.runtime.setup import new_node
 
     name = request.name
     if node.context.config.hosting_url:
@@ -62,7 +62,7 @@ async def add_tenant(node: NodeRuntime, request: rpc_schemas.AddTenant) -> rpc_s
 
 
 def _join(node: NodeRuntime, tenant: HostedTenant, request: JoinCoop, passphrase: str | None) -> JoinResult:
-    from coopnode.governance.members import founding
+    from coopnode.node.governance.members import founding
 
     context, lock = open_context(tenant.data_dir, node.context.env, passphrase)
     try:

@@ -9,7 +9,7 @@ from msgspec import Meta, Struct
 from coopnode.common.i18n import Message
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
-from coopnode.node.rpc_schemas import Acknowledgment, LoginLink
+from coopnode.node.runtime.rpc_schemas import Acknowledgment, LoginLink
 
 MAX_TENANT_LIMIT = 100_000_000
 TenantLimit = Annotated[int, Meta(ge=1, le=MAX_TENANT_LIMIT)]

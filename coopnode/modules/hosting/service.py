@@ -24,28 +24,29 @@ from yarl import URL
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import _
-from coopnode.core import keystore
 from coopnode.modules.hosting.supervisor import TenantSupervisor
 from coopnode.modules.hosting.tenants import TENANT_PATH_PREFIX, HostedTenant, TenantStatus, parse_tenant_host
-from coopnode.node.https import addresses
-from coopnode.node.module_services import ModuleService
-from coopnode.node.runtime import NodeRuntime
-from coopnode.web.admin.forms import FormErrors
-from coopnode.web.middleware import admin_sessions, csrf
-from coopnode.web.middleware.login_throttle import LoginThrottle
-from coopnode.web.middleware.rate_limit import get_client_address, get_client_key
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.middleware.responses import ADMIN_API_PATH
-from coopnode.web.middleware.reverse_proxy import (
+from coopnode.node.runtime.https import addresses
+from coopnode.node.runtime.module_services import ModuleService
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.headers import LANGUAGE_COOKIE
+from coopnode.node.server.middleware.rate_limit import get_client_address, get_client_key
+from coopnode.node.server.middleware.responses import ADMIN_API_PATH
+from coopnode.node.server.middleware.reverse_proxy import (
     CHUNK_BYTES,
     PROXY_TIMEOUT,
     REGENERATED_RESPONSE_HEADERS,
     filter_proxy_headers,
     stream_upstream_response,
 )
-from coopnode.web.rendering.headers import LANGUAGE_COOKIE
-from coopnode.web.request_bodies import read_posted_form
-from coopnode.web.services.container import WebServices
+from coopnode.node.server.request_bodies import read_posted_form
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.state import keystore
+from coopnode.shop.site import csrf
+from coopnode.shop.site.admin.forms import FormErrors
+from coopnode.shop.site.redirects import see_other
+from coopnode.shop.users import admin_sessions
+from coopnode.shop.users.login_throttle import LoginThrottle
 
 DISK_USAGE_TTL_MS = 60_000
 """How long a tenant's measured disk usage is cached."""
@@ -166,7 +167,7 @@ class HostingService(ModuleService[NodeRuntime]):
         if command == tenant_export.CLOSE_COMMAND:
             await supervisor.mark_moved(tenant.name)
             return see_other(f"{prefix}/")
-        from coopnode.node.archives import archive_encryption
+        from coopnode.node.runtime.archives import archive_encryption
 
         code = archive_encryption.parse_code(command.partition(" ")[2])
         async with supervisor.export_tenant(tenant.name, code) as file:
@@ -192,10 +193,10 @@ class HostingService(ModuleService[NodeRuntime]):
 
 
 def _render_locked_page(request: web.Request, prefix: str, error_message: str) -> web.Response:
-    from coopnode.web.rendering import templates
+    from coopnode.shop.site import rendering
 
     values = {"prefix": prefix, "errors": FormErrors.of(error_message)}
-    return templates.render_standalone_page(request, "admin/locked.html", values, status=403 if error_message else 503)
+    return rendering.render_standalone_page(request, "admin/locked.html", values, status=403 if error_message else 503)
 
 
 class _TenantDiskQuota:
@@ -220,7 +221,7 @@ class _TenantDiskQuota:
 
 def _build_upstream_headers(request: web.Request, tenant: HostedTenant) -> list[tuple[str, str]]:
     """Return the request headers to forward to a hosted seller's node. Host and Origin stay for CSRF checks."""
-    from coopnode.web.rendering import templates
+    from coopnode.shop.site import rendering
 
     headers = filter_proxy_headers(request.headers, hdrs.COOKIE, hdrs.ACCEPT_ENCODING)
     headers.append((hdrs.X_FORWARDED_FOR, get_client_address(request)))  # the tenant trusts this proxy only
@@ -229,10 +230,10 @@ def _build_upstream_headers(request: web.Request, tenant: HostedTenant) -> list[
         LANGUAGE_COOKIE,
         admin_sessions.get_session_cookie_name(member_id),
         admin_sessions.get_device_cookie_name(member_id),
-        templates.get_cart_cookie_name(member_id),
-        templates.get_orders_cookie_name(member_id),
-        templates.get_buyer_cookie_name(member_id),
-        templates.get_return_cookie_name(member_id),
+        rendering.get_cart_cookie_name(member_id),
+        rendering.get_orders_cookie_name(member_id),
+        rendering.get_buyer_cookie_name(member_id),
+        rendering.get_return_cookie_name(member_id),
     )
     cookies = "; ".join(f"{name}={request.cookies[name]}" for name in allowed_cookies if name in request.cookies)
     # Request an uncompressed response because it is rewritten here and compressed afterwards. Without `Via`, remote

@@ -22,10 +22,10 @@ from pathlib import Path
 from coopnode.common.data_dir import DataDirectory, read_runtime_info
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
-from coopnode.core import keystore
-from coopnode.core.supervision import TaskSupervisor, cancel_tasks, idle, waiting
 from coopnode.modules.hosting.tenants import HostedTenant, TenantRegistry, TenantStatus
-from coopnode.p2p.address_policy import LOCAL_HOST_VARIABLE, AddressKind, classify_url
+from coopnode.node.p2p.address_policy import LOCAL_HOST_VARIABLE, AddressKind, classify_url
+from coopnode.node.state import keystore
+from coopnode.node.state.supervision import TaskSupervisor, cancel_tasks, idle, waiting
 
 log = logging.getLogger(__name__)
 STARTING = "starting"
@@ -129,7 +129,7 @@ class TenantSupervisor:
         The node then runs here again until `mark_moved` is called. A node restored from the archive fetches later
         changes from its peers.
         """
-        from coopnode.node.archives import archive
+        from coopnode.node.runtime.archives import archive
 
         supervised = self._processes.get(name)
         if supervised is None:

@@ -12,8 +12,8 @@ from aiohttp import web
 
 from coopnode.common.errors import NotFoundError
 from coopnode.common.permissions import Permission
-from coopnode.node.archives import archive_encryption
-from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.node.runtime.archives import archive_encryption
+from coopnode.shop.site.admin.auth import AdminAuth, Form
 
 MOVE_PATH = "/admin/move"
 HOST_COMMAND_HEADER = "Coopnode-Host-Command"

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.node.control_client import SocketRpcClient
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.runtime.control_client import SocketRpcClient
 
 SQLITE, POSTGRES = "sqlite", "postgres"
 """Names of the database backends on the command line."""
@@ -81,7 +81,7 @@ def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool)
     """
     from coopnode.common import config
     from coopnode.modules.hub.postgres.transfer import check_not_rolled_back, clear_database, transfer_database
-    from coopnode.storage import open_database
+    from coopnode.node.storage import open_database
 
     current_url = config.load_config(data_dir.config).database_url
     if current_url == target_url:

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.modules.ownership.rpc_schemas import DivideRebate, GetAnnualReport, GetShareRegister, ListRebates
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.rendering.flash import SAVED
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.flash import SAVED
 
 PATH = "/admin/ownership"
 

@@ -7,13 +7,13 @@ from typing import Any
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import format_month
-from coopnode.inventory.importers.encodings import detect_encoding
 from coopnode.modules.ownership import rpc_schemas as schemas
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
+from coopnode.shop.imports.encodings import detect_encoding
 
 
 @click.group("ownership")

@@ -8,15 +8,9 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_price_input
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
-from coopnode.governance.minutes import get_minutes_cache
-from coopnode.governance.procedure.history import load_final_proposals
 from coopnode.modules.ownership.rpc_schemas import (
     AnnualFigure,
     AnnualReport,
@@ -33,6 +27,13 @@ from coopnode.modules.ownership.rpc_schemas import (
     ShareView,
 )
 from coopnode.modules.ownership.supplier_report import parse_purchases, sum_group_buys, tally_group_buys
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.governance.minutes import get_minutes_cache
+from coopnode.node.governance.procedure.history import load_final_proposals
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.governance.polls import PollResult
 from coopnode.protocol.treasury.journal import (
     CAPITAL_KINDS,
@@ -42,12 +43,11 @@ from coopnode.protocol.treasury.journal import (
     RebateDivision,
 )
 from coopnode.protocol.treasury.models import to_month
-from coopnode.storage import Transaction
-from coopnode.treasury import reports
-from coopnode.treasury.operations import parse_period, publish_journal_records, require_treasurer
-from coopnode.treasury.rpc_schemas import CurrencyReportView
-from coopnode.treasury.totals import AccountingPeriod
-from coopnode.treasury.views import TreasuryReport
+from coopnode.shop.treasury import reports
+from coopnode.shop.treasury.operations import parse_period, publish_journal_records, require_treasurer
+from coopnode.shop.treasury.rpc_schemas import CurrencyReportView
+from coopnode.shop.treasury.totals import AccountingPeriod
+from coopnode.shop.treasury.views import TreasuryReport
 
 _MIN_ID_CHARS = 4
 

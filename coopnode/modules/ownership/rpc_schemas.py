@@ -6,12 +6,12 @@ from typing import Annotated
 
 from msgspec import Struct
 
-from coopnode.catalog.rpc_schemas import NamedMember
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import Argument
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
+from coopnode.node.catalog.rpc_schemas import NamedMember
+from coopnode.node.catalog.schemas import PriceSchema
 
 UNCONFIRMED = "unconfirmed"
 """The error code of a division that needs `DivideRebate.checked`."""

@@ -14,16 +14,16 @@ from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
 from coopnode.common.i18n import _
 from coopnode.common.money import format_minor, parse_amount
 from coopnode.common.unicode import normalize_unicode
-from coopnode.core.trading_names import SHORT_ID_LENGTH
 from coopnode.modules.ownership.rpc_schemas import UNCONFIRMED, DivideRebate
+from coopnode.node.state.trading_names import SHORT_ID_LENGTH
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import SUPPLIER_PURCHASES, decode_record
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury.journal import JournalEntry
 from coopnode.protocol.treasury.models import to_month
-from coopnode.storage import Transaction
-from coopnode.treasury.operations import parse_period
+from coopnode.shop.treasury.operations import parse_period
 
 _ROUNDING_MINOR = 5
 

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.modules.partners import rpc_schemas as schemas
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.pages import AdminPage
-from coopnode.web.rendering.flash import PROPOSED, SAVED
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.pages import AdminPage
+from coopnode.shop.site.flash import PROPOSED, SAVED
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import with_examples
-from coopnode.cli.operations import add_operation
 from coopnode.common.i18n import format_datetime
 from coopnode.modules.partners import rpc_schemas as schemas
+from coopnode.node.cli import output
+from coopnode.node.cli.context import with_examples
+from coopnode.node.cli.operations import add_operation
 
 _STATES = {"waiting": "waiting for their vote", "unreachable": "not reached yet", "disabled": "disabled on this site"}
 _PROPOSED = "Proposed: {result.title}. Vote with `coopnode vote cast {result.id:.8} yes`."

@@ -11,8 +11,6 @@ from urllib.parse import quote, urlencode
 
 import msgspec
 
-from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.queries import prepare_listing, prepare_stock
 from coopnode.common.clients import current_client
 from coopnode.common.confusables import clean_name
 from coopnode.common.environment import Environment
@@ -21,8 +19,10 @@ from coopnode.common.quotas import Quota, RecentUsage
 from coopnode.common.schemas import MemberId
 from coopnode.modules.partners import parameters
 from coopnode.modules.partners.tables import PartnerSellerRow, PartnerStateRow
-from coopnode.p2p.address_policy import AddressKind, classify_url
-from coopnode.p2p.peer_client import fetch_untrusted
+from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.queries import prepare_listing, prepare_stock
+from coopnode.node.p2p.address_policy import AddressKind, classify_url
+from coopnode.node.p2p.peer_client import fetch_untrusted
 from coopnode.protocol.catalog import records
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.durations import MINUTE_MS

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from coopnode.common.errors import NotFoundError, truncate_input
 from coopnode.common.i18n import _
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, node_operation, query
-from coopnode.governance.operations import create_proposal
-from coopnode.governance.rpc_schemas import CreateProposal, ProposalView, SetPolicyEffect
 from coopnode.modules.partners import parameters
 from coopnode.modules.partners import rpc_schemas as schemas
 from coopnode.modules.partners.service import PartnerService, load_partners
 from coopnode.modules.partners.tables import PartnerTable
-from coopnode.node.runtime import NodeRuntime
-from coopnode.storage import Transaction
+from coopnode.node.governance.operations import create_proposal
+from coopnode.node.governance.rpc_schemas import CreateProposal, ProposalView, SetPolicyEffect
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, node_operation, query
+from coopnode.node.storage import Transaction
 
 
 def list_partners(tx: Transaction, context: NodeContext, _request: object = None) -> schemas.PartnerList:

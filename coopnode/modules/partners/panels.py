@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from coopnode.common.schemas import Json
 from coopnode.modules.partners.service import list_active_partners
-from coopnode.web.rendering.panels import PanelPage
+from coopnode.shop.site.panels import PanelPage
 
 
 def search_results(page: PanelPage) -> Json:

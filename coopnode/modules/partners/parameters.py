@@ -10,7 +10,7 @@ from msgspec import Struct
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import _
 from coopnode.modules.partners import MODULE
-from coopnode.p2p.address_policy import AddressKind, AddressNotAllowedError, classify_url, parse_strict_url
+from coopnode.node.p2p.address_policy import AddressKind, AddressNotAllowedError, classify_url, parse_strict_url
 from coopnode.protocol.governance.state import CoopState, PolicyEntry
 
 MAX_PARTNERS, MAX_URLS = 8, 4

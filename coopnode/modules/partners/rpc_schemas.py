@@ -9,7 +9,7 @@ from msgspec import Struct
 from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
-from coopnode.governance.rpc_schemas import ProposalView
+from coopnode.node.governance.rpc_schemas import ProposalView
 
 ClosingTime = Annotated[str, Option("When voting closes: a date and time, or a period such as 14d.")]
 PartnerStatus = Literal["active", "waiting", "unreachable", "disabled"]

@@ -12,23 +12,23 @@ from typing import NamedTuple
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.visibility import load_visibility
 from coopnode.common.clients import current_client
 from coopnode.common.errors import NotFoundError
-from coopnode.core.context import NodeContext
-from coopnode.core.supervision import cancel_tasks, idle
 from coopnode.modules.partners import MODULE, parameters
 from coopnode.modules.partners.client import PartnerClient, PartnerOffer
 from coopnode.modules.partners.rpc_schemas import PartnerStatus, PartnerView
 from coopnode.modules.partners.tables import PartnerSellerRow, PartnerTable
-from coopnode.node.module_services import ModuleService
-from coopnode.node.runtime import NodeRuntime
-from coopnode.p2p.address_policy import AddressKind, classify_url
+from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.visibility import load_visibility
+from coopnode.node.p2p.address_policy import AddressKind, classify_url
+from coopnode.node.runtime.module_services import ModuleService
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.middleware.rate_limit import ClientRateLimiter
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.supervision import cancel_tasks, idle
+from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import HOUR_MS, MINUTE_MS, SECOND_MS
-from coopnode.storage import Transaction
-from coopnode.web.middleware.rate_limit import ClientRateLimiter
-from coopnode.web.middleware.redirects import see_other
+from coopnode.shop.site.redirects import see_other
 
 DEADLINE_S, NEXT_URL_DELAY_S, POLL_INTERVAL_S = 3.0, 0.7, 5.0
 MAX_RESULTS, MAX_CACHED_ANSWERS = 8, 500

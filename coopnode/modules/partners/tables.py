@@ -5,8 +5,8 @@ from __future__ import annotations
 from msgspec import Struct
 from msgspec.structs import astuple
 
-from coopnode.storage import Transaction
-from coopnode.storage.feature_table import FeatureTable
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.feature_table import FeatureTable
 
 
 class PartnerStateRow(Struct, frozen=True):

@@ -9,11 +9,11 @@ from aiohttp import web
 from coopnode.common import money
 from coopnode.common.errors import parsing_input
 from coopnode.modules.pickup_routes import rpc_schemas as schemas
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import format_form
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.admin.shipping import parse_terms
-from coopnode.web.rendering.flash import REMOVED, SAVED
+from coopnode.shop.shipping.admin import parse_terms
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import format_form
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.flash import REMOVED, SAVED
 
 PATH = "/admin/pickup-routes"
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation, refuse_dropped_settings, replace_option
-from coopnode.cli.option_types import CURRENCY
 from coopnode.common.money import format_minor, parse_price_input
 from coopnode.modules.pickup_routes import rpc_schemas as schemas
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation, refuse_dropped_settings, replace_option
+from coopnode.node.cli.option_types import CURRENCY
 
 METERS_PER_KM = GRAMS_PER_KG = 1_000
 

@@ -14,21 +14,21 @@ from typing import Any
 
 from msgspec import Struct
 
-from coopnode.catalog.models import SearchLocation
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import PriceSchema
-from coopnode.catalog.search.seller_ranking_factors import MemberLocations, compute_distance_m
-from coopnode.catalog.visibility import load_visibility
 from coopnode.common.distances import GeoPointE7
-from coopnode.core.context import NodeContext
 from coopnode.modules.pickup_routes import service
 from coopnode.modules.pickup_routes.service import PickupRoute
+from coopnode.node.catalog.models import SearchLocation
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.catalog.search.seller_ranking_factors import MemberLocations, compute_distance_m
+from coopnode.node.catalog.visibility import load_visibility
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.events import MAX_ROUTE_STOPS, ShippingKind
-from coopnode.sales.cart.estimate import ConsolidatedCart, SellerEstimate
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.schemas import ConsolidatedDeliverySchema, PickupStopSchema
-from coopnode.storage import Transaction
+from coopnode.shop.cart.estimate import ConsolidatedCart, SellerEstimate
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.schemas import ConsolidatedDeliverySchema, PickupStopSchema
 
 MAX_CANDIDATE_MEMBERS, MAX_CANDIDATE_ROUTES = 100, 8
 """Limits on the members considered (nearest first) and the routes evaluated."""

@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 from coopnode.common.i18n import Message
-from coopnode.core import hooks as core_hooks
-from coopnode.core.context import NodeContext
 from coopnode.modules.pickup_routes import operations, route_tracking, service
 from coopnode.modules.pickup_routes.rpc_schemas import ListPickupRoutes
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales import hooks as sales_hooks
-from coopnode.sales.hooks import LocalOrder
-from coopnode.sales.orders import sending
-from coopnode.sales.orders.quotes import QuoteDraft
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import GUEST_SIDE, OrderFilter, OrderRow, OrderTable
+from coopnode.shop.orders import hooks as sales_hooks
+from coopnode.shop.orders import sending
+from coopnode.shop.orders.hooks import LocalOrder
+from coopnode.shop.orders.quotes import QuoteDraft
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderFilter, OrderRow, OrderTable
 
 _OPEN_STATUSES = (OrderStatus.ORDERED.value, OrderStatus.ACCEPTED.value, OrderStatus.SHIPPED.value)
 

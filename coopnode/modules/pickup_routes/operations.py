@@ -5,25 +5,25 @@ from __future__ import annotations
 from msgspec import convert
 from msgspec.structs import asdict
 
-from coopnode.catalog.publication_status import get_publication_status
-from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.core import own_records
-from coopnode.core.context import NodeContext
-from coopnode.core.own_records import omit_empty
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.pickup_routes import rpc_schemas as schemas
 from coopnode.modules.pickup_routes.route_tracking import is_route
 from coopnode.modules.pickup_routes.service import PICKUP_ROUTE_KIND
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.publication_status import get_publication_status
+from coopnode.node.catalog.rpc_schemas import PublishResult
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.own_records import omit_empty
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.limits import MAX_KEY_BYTES
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.orders.operations import MAX_ORDER_ROWS, STATUS_FILTERS, load_order_view
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter, OrderTable
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders.operations import MAX_ORDER_ROWS, STATUS_FILTERS, load_order_view
+from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
 
 _KEY_PREFIX = b"pickup-route/"
 

@@ -7,7 +7,7 @@ price and the status. These functions depend on state alone and are safe to repe
 from __future__ import annotations
 
 from coopnode.modules.pickup_routes import CARRIER_DROPPED, NOTHING_TO_COLLECT, STOP_DROPPED, service
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal, encode_decimal
 from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -16,11 +16,11 @@ from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind, 
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.amendments import drafts
-from coopnode.sales.guests import expiry
-from coopnode.sales.orders import buyer_automation, loading
-from coopnode.sales.orders.loading import get_pickups, list_pickup_reports
-from coopnode.storage.tables.orders import GUEST_SIDE, OrderTable
+from coopnode.shop.buyers.guests import expiry
+from coopnode.shop.orders import buyer_automation, loading
+from coopnode.shop.orders.amendments import drafts
+from coopnode.shop.orders.loading import get_pickups, list_pickup_reports
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
 
 MAX_LISTED_GOODS = 20
 _ACTIVE = (OrderStatus.ORDERED, OrderStatus.ACCEPTED, OrderStatus.SHIPPED)

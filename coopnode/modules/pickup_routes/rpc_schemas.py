@@ -6,11 +6,11 @@ from typing import Annotated
 
 from msgspec import Struct
 
-from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.inputs import Input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
-from coopnode.sales.orders.rpc_schemas import OrderView
+from coopnode.node.catalog.rpc_schemas import PublishResult
+from coopnode.shop.orders.rpc_schemas import OrderView
 
 
 class PickupRouteTermsView(Struct):

@@ -12,7 +12,8 @@ from typing import Any
 from msgspec import Struct
 
 from coopnode.common.distances import GeoPointE7, estimate_travel_matrix
-from coopnode.core.context import NodeContext
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol import allocation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -20,8 +21,7 @@ from coopnode.protocol.catalog.records import POLICY, PROFILE, PROFILE_KEY
 from coopnode.protocol.limits import MAX_TITLE_BYTES, STREAM_PUBLIC
 from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine, RequestBody
 from coopnode.protocol.orders.events import MAX_ROUTE_STOPS, ShippingKind
-from coopnode.sales.orders.quotes import UNKNOWN_SKU, QuoteDraft
-from coopnode.storage import Transaction
+from coopnode.shop.orders.quotes import UNKNOWN_SKU, QuoteDraft
 
 PICKUP_ROUTE_KIND = "pickup_route"
 RecordBody = dict[str, Any]

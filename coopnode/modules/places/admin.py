@@ -11,12 +11,12 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.regions import list_countries
 from coopnode.modules.places.geonames import MAX_FILE_BYTES, read_postal_areas
 from coopnode.modules.places.rpc_schemas import ImportPlaces, ListPlaces, RemovePlaces
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import FormErrors
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import REMOVED, SAVED
-from coopnode.web.request_bodies import read_posted_form
+from coopnode.node.server.request_bodies import read_posted_form
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import FormErrors
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.flash import REMOVED, SAVED
+from coopnode.shop.site.redirects import see_other
 
 PATH = "/admin/places"
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
 from coopnode.modules.places.rpc_schemas import ImportPlaces, ListPlaces, PlaceCoverage, RemovePlaces
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
 
 
 @click.group("place")

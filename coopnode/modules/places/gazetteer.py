@@ -5,14 +5,14 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 
-from coopnode.catalog.geocoding import DEGREE_E7, FoundPlace, split_words
 from coopnode.common.errors import NotFoundError
 from coopnode.common.regions import parse_country
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.places.rpc_schemas import ImportPlaces, ListPlaces, PlaceCoverage, PostalArea, RemovePlaces
-from coopnode.storage import Transaction
-from coopnode.storage.tables.places import PlaceRow
+from coopnode.node.catalog.geocoding import DEGREE_E7, FoundPlace, split_words
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.places import PlaceRow
 
 SOURCE = "GeoNames"
 MAX_WORDS = 10

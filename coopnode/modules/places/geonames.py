@@ -7,9 +7,9 @@ import re
 import zipfile
 import zlib
 
-from coopnode.catalog.geocoding import parse_coordinates
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.places.rpc_schemas import PostalArea
+from coopnode.node.catalog.geocoding import parse_coordinates
 
 MAX_FILE_BYTES = 32_000_000
 """Enough for any one country, but not for the whole world or for every full British postcode."""

@@ -13,11 +13,11 @@ from aiohttp import HttpVersion11, hdrs, web
 
 from coopnode.common import metrics as metrics_module
 from coopnode.modules.prometheus.series import get_series
-from coopnode.web.middleware import csrf
-from coopnode.web.middleware.rate_limit import parse_client_address
-from coopnode.web.monitoring.metrics import METRICS_KEY
-from coopnode.web.monitoring.readiness import text_response
-from coopnode.web.services.container import WebServices
+from coopnode.node.server.middleware.rate_limit import parse_client_address
+from coopnode.node.server.monitoring.metrics import METRICS_KEY
+from coopnode.node.server.monitoring.readiness import text_response
+from coopnode.node.server.services.container import WebServices
+from coopnode.shop.site import csrf
 
 PROXY_HEADERS = ("X-Forwarded-For", "X-Real-IP", hdrs.FORWARDED, hdrs.VIA)
 """Headers that indicate a proxy."""

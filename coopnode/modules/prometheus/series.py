@@ -9,16 +9,16 @@ import msgspec
 
 import coopnode
 from coopnode.common.metrics import MetricFamily
-from coopnode.core.supervision import TaskSupervisor
-from coopnode.node import metric_definitions
-from coopnode.node.connectivity import report as connectivity
-from coopnode.node.connectivity.models import BuyerAccessState, ConnectivityReport, PeerAccessState
-from coopnode.node.liveness import report as liveness
-from coopnode.node.liveness.models import LivenessReport
-from coopnode.node.runtime import NodeRuntime
-from coopnode.storage import Transaction
-from coopnode.storage.tables.jobs import JobStatus
-from coopnode.web.monitoring.metrics import MetricsCollector
+from coopnode.node.runtime import metric_definitions
+from coopnode.node.runtime.connectivity import report as connectivity
+from coopnode.node.runtime.connectivity.models import BuyerAccessState, ConnectivityReport, PeerAccessState
+from coopnode.node.runtime.liveness import report as liveness
+from coopnode.node.runtime.liveness.models import LivenessReport
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.monitoring.metrics import MetricsCollector
+from coopnode.node.state.supervision import TaskSupervisor
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.jobs import JobStatus
 
 
 async def get_series(node: NodeRuntime, collector: MetricsCollector) -> list[MetricFamily]:

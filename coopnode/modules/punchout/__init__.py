@@ -10,7 +10,7 @@ MODULE = Module(
     is_opt_in=True,
     requires=["companies"],
     hooks={"hooks": ["find_business", "erase_personal_data", "run_maintenance", "list_obligations", "order_changed"]},
-    routes={"shop": ["/cart/punchout", "/punchout/"], "account_pages": ["/account/company/punchout"]},
+    routes={"pages": ["/cart/punchout", "/punchout/"], "account_pages": ["/account/company/punchout"]},
     jobs={"jobs": ["punchout"]},
     providers={
         "destinations": {"punchout": "destinations:list_destinations"},

@@ -6,21 +6,22 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.buyers.sign_in import BuyerSession
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
 from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
-from coopnode.modules.punchout import service, shop
+from coopnode.modules.punchout import pages as shop
+from coopnode.modules.punchout import service
 from coopnode.modules.punchout.service import ConnectionSettings
 from coopnode.modules.punchout.tables import PUNCHOUT_JOB, PunchOutTable
-from coopnode.storage import Transaction
-from coopnode.web.admin.auth import Form
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import ACCOUNT_SAVED
-from coopnode.web.services.container import WebServices
-from coopnode.web.shop.account.session import BuyerAuth
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.pages.session import BuyerAuth
+from coopnode.shop.buyers.sign_in import BuyerSession
+from coopnode.shop.site.admin.auth import Form
+from coopnode.shop.site.flash import ACCOUNT_SAVED
+from coopnode.shop.site.redirects import see_other
 
 MAX_SHOWN_DOCUMENTS = 50
 

@@ -14,11 +14,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.unit_prices import get_measure_unit
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import currency_exponent, to_decimal
-from coopnode.core.context import NodeContext
 from coopnode.modules.punchout.models import (
     DEPOSIT_PREFIX,
     EACH,
@@ -27,15 +24,18 @@ from coopnode.modules.punchout.models import (
     PunchOutError,
     PunchOutItem,
 )
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.unit_prices import get_measure_unit
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.decimals import decode_decimal, round_to_places
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.totals import OrderTotal, PricedLine
-from coopnode.sales.cart.estimate import SellerEstimate
-from coopnode.sales.cart.models import CartItem, ShoppingCart
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.schemas import PostalAddress
-from coopnode.storage import Transaction
+from coopnode.shop.cart.estimate import SellerEstimate
+from coopnode.shop.cart.models import CartItem, ShoppingCart
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.schemas import PostalAddress
 
 SHIPPING_UNSPSC = "78102200"
 """Postal and small parcel and courier services."""

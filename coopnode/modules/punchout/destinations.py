@@ -1,4 +1,4 @@
-"""The procurement systems that get order documents, which a recovery pauses; see `core.destinations`.
+"""The procurement systems that get order documents, which a recovery pauses; see `node.state.destinations`.
 
 The companies can still order meanwhile: like other buyers' logins, their secrets are not the owner's to judge.
 """
@@ -9,12 +9,12 @@ from collections.abc import Iterator
 from functools import partial
 
 from coopnode.common.i18n import Message
-from coopnode.core import destinations
-from coopnode.core.context import NodeContext
-from coopnode.core.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.punchout.tables import PunchOutConnectionRow, PunchOutTable
-from coopnode.storage import Transaction
+from coopnode.node.state import destinations
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.destinations import Destination, DestinationKey, ShopFiles
+from coopnode.node.storage import Transaction
 
 
 def is_connection_paused(tx: Transaction, _context: NodeContext, account_id: str) -> bool:

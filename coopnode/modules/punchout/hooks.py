@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
-from coopnode.accounts import hooks as account_hooks
-from coopnode.accounts.hooks import BusinessBuyer
 from coopnode.common.i18n import Message
-from coopnode.core import hooks as core_hooks
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.punchout import notices, service
 from coopnode.modules.punchout.tables import PunchOutTable
-from coopnode.p2p import hooks as p2p_hooks
-from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales import hooks as sales_hooks
-from coopnode.sales.guests import hooks as guest_hooks
-from coopnode.sales.guests.hooks import Erasure
-from coopnode.sales.hooks import LocalOrder
-from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserRow
-from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
+from coopnode.node.p2p import hooks as p2p_hooks
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers import hooks as account_hooks
+from coopnode.shop.buyers.guests import hooks as guest_hooks
+from coopnode.shop.buyers.guests.hooks import Erasure
+from coopnode.shop.buyers.hooks import BusinessBuyer
+from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow
+from coopnode.shop.orders import hooks as sales_hooks
+from coopnode.shop.orders.hooks import LocalOrder
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow
 
 
 @account_hooks.find_business.implement

@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 
 from coopnode.common.i18n import Message
-from coopnode.core.host import NodeHost
-from coopnode.core.jobs import JobKind, JobResult
-from coopnode.integrations.deliveries import RETRY_DELAYS_S
 from coopnode.modules.punchout import notices, service
 from coopnode.modules.punchout.destinations import is_connection_paused
 from coopnode.modules.punchout.tables import PUNCHOUT_JOB, PunchOutTable
-from coopnode.node.http_jobs import post_request
-from coopnode.storage.tables.jobs import JobRow
+from coopnode.node.state.host import NodeHost
+from coopnode.node.state.jobs import JobKind, JobResult
+from coopnode.node.storage.tables.jobs import JobRow
+from coopnode.shop.webhooks.deliveries import RETRY_DELAYS_S
+from coopnode.shop.webhooks.http_jobs import post_request
 
 MAX_RESPONSE_BYTES = 64 * 1024
 

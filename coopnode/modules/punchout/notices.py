@@ -15,23 +15,23 @@ from functools import partial
 
 from coopnode.common.errors import NodeError, truncate_input
 from coopnode.common.i18n import Message
-from coopnode.core.context import NodeContext
-from coopnode.core.jobs import JobResult
-from coopnode.integrations.deliveries import SignedRequest
 from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.punchout import carts, cxml_reader, cxml_writer, purchase_orders, service
 from coopnode.modules.punchout.cxml_writer import DocumentStamp, LineStatus
 from coopnode.modules.punchout.models import PunchOutError, PunchOutItem, PurchaseOrder
 from coopnode.modules.punchout.tables import PunchOutDocumentRow, PunchOutTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.jobs import JobResult
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.jobs import JobRow
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.orders import buyer_automation
-from coopnode.storage import Transaction
-from coopnode.storage.tables.jobs import JobRow
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.shop.orders import buyer_automation
+from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.webhooks.deliveries import SignedRequest
 
 CONFIRMATION = "confirmation"
 _Writer = Callable[[DocumentStamp, str], str]

@@ -17,24 +17,24 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies import company_keys, registration, users
 from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, PurchaseStatus
 from coopnode.modules.punchout import carts
 from coopnode.modules.punchout.models import EACH, SHIPPING_PREFIX, PunchOutError, PunchOutItem, PurchaseOrder
 from coopnode.modules.punchout.tables import PunchOutOrderRow, PunchOutTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.limits import MAX_TEXT_BYTES
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.cart import checkout
-from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.cart.estimate import SellerEstimate, estimate_cart
-from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow, OrderTable
+from coopnode.shop.cart import checkout
+from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.cart.estimate import SellerEstimate, estimate_cart
+from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 
 MAX_REPORTED_PROBLEMS = 20
 _COUNT_UNITS = frozenset({"", EACH, "C62", "H87", "PCE"})

@@ -16,15 +16,15 @@ import msgspec
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies import users
 from coopnode.modules.companies.notifications import notify_administrators
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
 from coopnode.modules.punchout.models import PunchOutError, PunchOutSession
 from coopnode.modules.punchout.tables import PunchOutConnectionRow, PunchOutTable
-from coopnode.p2p.address_policy import AddressKind, AddressPolicy, classify_ip, parse_ip
-from coopnode.storage import Transaction
+from coopnode.node.p2p.address_policy import AddressKind, AddressPolicy, classify_ip, parse_ip
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 
 MIN_SECRET_CHARS, MAX_FIELD_CHARS, MAX_URL_CHARS, MAX_RETURN_URLS, MAX_SESSIONS = 12, 200, 2_000, 10, 1_000
 START_TTL_MS, SESSION_TTL_MS = 10 * 60_000, 4 * 3_600_000

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import astuple, dataclass
 
-from coopnode.storage.feature_table import FeatureTable
-from coopnode.storage.tables.jobs import JobRow
+from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.tables.jobs import JobRow
 
 PUNCHOUT_JOB = "punchout"
 """Sends a document. Its key is the payload ID, and its destination the account ID. It is gone once that is done."""

@@ -28,7 +28,7 @@ MODULE = Module(
     hooks={
         "hooks": ["erase_personal_data", "list_obligations", "list_tasks", "order_changed", "list_retained_records"]
     },
-    routes={"account_pages": ["/account/company/rfqs", "/cart/rfq"], "api": ["/api/v1/rfqs"], "shop": ["/rfqs"]},
+    routes={"account_pages": ["/account/company/rfqs", "/cart/rfq"], "api": ["/api/v1/rfqs"], "pages": ["/rfqs"]},
     entry_panels=["cart_actions", "company_tabs", "missing_items", "quote_request", "shopping_list"],
     order_fields=["rfq"],
     collections=["rfq"],

@@ -6,11 +6,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.buyers import saved_details
-from coopnode.accounts.buyers.sign_in import BuyerSession
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
-from coopnode.core.rpc import parse_member_id
 from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.tables import CompanyTable
@@ -18,14 +14,18 @@ from coopnode.modules.companies.users import CompanyAccess
 from coopnode.modules.rfqs import company_requests, forms
 from coopnode.modules.rfqs import service as requests
 from coopnode.modules.rfqs.company_requests import RFQS_PATH
-from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.storage import Transaction
-from coopnode.web.admin.auth import Form
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.templates import CART_PATH
-from coopnode.web.services.container import WebServices
-from coopnode.web.shop.account.session import BuyerAuth
-from coopnode.web.shop.cart import load_cart
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.state.rpc import parse_member_id
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers import saved_details
+from coopnode.shop.buyers.pages.session import BuyerAuth
+from coopnode.shop.buyers.sign_in import BuyerSession
+from coopnode.shop.cart.pages.cart import load_cart
+from coopnode.shop.site.admin.auth import Form
+from coopnode.shop.site.redirects import see_other
+from coopnode.shop.site.rendering import CART_PATH
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:

@@ -10,21 +10,21 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom
 from coopnode.modules.rfqs import forms, operations, service
 from coopnode.modules.rfqs import rpc_schemas as schemas
 from coopnode.modules.rfqs.service import MEMBER_ACCOUNT
-from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.orders import loading, offers
-from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.pages import AdminPage, PageValues, create_handler, operation_route
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import REMOVED, flash
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.storage import Transaction
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders import loading, offers
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.pages import AdminPage, PageValues, create_handler, operation_route
+from coopnode.shop.site.flash import REMOVED, flash
+from coopnode.shop.site.redirects import see_other
 
 PATH = "/admin/rfqs"
 QUOTES_PATH, ANSWER_PATH = f"{PATH}/quotes", "/admin/orders/{order}/quote"

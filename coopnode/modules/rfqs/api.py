@@ -6,13 +6,13 @@ from collections.abc import Iterable
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json, PaginationRequest
 from coopnode.modules.rfqs import endpoints, postings
-from coopnode.storage import Transaction
-from coopnode.web.api.catalog import require_coop, respond_from_snapshot
-from coopnode.web.api.routing import bind_operation, parse_query
-from coopnode.web.services.container import WebServices
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.server.api.catalog import require_coop, respond_from_snapshot
+from coopnode.node.server.api.routing import bind_operation, parse_query
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.storage import Transaction
 
 
 def create_routes(services: WebServices) -> Iterable[web.RouteDef]:

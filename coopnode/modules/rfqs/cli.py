@@ -6,12 +6,12 @@ from typing import Any
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
 from coopnode.modules.goal_rooms.schemas import RoomResponse
 from coopnode.modules.rfqs import rpc_schemas as schemas
 from coopnode.modules.rfqs.schemas import RfqSchema
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
 
 SHORT_ID_LENGTH = 12
 

@@ -8,7 +8,6 @@ import msgspec
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message, get_locale
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies import notifications, users
 from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies.service import PurchaseRequest
@@ -16,17 +15,18 @@ from coopnode.modules.companies.tables import CompanyRole, CompanyTable, Purchas
 from coopnode.modules.rfqs import service as requests
 from coopnode.modules.rfqs.rpc_schemas import SendRfq
 from coopnode.modules.rfqs.tables import SentRfqTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.models import OrderState, compute_quote_total, sum_by_sku
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.cart import checkout
-from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.orders import loading
-from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.shop.cart import checkout
+from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.orders import loading
+from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.tables.orders import OrderTable
 
 RFQS_PATH = f"{users.COMPANY_PATH}/rfqs"
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from coopnode.common.schemas import PaginationRequest
 from coopnode.modules.rfqs.schemas import RfqListResponse
-from coopnode.web.api.endpoints import ApiEndpoint
+from coopnode.node.server.api.endpoints import ApiEndpoint
 
 RFQS = ApiEndpoint("rfqs", "/api/v1/rfqs", "List requests for quotation.", RfqListResponse, PaginationRequest)
 ENDPOINTS = (RFQS,)

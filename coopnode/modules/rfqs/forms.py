@@ -5,15 +5,15 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.money import format_amount
 from coopnode.modules.rfqs.rpc_schemas import QuotedItemInput, QuoteRfq, SendRfq
 from coopnode.modules.rfqs.service import MAX_ITEMS
+from coopnode.node.catalog.queries import CatalogReader
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.models import OrderState
-from coopnode.sales.cart.models import ShoppingCart
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.orders.offer_schemas import SellerOffer
+from coopnode.shop.cart.models import ShoppingCart
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders.offer_schemas import SellerOffer
 
 _TRAILING_SKU = re.compile(r"\[([^\[\]]+)\]$")
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.modules.goal_rooms import service
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.modules.rfqs import postings
 from coopnode.modules.rfqs.responses import has_open_room
 from coopnode.modules.rfqs.tables import RfqResponseRow, RfqResponseTable
-from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import rfq_response
@@ -20,8 +20,8 @@ from coopnode.protocol.goal_rooms.changes import ChangeKind
 from coopnode.protocol.goal_rooms.rfq_response import RFQ_RESPONSE_KIND
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage
-from coopnode.sales.orders import notifications as order_notifications
-from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.shop.orders import notifications as order_notifications
 
 log = logging.getLogger(__name__)
 MAX_RESPONSES_PER_DAY = 100

@@ -4,22 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import Message, _
-from coopnode.core import hooks as core_hooks
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies.transfer import abandon_orders
 from coopnode.modules.rfqs import company_requests, operations, postings, responses, service
 from coopnode.modules.rfqs.rpc_schemas import ListRfqQuotes, ListRfqResponses
 from coopnode.modules.rfqs.tables import SentRfqTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales import hooks as sales_hooks
-from coopnode.sales.guests import hooks as guest_hooks
-from coopnode.sales.guests.hooks import BuyerRecords, Erasure
-from coopnode.sales.hooks import LocalOrder
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow, OrderTable
+from coopnode.shop.buyers.guests import hooks as guest_hooks
+from coopnode.shop.buyers.guests.hooks import BuyerRecords, Erasure
+from coopnode.shop.orders import hooks as sales_hooks
+from coopnode.shop.orders.hooks import LocalOrder
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 
 
 @guest_hooks.erase_personal_data.implement

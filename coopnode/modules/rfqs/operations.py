@@ -4,34 +4,34 @@ from __future__ import annotations
 
 import msgspec
 
-from coopnode.catalog.member_names import resolve_current_member
-from coopnode.catalog.publication_status import get_publication_status
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.money import parse_money, parse_price_input, parse_quantity_input, parse_tax_rate_input
 from coopnode.common.schemas import Json
-from coopnode.core import own_records
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.rfqs import postings, responses, service
 from coopnode.modules.rfqs import rpc_schemas as schemas
 from coopnode.modules.rfqs.service import MEMBER_ACCOUNT
 from coopnode.modules.shopping.parser import parse
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.member_names import resolve_current_member
+from coopnode.node.catalog.publication_status import get_publication_status
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.rpc_schemas import PublishResult
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import RFQ
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.orders import offers, seller_automation
-from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders.offer_schemas import OfferItem
-from coopnode.storage import Transaction
-from coopnode.storage.tables.offers import OfferTable
-from coopnode.storage.tables.orders import OrderFilter, OrderRow, OrderTable
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders import offers, seller_automation
+from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders.offer_schemas import OfferItem
+from coopnode.shop.orders.tables.offers import OfferTable
+from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
 
 MAX_RFQ_DAYS, MAX_SCANNED_QUOTES = 366, 500
 

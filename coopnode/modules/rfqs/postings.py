@@ -11,20 +11,20 @@ from itertools import islice
 
 from msgspec import Struct, convert
 
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import PriceSchema
-from coopnode.catalog.seller_share import share_first_page
 from coopnode.common.schemas import Json
-from coopnode.core.context import NodeContext
 from coopnode.modules.rfqs.schemas import RfqSchema
 from coopnode.modules.shopping import labels, pack_counts
 from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.catalog.seller_share import share_first_page
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import RFQ
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
-from coopnode.storage import Transaction
 
 PIECES = "C62"
 HELP_REQUEST, HELP_OFFER = "help", "offer"

@@ -6,13 +6,9 @@ invited to a room, their own node reposts the response there; no one writes on a
 
 from __future__ import annotations
 
-from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH, resolve_current_member
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.money import format_minor
 from coopnode.common.schemas import Json
-from coopnode.core import own_records
-from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms import operations, service
 from coopnode.modules.goal_rooms.parsing import ActionInput, get_list
 from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom, GetRoom, InviteToRoom
@@ -29,7 +25,12 @@ from coopnode.modules.rfqs.rpc_schemas import (
     SentRfqResponse,
 )
 from coopnode.modules.rfqs.tables import RfqResponseRow, RfqResponseTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.member_names import MIN_ID_PREFIX_LENGTH, resolve_current_member
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.errors import ProtocolError
@@ -38,7 +39,6 @@ from coopnode.protocol.goal_rooms.changes import RoomRole
 from coopnode.protocol.goal_rooms.rfq_response import RFQ_RESPONSE_KIND, RfqResponseKind
 from coopnode.protocol.goal_rooms.visibility import get_active_members
 from coopnode.protocol.messaging.messages import make_party_id
-from coopnode.storage import Transaction
 
 # Responder
 

@@ -7,15 +7,15 @@ from typing import Annotated
 
 from msgspec import Struct
 
-from coopnode.catalog.rpc_schemas import PublishResult
-from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.goal_rooms.schemas import RoomResponse
 from coopnode.modules.rfqs.schemas import RfqSchema
+from coopnode.node.catalog.rpc_schemas import PublishResult
+from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.protocol.decimals import Quantity
-from coopnode.sales.schemas import PostalAddress
+from coopnode.shop.schemas import PostalAddress
 
 # Requests to chosen sellers
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.schemas import AgeSeconds, ApiResponse, MemberId, PaginatedResponse, TimestampMs, describe_field
+from coopnode.node.catalog.schemas import PriceSchema
 
 
 class RfqSchema(ApiResponse, frozen=True, kw_only=True):

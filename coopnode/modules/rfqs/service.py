@@ -7,8 +7,6 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import get_locale
 from coopnode.common.money import parse_quantity_input
@@ -16,18 +14,20 @@ from coopnode.modules.companies import company_keys
 from coopnode.modules.companies.tables import CompanyRow
 from coopnode.modules.rfqs.rpc_schemas import OfferedItem, RfqAnswer, RfqQuote, RfqView, SendRfq
 from coopnode.modules.rfqs.tables import SentRfqRow, SentRfqTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.models import OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales.cart.checkout import MAX_SELLERS_PER_CHECKOUT
-from coopnode.sales.cart.pricing_inputs import require_orderable
-from coopnode.sales.orders import buyer_automation, descriptions
-from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders.offers import MAX_VALID_DAYS
-from coopnode.storage.tables.orders import OrderRow, OrderTable
+from coopnode.shop.cart.checkout import MAX_SELLERS_PER_CHECKOUT
+from coopnode.shop.cart.pricing_inputs import require_orderable
+from coopnode.shop.orders import buyer_automation, descriptions
+from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders.offers import MAX_VALID_DAYS
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 
 MAX_ITEMS, MAX_RFQS_PER_DAY, MAX_LISTED_RFQS, MAX_SHOWN_MESSAGES = 200, 20, 50, 5
 MEMBER_ACCOUNT = -1

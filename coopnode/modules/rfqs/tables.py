@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import astuple, dataclass
 
-from coopnode.storage.feature_table import FeatureTable
+from coopnode.node.storage.feature_table import FeatureTable
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,19 +24,25 @@ from coopnode.common.i18n import Message
 from coopnode.common.regions import suggest_time_zone
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.common.setting_definitions import SettingValue
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext, open_context
-from coopnode.governance.members import founding
-from coopnode.governance.members.keys import get_recovery_sheet, recover_keys
-from coopnode.governance.members.rpc_schemas import CreateCoop, GetRecoverySheet, JoinCoop, RecoverKeys, RecoverySheet
-from coopnode.node import registry
-from coopnode.node.backups import files, old_files, own_stores, restore
-from coopnode.node.backups.rendezvous import HolderRendezvous
-from coopnode.node.backups.restore import RestoreOptions
-from coopnode.node.rpc_schemas import ProfileInput, SetProfile
-from coopnode.node.setup.draft import DraftKeys, SetupDraft, load_draft, save_draft
-from coopnode.p2p import join
-from coopnode.storage import StorageError, Transaction, open_database
+from coopnode.node.governance.members import founding
+from coopnode.node.governance.members.keys import get_recovery_sheet, recover_keys
+from coopnode.node.governance.members.rpc_schemas import (
+    CreateCoop,
+    GetRecoverySheet,
+    JoinCoop,
+    RecoverKeys,
+    RecoverySheet,
+)
+from coopnode.node.p2p import join
+from coopnode.node.runtime import registry
+from coopnode.node.runtime.backups import files, old_files, own_stores, restore
+from coopnode.node.runtime.backups.rendezvous import HolderRendezvous
+from coopnode.node.runtime.backups.restore import RestoreOptions
+from coopnode.node.runtime.rpc_schemas import ProfileInput, SetProfile
+from coopnode.node.runtime.setup.draft import DraftKeys, SetupDraft, load_draft, save_draft
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext, open_context
+from coopnode.node.storage import StorageError, Transaction, open_database
 
 T = TypeVar("T")
 

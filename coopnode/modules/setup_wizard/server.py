@@ -10,14 +10,14 @@ from aiohttp import web
 from coopnode.common.config import HTTPS_OFF, NodeConfig
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
-from coopnode.core.supervision import TaskSupervisor
 from coopnode.modules.setup_wizard.builder import NodeBuilder
 from coopnode.modules.setup_wizard.wizard import SetupWizard
-from coopnode.web.listener import PublicListener
-from coopnode.web.middleware import responses
-from coopnode.web.middleware.connection_limits import create_limited_runner
-from coopnode.web.shutdown import SHUTDOWN_TIMEOUT_S, ShutdownController
-from coopnode.web.static_files import create_routes as create_static_routes
+from coopnode.node.server.listener import PublicListener
+from coopnode.node.server.middleware import responses
+from coopnode.node.server.middleware.connection_limits import create_limited_runner
+from coopnode.node.server.shutdown import SHUTDOWN_TIMEOUT_S, ShutdownController
+from coopnode.node.state.supervision import TaskSupervisor
+from coopnode.shop.site.static_files import create_routes as create_static_routes
 
 
 def create_setup_app(builder: NodeBuilder, config: NodeConfig, on_installed: Callable[[], None]) -> web.Application:

@@ -16,33 +16,32 @@ from pathlib import Path
 from aiohttp import hdrs, web
 from msgspec import Struct
 
-from coopnode.accounts import passwords, users
 from coopnode.common import i18n, regions
 from coopnode.common.config import NodeConfig
 from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.common.setting_changes import parse_setting
-from coopnode.core import destinations
-from coopnode.core.context import NodeContext
-from coopnode.core.trading_names import NAME_TAKEN
-from coopnode.governance.members.recovery_sheet import render_recovery_sheet
-from coopnode.governance.members.rpc_schemas import RecoverySheet
 from coopnode.modules.setup_wizard.builder import NodeBuilder
-from coopnode.node.backups.rendezvous import HolderRendezvous, create_forwarding_routes
-from coopnode.node.backups.restore import RestoreOptions, SeveralBranchesError
-from coopnode.node.setup.draft import OwnerAccount, ShopDetails
-from coopnode.storage import Transaction
-from coopnode.storage.tables.users import UserTable
-from coopnode.web.admin import joining
-from coopnode.web.admin.auth import Form, read_form, set_session_cookie
-from coopnode.web.admin.forms import FormErrors
-from coopnode.web.middleware import admin_sessions, csrf
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering import templates
-from coopnode.web.rendering.headers import download_response
-from coopnode.web.request_bodies import read_posted_form
-from coopnode.web.services.uploads import read_upload
+from coopnode.node.governance.members.recovery_sheet import render_recovery_sheet
+from coopnode.node.governance.members.rpc_schemas import RecoverySheet
+from coopnode.node.runtime.backups.rendezvous import HolderRendezvous, create_forwarding_routes
+from coopnode.node.runtime.backups.restore import RestoreOptions, SeveralBranchesError
+from coopnode.node.runtime.setup.draft import OwnerAccount, ShopDetails
+from coopnode.node.server.headers import download_response
+from coopnode.node.server.request_bodies import read_posted_form
+from coopnode.node.state import destinations
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.trading_names import NAME_TAKEN
+from coopnode.node.storage import Transaction
+from coopnode.shop.governance.admin import joining
+from coopnode.shop.site import csrf, rendering
+from coopnode.shop.site.admin.auth import Form, read_form, set_session_cookie
+from coopnode.shop.site.admin.forms import FormErrors
+from coopnode.shop.site.redirects import see_other
+from coopnode.shop.site.uploads import read_upload
+from coopnode.shop.users import admin_sessions, passwords, users
+from coopnode.shop.users.tables.users import UserTable
 
 PATH = "/setup"
 SESSION_MAX_AGE_S = 7 * 86_400
@@ -111,7 +110,7 @@ class SetupWizard:
 
     def _refuse(self, request: web.Request, *, is_link: bool = False) -> web.Response:
         page = {"is_link": is_link, "was_replaced": bool(self._get_session(request))}
-        return templates.render_standalone_page(request, "setup/locked.html", page, status=403)
+        return rendering.render_standalone_page(request, "setup/locked.html", page, status=403)
 
     async def _redeem_link(self, request: web.Request) -> web.Response:
         """Let this browser, and no other, continue the setup."""
@@ -167,7 +166,7 @@ class SetupWizard:
             "min_password_length": passwords.MIN_PASSWORD_CHARS,
         }
         template = f"setup/{step.replace('-', '_')}.html"
-        return templates.render_standalone_page(request, template, page, status=400 if errors else 200)
+        return rendering.render_standalone_page(request, template, page, status=400 if errors else 200)
 
     async def _download_sheet(self, request: web.Request) -> web.Response:
         """Send the printable recovery sheet."""
@@ -277,7 +276,7 @@ class SetupWizard:
     async def _follow_restore(self, request: web.Request, restore: SheetRestore) -> web.Response:
         """Show how far the restore has got, and at its end install the node or show the form again."""
         if not restore.task.done():
-            return templates.render_standalone_page(request, "setup/waiting.html", {"progress": restore.progress})
+            return rendering.render_standalone_page(request, "setup/waiting.html", {"progress": restore.progress})
         self._sheet_restore = None
         errors = FormErrors()
         with errors.catch():
@@ -315,7 +314,7 @@ class SetupWizard:
             admin_url += "/recover"
 
         def render_finished(request: web.Request) -> web.Response:
-            response = templates.render_standalone_page(request, "setup/starting.html", {"admin_url": admin_url})
+            response = rendering.render_standalone_page(request, "setup/starting.html", {"admin_url": admin_url})
             set_session_cookie(request, response, member_id, token, self._config.public_url)
             return response
 

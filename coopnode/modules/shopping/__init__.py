@@ -23,8 +23,8 @@ MODULE = Module(
     },
     routes={
         "account_pages": ["/account/lists"],
-        "shop.lists": ["/list$"],
-        "shop.trips": ["/list/"],
+        "pages.lists": ["/list$"],
+        "pages.trips": ["/list/"],
         "api": ["/api/v1/shopping-lists/"],
     },
     entry_panels=["account_tabs", "site_menu", "shopping_actions", "product_form_links"],

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from coopnode.accounts.buyers.saved_details import MAX_LIST_CHARS, MAX_SHARED_LISTS, AccountLists
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.shopping import models
 from coopnode.modules.shopping.tables import AccountListTable, ShoppingListRow
-from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.saved_details import MAX_LIST_CHARS, MAX_SHARED_LISTS, AccountLists
+from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
 
 MAX_LISTS, MAX_LIST_NAME_CHARS = 30, 100
 

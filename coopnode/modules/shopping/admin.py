@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.modules.shopping.rpc_schemas import ListShoppingLists, RemoveShoppingList, SaveShoppingList
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.pages import AdminPage, operation_route
-from coopnode.web.rendering.flash import REMOVED, flash
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.pages import AdminPage, operation_route
+from coopnode.shop.site.flash import REMOVED, flash
 
 PATH = "/admin/shopping-lists"
 

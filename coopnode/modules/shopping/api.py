@@ -12,13 +12,8 @@ from collections.abc import Iterator
 import msgspec
 from aiohttp import web
 
-from coopnode.catalog import opening_hours
-from coopnode.catalog.models import SearchLocation, SearchQuery
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import CoverageSchema
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
-from coopnode.core.rpc import node_operation
 from coopnode.modules.shopping import operations, views
 from coopnode.modules.shopping.endpoints import SHOPPING_LIST_MATCH, SHOPPING_LIST_PLAN
 from coopnode.modules.shopping.match_models import LinePreference
@@ -28,13 +23,18 @@ from coopnode.modules.shopping.problem_builder import TravelVehicle, TripOptions
 from coopnode.modules.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
 from coopnode.modules.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
 from coopnode.modules.shopping.service import ShoppingService
-from coopnode.node.runtime import NodeRuntime
+from coopnode.node.catalog import opening_hours
+from coopnode.node.catalog.models import SearchLocation, SearchQuery
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import CoverageSchema
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.api import catalog
+from coopnode.node.server.api.routing import bind_operation, no_store_json_response, parse_json_body
+from coopnode.node.server.services import listing_lookup
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.state.rpc import node_operation
 from coopnode.protocol.governance import parameters
-from coopnode.web.api import catalog
-from coopnode.web.api.routing import bind_operation, no_store_json_response, parse_json_body
-from coopnode.web.services import listing_lookup
-from coopnode.web.services.container import WebServices
-from coopnode.web.services.locations import look_up_location, parse_location
+from coopnode.shop.products.locations import look_up_location, parse_location
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:

@@ -11,9 +11,6 @@ from typing import Any, get_args
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError, parsing_input
 from coopnode.modules.shopping import rpc_schemas
 from coopnode.modules.shopping.schemas import (
@@ -24,6 +21,9 @@ from coopnode.modules.shopping.schemas import (
     TripPurchaseSchema,
     VehicleName,
 )
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
 
 
 @click.group("shopping-list")

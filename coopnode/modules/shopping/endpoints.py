@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from coopnode.modules.shopping import schemas
-from coopnode.web.api.endpoints import ApiEndpoint
+from coopnode.node.server.api.endpoints import ApiEndpoint
 
 SHOPPING_LIST_MATCH = ApiEndpoint(
     "list_match",

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from coopnode.catalog.models import SearchLocation
 from coopnode.common.money import format_money
 from coopnode.modules.shopping import labels, trip_export
 from coopnode.modules.shopping.match_models import LineMatch, SellerOffer
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip
-from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.node.catalog.models import SearchLocation
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 
 
 def format_optimality_gap(trip: ShoppingTrip) -> str:

@@ -10,11 +10,11 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache
 
-from coopnode.catalog.search import tokenizer
-from coopnode.catalog.search.synonyms import load_thesaurus
 from coopnode.modules.shopping.pack_counts import RequiredAmount
 from coopnode.modules.shopping.parser.models import ShoppingListLine
 from coopnode.modules.shopping.product_text import analyze_text
+from coopnode.node.catalog.search import tokenizer
+from coopnode.node.catalog.search.synonyms import load_thesaurus
 
 _DENSITIES_G_PER_L = {
     150: "basil, parsley, coriander, mint, dill, chive, herb, spinach, rocket, lettuce, cornflakes",

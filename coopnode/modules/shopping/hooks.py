@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from coopnode.accounts import hooks as account_hooks
-from coopnode.core.context import NodeContext
 from coopnode.modules.shopping.account_lists import load_lists
 from coopnode.modules.shopping.models import decode_list_link
 from coopnode.modules.shopping.tables import AccountListTable, ShoppingTable
-from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales.guests import hooks as guest_hooks
-from coopnode.sales.guests.hooks import Erasure
-from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserRow
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers import hooks as account_hooks
+from coopnode.shop.buyers.guests import hooks as guest_hooks
+from coopnode.shop.buyers.guests.hooks import Erasure
+from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow
 
 
 @account_hooks.export_personal_data.implement

@@ -16,16 +16,16 @@ from itertools import groupby
 from msgspec import Struct
 from rapidfuzz.distance import OSA
 
-from coopnode.catalog.categories.classifier import LIST_SEPARATOR, classify_category
-from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.search import tokenizer
-from coopnode.catalog.search.measures import parse_measure
-from coopnode.catalog.search.stemming import LANGUAGES, STEMMERS, generate_inflections, stem_word
-from coopnode.catalog.search.synonyms import load_thesaurus
-from coopnode.catalog.search.title_terms import COMPOUNDING_LANGUAGES
 from coopnode.common.units import find_unit
 from coopnode.modules.shopping.match_models import EXCLUSION_SIGN
 from coopnode.modules.shopping.product_text import MAX_ENDING_CHARS, ProductText, ProductWord, WordRole, analyze_text
+from coopnode.node.catalog.categories.classifier import LIST_SEPARATOR, classify_category
+from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.search import tokenizer
+from coopnode.node.catalog.search.measures import parse_measure
+from coopnode.node.catalog.search.stemming import LANGUAGES, STEMMERS, generate_inflections, stem_word
+from coopnode.node.catalog.search.synonyms import load_thesaurus
+from coopnode.node.catalog.search.title_terms import COMPOUNDING_LANGUAGES
 
 _MIN_TYPO_CHARS, _MIN_COMPOUND_PART_CHARS = 5, 4
 MIN_COMPOUND_CHARS = 2 * _MIN_COMPOUND_PART_CHARS + 1

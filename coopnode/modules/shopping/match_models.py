@@ -8,9 +8,9 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from coopnode.catalog.listing_views import ListingView
 from coopnode.modules.shopping.pack_counts import PackOption, RequiredAmount
 from coopnode.modules.shopping.parser.models import ShoppingListLine
+from coopnode.node.catalog.listing_views import ListingView
 
 MAX_CHOICES = 4
 EXCLUSION_SIGN = "-"

@@ -10,10 +10,10 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.search import tokenizer
 from coopnode.modules.shopping.listing_comparison import ListingComparison, compare_listing
 from coopnode.modules.shopping.product_kinds import weigh_kind
+from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.search import tokenizer
 
 CONFIDENCE_WEIGHTS = {
     "intercept": 3.0,

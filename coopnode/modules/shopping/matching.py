@@ -14,11 +14,6 @@ from functools import partial
 
 from msgspec import Struct, structs
 
-from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.models import OfferHit, ProductHit, SearchQuery, SearchSort
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.search_service import SearchService
-from coopnode.catalog.seller_share import share_first_page
 from coopnode.common.units import BaseUnit
 from coopnode.modules.shopping import food_measures, pack_counts, recipe_lines
 from coopnode.modules.shopping.listing_comparison import MIN_COMPOUND_CHARS
@@ -35,7 +30,12 @@ from coopnode.modules.shopping.parser.models import ShoppingListLine
 from coopnode.modules.shopping.parser.parse import parse_line
 from coopnode.modules.shopping.product_kinds import are_different_kinds, get_aisles, get_expected_aisles
 from coopnode.modules.shopping.product_text import analyze_text
-from coopnode.storage import Transaction
+from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.models import OfferHit, ProductHit, SearchQuery, SearchSort
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.search_service import SearchService
+from coopnode.node.catalog.seller_share import share_first_page
+from coopnode.node.storage import Transaction
 
 MAX_CANDIDATES, MAX_FURTHER_CANDIDATES = 17, 8
 """Products retrieved by the first search for a line, and by each further one."""

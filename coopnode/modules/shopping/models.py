@@ -12,12 +12,12 @@ from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
-from coopnode.catalog.search import tokenizer
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.text import parse_json
 from coopnode.modules.shopping.match_models import LinePreference
 from coopnode.modules.shopping.parser import parse
 from coopnode.modules.shopping.parser.models import ShoppingListLine
+from coopnode.node.catalog.search import tokenizer
 
 MAX_LIST_ITEMS = 100
 """More than a household buys at once. Matching one item takes a few milliseconds."""

@@ -5,8 +5,6 @@ from __future__ import annotations
 import json
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.shopping import models
 from coopnode.modules.shopping.match_models import LinePreference
 from coopnode.modules.shopping.models import ShoppingList
@@ -24,7 +22,9 @@ from coopnode.modules.shopping.rpc_schemas import (
     SetProductPreference,
 )
 from coopnode.modules.shopping.tables import ShoppingListRow, ShoppingTable
-from coopnode.storage import Transaction
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 
 MAX_LISTS, MAX_NAME_CHARS, MAX_BUYER_PREFERENCES = 200, 100, 500
 MEMBER_ACCOUNT = 0

@@ -15,16 +15,16 @@ from math import ceil
 
 from msgspec import Struct
 
-from coopnode.catalog import unit_prices
-from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.search import tokenizer
-from coopnode.catalog.unit_prices import to_piece_price
 from coopnode.common import units
 from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit
 from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
 from coopnode.modules.shopping.parser.quantities import parse_numeral
 from coopnode.modules.shopping.planner.problem import SupplyPriceTier
 from coopnode.modules.shopping.product_text import analyze_text
+from coopnode.node.catalog import unit_prices
+from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.search import tokenizer
+from coopnode.node.catalog.unit_prices import to_piece_price
 from coopnode.protocol.decimals import Quantity, decode_decimal
 
 _MICRO_PER_MILLI = 1_000

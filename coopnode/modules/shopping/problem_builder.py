@@ -14,8 +14,6 @@ from enum import StrEnum
 
 from msgspec import Struct, structs
 
-from coopnode.catalog.models import SearchLocation
-from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.common import distances
 from coopnode.common.distances import GeoPointE7, TravelMatrix
 from coopnode.modules.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
@@ -29,6 +27,8 @@ from coopnode.modules.shopping.planner.problem import (
     SupplyOffer,
     TravelCosts,
 )
+from coopnode.node.catalog.models import SearchLocation
+from coopnode.node.catalog.shipping_terms import ShippingTerms
 
 SERVICE_TIME_S = 300
 """Time per stop: parking, finding a few items and paying."""

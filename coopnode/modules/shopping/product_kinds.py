@@ -8,12 +8,12 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 
-from coopnode.catalog.categories.classifier import LIST_SEPARATOR, classify_listing, list_category_paths
-from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.search.synonyms import load_thesaurus
 from coopnode.common.units import BaseUnit
 from coopnode.modules.shopping.pack_counts import get_measure
 from coopnode.modules.shopping.product_text import analyze_text
+from coopnode.node.catalog.categories.classifier import LIST_SEPARATOR, classify_listing, list_category_paths
+from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.search.synonyms import load_thesaurus
 
 _NON_FOOD = "non-food"
 _MIXED_AISLES = frozenset({"frozen", "preserves"})

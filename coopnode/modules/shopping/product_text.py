@@ -14,9 +14,9 @@ from itertools import groupby, pairwise
 
 from msgspec import Struct
 
-from coopnode.catalog.search import tokenizer
-from coopnode.catalog.search.measures import SIZES_PATTERN, read_sizes
-from coopnode.catalog.search.synonyms import STOP_WORDS, ConceptPhrase, load_thesaurus
+from coopnode.node.catalog.search import tokenizer
+from coopnode.node.catalog.search.measures import SIZES_PATTERN, read_sizes
+from coopnode.node.catalog.search.synonyms import STOP_WORDS, ConceptPhrase, load_thesaurus
 
 MAX_ENDING_CHARS = 2
 MAX_WORDS = 40

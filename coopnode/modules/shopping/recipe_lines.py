@@ -11,13 +11,13 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from coopnode.catalog.search import tokenizer
-from coopnode.catalog.search.measures import parse_measure
-from coopnode.catalog.search.synonyms import load_thesaurus
 from coopnode.modules.shopping.parser.lexicon import CONJUNCTIONS, PREPARATION_ADVERBS, PREPARATION_PARTICIPLES
 from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
 from coopnode.modules.shopping.parser.parse import parse_line
 from coopnode.modules.shopping.product_kinds import get_expected_aisles
+from coopnode.node.catalog.search import tokenizer
+from coopnode.node.catalog.search.measures import parse_measure
+from coopnode.node.catalog.search.synonyms import load_thesaurus
 
 MAX_READINGS = 6
 _PIECES = "C62"

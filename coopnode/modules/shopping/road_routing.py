@@ -13,7 +13,7 @@ from yarl import URL
 from coopnode.modules.shopping.planner import osrm
 from coopnode.modules.shopping.planner.osrm import TravelMatrixError
 from coopnode.modules.shopping.problem_builder import TravelVehicle, TripProblem
-from coopnode.node import map_servers
+from coopnode.node.runtime import map_servers
 
 _PROFILES = {TravelVehicle.CAR: "driving", TravelVehicle.BIKE: "cycling", TravelVehicle.FOOT: "walking"}
 log = logging.getLogger(__name__)

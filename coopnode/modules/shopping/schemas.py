@@ -9,9 +9,9 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, field
 
-from coopnode.catalog.product_api_schemas import ProductId
-from coopnode.catalog.schemas import CoverageSchema, PriceSchema
 from coopnode.common.schemas import ApiRequest, ApiResponse, Count, LatLonText, MemberId, describe_field
+from coopnode.node.catalog.product_api_schemas import ProductId
+from coopnode.node.catalog.schemas import CoverageSchema, PriceSchema
 
 MAX_LIST_CHARS = 50_000
 MAX_SOLVER_S = 30

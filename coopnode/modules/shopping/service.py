@@ -10,10 +10,6 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from functools import cache, cached_property, partial
 
-from coopnode.catalog import opening_hours, shipping_terms
-from coopnode.catalog.models import SearchLocation, SearchQuery
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.search_service import SearchService
 from coopnode.common.clients import current_client
 from coopnode.common.i18n import Message
 from coopnode.common.quotas import ClientUsage, Quota
@@ -29,10 +25,14 @@ from coopnode.modules.shopping.planner.worker import PlannerClient, PlanRequest
 from coopnode.modules.shopping.problem_builder import TripOptions, TripProblem, TripSeller, build_trip_problem
 from coopnode.modules.shopping.road_routing import add_road_distances
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip, build_shopping_trip
-from coopnode.node.module_services import ModuleService
-from coopnode.node.runtime import NodeRuntime
-from coopnode.sales.discounts.pricing import open_catalog
-from coopnode.storage import Transaction
+from coopnode.node.catalog import opening_hours, shipping_terms
+from coopnode.node.catalog.models import SearchLocation, SearchQuery
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.search_service import SearchService
+from coopnode.node.runtime.module_services import ModuleService
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.storage import Transaction
+from coopnode.shop.discounts.pricing import open_catalog
 
 _BATCH_SIZE = 5
 """Lines matched per batch; a batch takes tens of milliseconds."""

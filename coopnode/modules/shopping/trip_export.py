@@ -9,11 +9,11 @@ import hashlib
 from typing import TYPE_CHECKING
 from xml.sax.saxutils import escape
 
-from coopnode.catalog.models import SearchLocation
 from coopnode.common.i18n import _
 from coopnode.common.ical import build_event, render_calendar
 from coopnode.modules.shopping import labels
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip, TripVisit
+from coopnode.node.catalog.models import SearchLocation
 
 if TYPE_CHECKING:
     from icalendar import Event

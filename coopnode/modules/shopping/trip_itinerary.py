@@ -11,12 +11,12 @@ from datetime import datetime, timedelta
 
 from msgspec import Struct
 
-from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.modules.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
 from coopnode.modules.shopping.optimality import OptimalityReport
 from coopnode.modules.shopping.planner.plan import PlannedStop, PurchasePlan, ShortfallReason
 from coopnode.modules.shopping.planner.problem import PlanningMode, PurchaserProblem
 from coopnode.modules.shopping.problem_builder import TripProblem, TripSeller
+from coopnode.node.catalog.shipping_terms import ShippingTerms
 
 
 class TripItem(Struct, frozen=True):

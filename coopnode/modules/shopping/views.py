@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from coopnode.catalog.listing_views import require_price
-from coopnode.catalog.schemas import PriceSchema
-from coopnode.catalog.seller_share import share_first_page
 from coopnode.modules.shopping import labels, schemas
 from coopnode.modules.shopping.filters import get_list_cart_fields
 from coopnode.modules.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
@@ -12,6 +9,9 @@ from coopnode.modules.shopping.models import get_line_key
 from coopnode.modules.shopping.optimality import OptimalityReport
 from coopnode.modules.shopping.pack_counts import RequiredAmount
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip, TripItem
+from coopnode.node.catalog.listing_views import require_price
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.catalog.seller_share import share_first_page
 
 MAX_OFFERS = 5
 """Per product. The product's own endpoint lists all offers."""

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from coopnode.modules.simulator.connection import SimulatedConnection
 from coopnode.modules.simulator.dialer import POLL_INTERVAL_US, SimulatedDialer
 from coopnode.modules.simulator.node import SimulatedNode
-from coopnode.p2p.circuits.client import RESERVE_TIMEOUT_MS, WANTED_RELAYS
+from coopnode.node.p2p.circuits.client import RESERVE_TIMEOUT_MS, WANTED_RELAYS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.circuits import ReservationMessage, ReservationStatus, ReserveMessage
 from coopnode.protocol.p2p.messages import WireMessage

@@ -9,8 +9,8 @@ from typing import Any
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import json_option, with_examples
+from coopnode.node.cli import output
+from coopnode.node.cli.context import json_option, with_examples
 
 
 @click.command()

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from random import Random
 
-from coopnode.core.ingest.pipeline import get_head_slot
 from coopnode.modules.simulator.coop import SimulatedCoop, SimulatedMember
 from coopnode.modules.simulator.host import SimulationEnvironment
 from coopnode.modules.simulator.network import SimulatedNetwork
@@ -14,6 +13,7 @@ from coopnode.modules.simulator.parameters import SimulationParameters
 from coopnode.modules.simulator.recorder import NOT_DELIVERED, BroadcastTrace, SimulationRecorder
 from coopnode.modules.simulator.scheduler import MS, SECOND, EventScheduler
 from coopnode.modules.simulator.storage import MemoryTransaction, SharedItems, create_memory_storage
+from coopnode.node.state.ingest.pipeline import get_head_slot
 from coopnode.protocol.p2p.items import ItemKind
 
 STARTUP_WINDOW_US = 5 * SECOND

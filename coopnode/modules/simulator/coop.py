@@ -12,8 +12,8 @@ from typing import Any
 
 from msgspec import Struct
 
-from coopnode.core.ingest import pipeline as ingest_pipeline
-from coopnode.core.local_coop_state import CoopMembership
+from coopnode.node.state.ingest import pipeline as ingest_pipeline
+from coopnode.node.state.local_coop_state import CoopMembership
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
 from coopnode.protocol.crypto import identity, keys, signing

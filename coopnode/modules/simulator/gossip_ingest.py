@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from coopnode.core.ingest.pipeline import IngestResult, IngestStatus, get_object_id
 from coopnode.modules.simulator.connection import NEVER_US, SimulatedConnection
 from coopnode.modules.simulator.host import SimulatedHost
 from coopnode.modules.simulator.scheduler import SECOND
-from coopnode.p2p.host import IncomingItem
+from coopnode.node.p2p.host import IncomingItem
+from coopnode.node.state.ingest.pipeline import IngestResult, IngestStatus, get_object_id
 from coopnode.protocol.catalog.head import HEAD_DOMAIN, StreamId, StreamVersion
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.limits import MAX_SEEN_ITEMS

@@ -7,13 +7,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random
 
-from coopnode.core.ingest.pipeline import IngestPipeline
 from coopnode.modules.simulator.connection import NEVER_US, SimulatedConnection
 from coopnode.modules.simulator.coop import START_TIME_MS, SimulatedCoop, SimulatedMember
 from coopnode.modules.simulator.network import NetworkHost, SimulatedNetwork
 from coopnode.modules.simulator.recorder import SimulationRecorder
 from coopnode.modules.simulator.scheduler import MS, SECOND, EventScheduler
 from coopnode.modules.simulator.storage import MemoryTransaction
+from coopnode.node.state.ingest.pipeline import IngestPipeline
 from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.p2p.messages import WireMessage

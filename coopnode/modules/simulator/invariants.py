@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from coopnode.core.ingest.pipeline import MAX_DEFERRED_ITEMS
+from coopnode.node.state.ingest.pipeline import MAX_DEFERRED_ITEMS
 from coopnode.protocol.limits import MAX_PEER_CONNECTIONS, MIN_CONNECTIONS
 
 

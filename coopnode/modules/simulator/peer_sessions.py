@@ -12,8 +12,8 @@ from coopnode.modules.simulator.connection import NEVER_US, SimulatedCatchUp, Si
 from coopnode.modules.simulator.gossip_ingest import SimulatedWriter
 from coopnode.modules.simulator.host import SimulatedHost
 from coopnode.modules.simulator.scheduler import SECOND
-from coopnode.p2p.request_handlers import handle_request
-from coopnode.p2p.sync.catchup import build_put_messages, start_catch_up
+from coopnode.node.p2p.request_handlers import handle_request
+from coopnode.node.p2p.sync.catchup import build_put_messages, start_catch_up
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_REQUESTS_IN_FLIGHT
 from coopnode.protocol.p2p.catchup import ReceivedItems

@@ -16,12 +16,12 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import cast
 
-from coopnode.core.ingest.pipeline import get_evidence_slot
+from coopnode.node.state.ingest.pipeline import get_evidence_slot
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.gossip_items import StoredItem
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.storage import Transaction
-from coopnode.storage.tables.gossip_items import StoredItem
 
 SharedItemRow = tuple[ItemKind, bytes, bytes, bytes]
 """A member's identity statement as (kind, storage key, data, member ID). The storage key is also the item ID."""

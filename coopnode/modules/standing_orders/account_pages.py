@@ -6,20 +6,20 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.buyers import saved_details
-from coopnode.accounts.buyers.sign_in import BuyerSession
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.schemas import Json
 from coopnode.modules.standing_orders import forms, operations
 from coopnode.modules.standing_orders.rpc_schemas import CreateStandingOrder, ListStandingOrders
-from coopnode.storage import Transaction
-from coopnode.web.admin.auth import Form
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import ACCOUNT_SAVED
-from coopnode.web.services.container import WebServices
-from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
-from coopnode.web.shop.cart import load_cart
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers import saved_details
+from coopnode.shop.buyers.pages.session import ACCOUNT_PATH, BuyerAuth
+from coopnode.shop.buyers.sign_in import BuyerSession
+from coopnode.shop.cart.pages.cart import load_cart
+from coopnode.shop.site.admin.auth import Form
+from coopnode.shop.site.flash import ACCOUNT_SAVED
+from coopnode.shop.site.redirects import see_other
 
 PATH = f"{ACCOUNT_PATH}/standing-orders"
 

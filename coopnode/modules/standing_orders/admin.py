@@ -8,11 +8,11 @@ from aiohttp import web
 
 from coopnode.modules.standing_orders import forms, operations
 from coopnode.modules.standing_orders.rpc_schemas import CreateStandingOrder, ListStandingOrders
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import flash
-from coopnode.web.shop.cart import load_cart
+from coopnode.shop.cart.pages.cart import load_cart
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.flash import flash
+from coopnode.shop.site.redirects import see_other
 
 PATH = "/admin/standing-orders"
 

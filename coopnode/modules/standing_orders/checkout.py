@@ -8,8 +8,8 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.modules.standing_orders import forms, operations
 from coopnode.modules.standing_orders.models import MEMBER
 from coopnode.modules.standing_orders.rpc_schemas import CreateStandingOrder
-from coopnode.storage import Transaction
-from coopnode.web.shop.checkout import CheckoutExtension
+from coopnode.node.storage import Transaction
+from coopnode.shop.cart.pages.checkout import CheckoutExtension
 
 
 class RepeatField(CheckoutExtension):

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.commands.order_actions import parse_sku_quantity
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.modules.standing_orders import rpc_schemas as schemas
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
+from coopnode.shop.orders.cli.order_actions import parse_sku_quantity
 
 
 @click.group("standing-order")

@@ -4,22 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.i18n import _
 from coopnode.common.money import format_money
-from coopnode.core.context import NodeContext
-from coopnode.governance.procedure.schedule import format_moment
 from coopnode.modules.companies import users
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.standing_orders import models, views
 from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, StandingOrder
 from coopnode.modules.standing_orders.tables import StandingOrderTable
-from coopnode.node.notifications import guest_email
-from coopnode.node.notifications.channels import OutgoingNotification
-from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserTable
-from coopnode.storage.tables.notifications import NotificationRow
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.governance.procedure.schedule import format_moment
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
+from coopnode.shop.notifications import guest_email
+from coopnode.shop.notifications.channels import OutgoingNotification
+from coopnode.shop.notifications.tables.notifications import NotificationRow
 
 
 def build_notification(

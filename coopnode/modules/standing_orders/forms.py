@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import parse_quantity_input
 from coopnode.modules.standing_orders.rpc_schemas import ChangeStandingOrder, CreateStandingOrder, EditStandingOrder
-from coopnode.sales.cart.models import ShoppingCart
+from coopnode.shop.cart.models import ShoppingCart
 
 
 def parse_creation(form: Mapping[str, str]) -> CreateStandingOrder:

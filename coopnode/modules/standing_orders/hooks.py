@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from coopnode.accounts import hooks as account_hooks
 from coopnode.common.i18n import Message, _
-from coopnode.core import hooks as core_hooks
-from coopnode.core.context import NodeContext
 from coopnode.modules.standing_orders import operations
 from coopnode.modules.standing_orders.models import decode_standing_order
 from coopnode.modules.standing_orders.rpc_schemas import ListStandingOrders
 from coopnode.modules.standing_orders.tables import StandingOrderTable
-from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales.guests import hooks as guest_hooks
-from coopnode.sales.guests.hooks import BuyerRecords, Erasure
-from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserRow
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers import hooks as account_hooks
+from coopnode.shop.buyers.guests import hooks as guest_hooks
+from coopnode.shop.buyers.guests.hooks import BuyerRecords, Erasure
+from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow
 
 
 @account_hooks.export_personal_data.implement

@@ -11,16 +11,16 @@ import msgspec
 from msgspec import Struct
 
 from coopnode.common.i18n import Message, find_zone
-from coopnode.core.context import NodeContext
-from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOrderTable
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.publisher import RESTORED_AT_KEY
+from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import HOUR_MS
-from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.orders.rpc_schemas import CustomerDetails
-from coopnode.sales.shipping.schedules import DeliverySchedule, to_timestamp_ms
-from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
-from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookTable
+from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.shop.orders.rpc_schemas import CustomerDetails
+from coopnode.shop.shipping.schedules import DeliverySchedule, to_timestamp_ms
+from coopnode.shop.webhooks.tables.webhooks import NOTIFICATION_EVENT, WebhookTable
 
 ORDER_MINUTE = 6 * 60
 """Orders leave at 06:00 local time."""

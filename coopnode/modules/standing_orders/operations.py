@@ -9,11 +9,8 @@ from typing import Any
 
 import msgspec
 
-from coopnode.accounts.buyers import saved_details
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies import users
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
@@ -21,27 +18,30 @@ from coopnode.modules.standing_orders import models, views
 from coopnode.modules.standing_orders import rpc_schemas as schemas
 from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, Outcome, StandingOrder, StandingOrderOwner
 from coopnode.modules.standing_orders.tables import StandingOrderTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.limits import MAX_ORDER_LINES
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.cart.checkout import MAX_SELLERS_PER_CHECKOUT, SellerOrderDraft
-from coopnode.sales.cart.models import StorefrontReferral, validate_item_quantity
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.orders import loading
-from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.orders.rpc_schemas import CustomerDetails
-from coopnode.sales.schemas import PostalAddress
-from coopnode.sales.shipping.operations import get_default_zone
-from coopnode.sales.shipping.schedules import BOOKING_HORIZON_DAYS, MAX_CUTOFF_DAYS
-from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
-from coopnode.storage.tables.buyer_users import BuyerUserTable
-from coopnode.storage.tables.orders import GUEST_SIDE, OrderTable, PriceLimitRow
+from coopnode.shop.buyers import saved_details
+from coopnode.shop.buyers.tables.buyer_accounts import BuyerAccountTable
+from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
+from coopnode.shop.cart.checkout import MAX_SELLERS_PER_CHECKOUT, SellerOrderDraft
+from coopnode.shop.cart.models import StorefrontReferral, validate_item_quantity
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders import loading
+from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.rpc_schemas import CustomerDetails
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable, PriceLimitRow
+from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.shipping.operations import get_default_zone
+from coopnode.shop.shipping.schedules import BOOKING_HORIZON_DAYS, MAX_CUTOFF_DAYS
 
 MAX_PER_ACCOUNT, MAX_PER_BUSINESS, MAX_DAYS_AHEAD = 20, 200, 366
 _DESTINATION_FIELDS = ("country", "region", "postcode", "place", "language", "return_url")

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from coopnode.common.schemas import Json
 from coopnode.modules.standing_orders import models
-from coopnode.sales.cart.checkout import hash_access_token
-from coopnode.web.rendering.panels import PanelPage
+from coopnode.shop.cart.checkout import hash_access_token
+from coopnode.shop.site.panels import PanelPage
 
 
 def checkout_status(page: PanelPage) -> Json:

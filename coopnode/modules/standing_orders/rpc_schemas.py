@@ -6,13 +6,13 @@ from typing import Annotated
 
 from msgspec import Struct, field
 
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
+from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.protocol.decimals import Quantity
-from coopnode.sales.schemas import PostalAddress
+from coopnode.shop.schemas import PostalAddress
 
 INTERVALS_WEEKS = (1, 2, 3, 4, 6, 8, 12)
 

@@ -14,33 +14,33 @@ from functools import partial
 
 import msgspec
 
-from coopnode.accounts.buyers import order_history
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext
-from coopnode.core.host import NodeHost
-from coopnode.core.isolation import set_aside
-from coopnode.core.jobs import JobKind, in_transaction
-from coopnode.core.publisher import RESTORED_AT_KEY
-from coopnode.core.supervision import repeat, report_progress
 from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies import users
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.standing_orders import models, views
 from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, Outcome, StandingOrder
 from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOrderTable
-from coopnode.node.module_services import ModuleService
-from coopnode.node.periodic_tasks import IDLE_INTERVAL_S
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.runtime.module_services import ModuleService
+from coopnode.node.runtime.periodic_tasks import IDLE_INTERVAL_S
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.host import NodeHost
+from coopnode.node.state.isolation import set_aside
+from coopnode.node.state.jobs import JobKind, in_transaction
+from coopnode.node.state.publisher import RESTORED_AT_KEY
+from coopnode.node.state.supervision import repeat, report_progress
+from coopnode.node.storage import StorageError, Transaction
+from coopnode.node.storage.tables.jobs import JobRow
 from coopnode.protocol.messaging.messages import make_thread_id
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
-from coopnode.sales.cart import checkout
-from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.orders.buyer_automation import MEMBER_SEAT
-from coopnode.storage import StorageError, Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserTable
-from coopnode.storage.tables.jobs import JobRow
+from coopnode.shop.buyers import order_history
+from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
+from coopnode.shop.cart import checkout
+from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.orders.buyer_automation import MEMBER_SEAT
 
 MAX_STANDING_ORDERS_PER_RUN = 100
 

@@ -4,20 +4,20 @@ from __future__ import annotations
 
 from datetime import date
 
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import PriceSchema
-from coopnode.core.context import NodeContext
 from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.standing_orders.models import MEMBER, StandingOrder
 from coopnode.modules.standing_orders.rpc_schemas import StandingItemView, StandingOrderView, StandingPartView
-from coopnode.sales.cart import estimate
-from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.cart.models import CartItem, ShoppingCart
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.shipping import delivery_days
-from coopnode.sales.shipping.schedules import DeliverySchedule
-from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserTable
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
+from coopnode.shop.cart import estimate
+from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.cart.models import CartItem, ShoppingCart
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.shipping import delivery_days
+from coopnode.shop.shipping.schedules import DeliverySchedule
 
 
 def build_view(tx: Transaction, context: NodeContext, standing: StandingOrder) -> StandingOrderView:

@@ -10,20 +10,20 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.schemas import Json
-from coopnode.core.rpc import parse_member_id
 from coopnode.modules.storefronts import rpc_schemas, views
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import parse_form
-from coopnode.web.admin.images import MAX_UPLOAD_BYTES, ImageUploader
-from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import REMOVED, SAVED, flash
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.state.rpc import parse_member_id
+from coopnode.node.storage import Transaction
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.products.admin.images import MAX_UPLOAD_BYTES, ImageUploader
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import parse_form
+from coopnode.shop.site.admin.pages import AdminPage, PageValues, operation_route
+from coopnode.shop.site.flash import REMOVED, SAVED, flash
+from coopnode.shop.site.redirects import see_other
 
 PATH = "/admin/storefronts"
 ADD_ITEM_PATH = f"{PATH}/items"

@@ -10,17 +10,17 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
-from coopnode.core.rpc import parse_member_id
 from coopnode.modules.storefronts import views
 from coopnode.modules.storefronts.endpoints import STOREFRONT, STOREFRONTS
 from coopnode.modules.storefronts.rpc_schemas import StorefrontSectionView
 from coopnode.modules.storefronts.schemas import StorefrontSectionSchema
-from coopnode.storage import Transaction
-from coopnode.web.api.catalog import require_coop, respond_from_snapshot
-from coopnode.web.api.routing import bind_operation
-from coopnode.web.services.container import WebServices
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.server.api.catalog import require_coop, respond_from_snapshot
+from coopnode.node.server.api.routing import bind_operation
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.state.rpc import parse_member_id
+from coopnode.node.storage import Transaction
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:

@@ -7,17 +7,17 @@ from typing import Any
 
 import click
 
-from coopnode.catalog.schemas import ListingSchema
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
-from coopnode.cli.option_types import COUNTRY
 from coopnode.common.data_dir import read_runtime_info
 from coopnode.common.i18n import format_month
 from coopnode.common.inputs import parse_percentage
 from coopnode.modules.storefronts import rpc_schemas
 from coopnode.modules.storefronts.schemas import StorefrontListResponse
-from coopnode.node.https.addresses import parse_origin
+from coopnode.node.catalog.schemas import ListingSchema
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
+from coopnode.node.cli.option_types import COUNTRY
+from coopnode.node.runtime.https.addresses import parse_origin
 
 HIDDEN_REASONS = {
     rpc_schemas.HiddenReason.UNLICENSED: "not licensed by the seller",
@@ -171,7 +171,7 @@ def grant_license(state: CliContext, *, commission: str, duration: str | None, *
 
     Without MEMBERS, the license applies to all members.
     """
-    from coopnode.governance import parsing as governance_parsing
+    from coopnode.node.governance import parsing as governance_parsing
 
     request = rpc_schemas.GrantLicense(
         commission_bp=parse_percentage(commission),

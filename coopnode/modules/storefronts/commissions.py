@@ -7,7 +7,7 @@ another node than the storefront's, the seller reports each change to the storef
 from __future__ import annotations
 
 from coopnode.modules.storefronts.tables import CommissionRow, StorefrontTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.commissions import (
@@ -19,7 +19,7 @@ from coopnode.protocol.orders.commissions import (
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.treasury import sales
-from coopnode.sales.payments.status import iter_events
+from coopnode.shop.payments.status import iter_events
 
 
 def record_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:

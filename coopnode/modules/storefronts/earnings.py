@@ -8,25 +8,25 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 
-from coopnode.catalog.member_names import resolve_current_member
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.rpc_schemas import NamedMember
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.i18n import format_month
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.bills import service as bills
 from coopnode.modules.bills.tables import BillKey, BillRecord
 from coopnode.modules.storefronts import rpc_schemas as schemas
 from coopnode.modules.storefronts.tables import CommissionRow, StorefrontTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.member_names import resolve_current_member
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.rpc_schemas import NamedMember
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import make_party_id, make_thread_id
 from coopnode.protocol.orders.commissions import COMMISSION_DISPUTE
 from coopnode.protocol.treasury.bills import CLEARED_COMMISSION, COMMISSION, PAID, RECEIVED
 from coopnode.protocol.treasury.models import to_month
-from coopnode.storage import Transaction
 
 ENDED_SHOWN_MS = 90 * DAY_MS
 

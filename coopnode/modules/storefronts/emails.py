@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from coopnode.common.i18n import _
-from coopnode.core.context import NodeContext
 from coopnode.modules.storefronts import handlers
-from coopnode.node.notifications.builders import build_link_notification
-from coopnode.node.notifications.channels import OutgoingNotification
-from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import NotificationRow
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.notifications.builders import build_link_notification
+from coopnode.shop.notifications.channels import OutgoingNotification
+from coopnode.shop.notifications.tables.notifications import NotificationRow
 
 
 def build_notification(

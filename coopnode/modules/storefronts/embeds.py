@@ -5,14 +5,14 @@ from __future__ import annotations
 from html import escape
 from urllib.parse import urlencode
 
-from coopnode.catalog.member_names import resolve_current_member
 from coopnode.common.errors import InvalidInputError
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import query
 from coopnode.modules.storefronts import operations, sections, views
 from coopnode.modules.storefronts import rpc_schemas as schemas
 from coopnode.modules.storefronts.schemas import StorefrontSchema
-from coopnode.storage import Transaction
+from coopnode.node.catalog.member_names import resolve_current_member
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import query
+from coopnode.node.storage import Transaction
 
 PRODUCT_HEIGHT_PX, COLLECTION_HEIGHT_PX = 260, 640
 """The frame's height on sites that remove the script, which otherwise fits it to its content."""

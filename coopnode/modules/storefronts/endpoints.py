@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from coopnode.modules.storefronts import schemas
-from coopnode.web.api.endpoints import ApiEndpoint
+from coopnode.node.server.api.endpoints import ApiEndpoint
 
 STOREFRONTS = ApiEndpoint(
     "storefronts",

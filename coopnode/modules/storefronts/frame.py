@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from coopnode.common.errors import NotFoundError
 from coopnode.modules.storefronts import views
-from coopnode.sales.cart.models import StorefrontReferral
-from coopnode.storage import Transaction
-from coopnode.web import hooks
-from coopnode.web.rendering.frames import PageFrame
-from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY
-from coopnode.web.rendering.panels import PanelPage
+from coopnode.node.server.headers import DOMAIN_STOREFRONT_KEY
+from coopnode.node.storage import Transaction
+from coopnode.shop.cart.models import StorefrontReferral
+from coopnode.shop.site import hooks
+from coopnode.shop.site.frames import PageFrame
+from coopnode.shop.site.panels import PanelPage
 
 
 @hooks.page_frame.implement

@@ -5,17 +5,17 @@ from __future__ import annotations
 from itertools import takewhile
 
 from coopnode.modules.storefronts.tables import CommissionRow, LicenseRequestRow, LicenseRequestStatus, StorefrontTable
-from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import COMMISSION, COMMISSION_DISPUTE, LICENSE
 from coopnode.protocol.treasury import sales
-from coopnode.sales.guests.email_limits import EmailTopic, limit_email
-from coopnode.sales.orders import notifications as order_notifications
-from coopnode.sales.orders import treasury_reporting
-from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.shop.buyers.guests.email_limits import EmailTopic, limit_email
+from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.shop.orders import notifications as order_notifications
+from coopnode.shop.orders import treasury_reporting
 
 LICENSE_NOTIFICATION_SIDE = "license"
 """Distinguishes license notifications from order notifications."""

@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from coopnode.common.i18n import Message, _
-from coopnode.core import hooks as core_hooks
-from coopnode.core import own_records
-from coopnode.core.context import NodeContext
 from coopnode.modules.storefronts import commissions, licenses
 from coopnode.modules.storefronts.rpc_schemas import ListLicenses
 from coopnode.modules.storefronts.tables import StorefrontTable
+from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import STOREFRONT
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales import hooks as sales_hooks
-from coopnode.sales.hooks import LocalOrder
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow
+from coopnode.shop.orders import hooks as sales_hooks
+from coopnode.shop.orders.hooks import LocalOrder
+from coopnode.shop.orders.tables.orders import OrderRow
 
 
 @sales_hooks.order_changed.implement

@@ -12,28 +12,28 @@ from itertools import count
 from msgspec import convert
 from msgspec.structs import asdict
 
-from coopnode.catalog.member_names import resolve_current_member
-from coopnode.catalog.publication_status import get_publication_status
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
-from coopnode.core import own_records
-from coopnode.core.context import NodeContext
-from coopnode.core.own_records import omit_empty
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.storefronts import operations, views
 from coopnode.modules.storefronts import rpc_schemas as schemas
 from coopnode.modules.storefronts.tables import LicenseRequestRow, LicenseRequestStatus, StorefrontTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.member_names import resolve_current_member
+from coopnode.node.catalog.publication_status import get_publication_status
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.rpc_schemas import NamedMember, PublishResult
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.own_records import omit_empty
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.orders.commissions import LICENSE, LicenseRule
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.storage import Transaction
+from coopnode.shop.cart.pricing_inputs import SellerTerms
 
 _KEY_PREFIX = "license/"
 _DEFAULT_NAME = "all members"

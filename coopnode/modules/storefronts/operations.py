@@ -7,27 +7,27 @@ from collections import Counter
 
 from msgspec import convert
 
-from coopnode.catalog.publication_status import get_publication_status
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.rpc_schemas import PublishResult
-from coopnode.catalog.schemas import ListingSchema, PriceSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.text import slugify
-from coopnode.core import own_records
-from coopnode.core.context import NodeContext
-from coopnode.core.own_records import omit_empty
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.storefronts import rpc_schemas as schemas
 from coopnode.modules.storefronts import views
 from coopnode.modules.storefronts.schemas import StorefrontListResponse
 from coopnode.modules.storefronts.tables import StorefrontTable
-from coopnode.node.https import addresses
-from coopnode.node.https.models import DomainState, DomainStatus
+from coopnode.node.catalog.publication_status import get_publication_status
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.rpc_schemas import PublishResult
+from coopnode.node.catalog.schemas import ListingSchema, PriceSchema
+from coopnode.node.runtime.https import addresses
+from coopnode.node.runtime.https.models import DomainState, DomainStatus
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.own_records import omit_empty
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.treasury.models import to_month
-from coopnode.storage import Transaction
 
 _HEX_COLOR = re.compile(r"#?([0-9a-fA-F]{6})")
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from coopnode.common.schemas import Json
 from coopnode.modules.storefronts import views
-from coopnode.web.rendering.panels import PanelPage
+from coopnode.shop.site.panels import PanelPage
 
 
 def cart_notices(page: PanelPage) -> Json:

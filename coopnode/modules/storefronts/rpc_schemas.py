@@ -10,13 +10,13 @@ from typing import Annotated, Generic, TypeVar
 
 from msgspec import Struct
 
-from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
-from coopnode.catalog.schemas import ListingSchema, PriceSchema
 from coopnode.common.inputs import Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.storefronts.schemas import ListingRefSchema, StorefrontListResponse, StorefrontSchema
-from coopnode.node.https.models import DomainStatus
+from coopnode.node.catalog.rpc_schemas import NamedMember, PublishResult
+from coopnode.node.catalog.schemas import ListingSchema, PriceSchema
+from coopnode.node.runtime.https.models import DomainStatus
 
 ListingT = TypeVar("ListingT")
 MAX_DOMAINS, MAX_EMBED_ORIGINS = 5, 16

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Annotated, Literal
 from urllib.parse import quote
 
-from coopnode.catalog.schemas import ListingSchema
 from coopnode.common.schemas import ApiResponse, HexHash, MemberId, describe_field
+from coopnode.node.catalog.schemas import ListingSchema
 
 
 class StorefrontSchema(ApiResponse, frozen=True, kw_only=True):

@@ -9,25 +9,25 @@ import hashlib
 from collections.abc import Mapping
 from typing import Any
 
-from coopnode.catalog.member_names import resolve_current_member
-from coopnode.catalog.publication_status import get_publication_status
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.text import slugify
-from coopnode.core import own_records
-from coopnode.core.context import NodeContext
-from coopnode.core.own_records import omit_empty
-from coopnode.core.rpc import mutation
 from coopnode.modules.storefronts import operations, views
 from coopnode.modules.storefronts import rpc_schemas as schemas
 from coopnode.modules.storefronts.section_text import list_inline_products
 from coopnode.modules.storefronts.views import StorefrontSection
+from coopnode.node.catalog.member_names import resolve_current_member
+from coopnode.node.catalog.publication_status import get_publication_status
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.rpc_schemas import PublishResult
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.own_records import omit_empty
+from coopnode.node.state.rpc import mutation
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import SECTION
 from coopnode.protocol.limits import MAX_KEY_BYTES
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.storage import Transaction
+from coopnode.shop.cart.pricing_inputs import SellerTerms
 
 MAX_SECTION_ITEMS = 64
 UNLICENSED = "unlicensed"

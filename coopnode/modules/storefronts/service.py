@@ -15,19 +15,19 @@ from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
 from coopnode.common.data_dir import DataDirectory
-from coopnode.core import own_records
-from coopnode.core.supervision import idle
 from coopnode.modules.storefronts import views
 from coopnode.modules.storefronts.tables import StorefrontTable
-from coopnode.node.https import addresses
-from coopnode.node.module_services import ModuleService
-from coopnode.node.runtime import NodeRuntime
+from coopnode.node.runtime.https import addresses
+from coopnode.node.runtime.module_services import ModuleService
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.headers import DOMAIN_STOREFRONT_KEY, HOME_PAGE_KEY
+from coopnode.node.server.middleware.responses import is_api_request
+from coopnode.node.state import own_records
+from coopnode.node.state.supervision import idle
+from coopnode.node.storage import StorageError, Transaction
 from coopnode.protocol.catalog.records import STOREFRONT
 from coopnode.protocol.durations import DAY_MS
-from coopnode.storage import StorageError, Transaction
-from coopnode.web.middleware.redirects import add_via, see_other
-from coopnode.web.middleware.responses import is_api_request
-from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY, HOME_PAGE_KEY
+from coopnode.shop.site.redirects import add_via, see_other
 
 SAVE_INTERVAL_S = 30.0
 """Counts are saved in batches, because every write empties the response cache."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import astuple, dataclass, replace
 from enum import StrEnum
 
-from coopnode.storage.feature_table import FeatureTable
+from coopnode.node.storage.feature_table import FeatureTable
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,13 +12,8 @@ from typing import Any
 
 from msgspec import Struct
 
-from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.visibility import load_visibility
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message
-from coopnode.core import own_records
-from coopnode.core.context import NodeContext
 from coopnode.modules.storefronts.rpc_schemas import (
     HiddenItemView,
     HiddenReason,
@@ -27,15 +22,20 @@ from coopnode.modules.storefronts.rpc_schemas import (
     StorefrontSectionView,
 )
 from coopnode.modules.storefronts.schemas import ListingRefSchema, StorefrontSchema
-from coopnode.node.https import addresses
-from coopnode.p2p import remote_catalogs
+from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.visibility import load_visibility
+from coopnode.node.p2p import remote_catalogs
+from coopnode.node.runtime.https import addresses
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT
 from coopnode.protocol.limits import STREAM_PUBLIC
-from coopnode.sales.cart.models import ShoppingCart
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.storage import Transaction
+from coopnode.shop.cart.models import ShoppingCart
+from coopnode.shop.cart.pricing_inputs import SellerTerms
 
 DEFAULT_POSITION = 10**6 + 1
 """Sorts sections without a position last."""

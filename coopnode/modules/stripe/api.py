@@ -12,12 +12,12 @@ from aiohttp import web
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.modules.stripe import service
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.server.request_bodies import read_body
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderTable
-from coopnode.web.request_bodies import read_body
-from coopnode.web.services.container import WebServices
+from coopnode.shop.orders.tables.orders import OrderTable
 
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:

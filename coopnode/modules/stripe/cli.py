@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, define_command
 from coopnode.common.money import parse_price_input
-from coopnode.sales.orders.rpc_schemas import GetOrder
-from coopnode.sales.payments.rpc_schemas import RefundCardPayment
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, define_command
+from coopnode.shop.orders.rpc_schemas import GetOrder
+from coopnode.shop.payments.rpc_schemas import RefundCardPayment
 
 
 @define_command("refund", "coopnode payment refund 2027-00012", "coopnode payment refund 2027-00012 --amount 2.50")

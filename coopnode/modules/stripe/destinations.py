@@ -1,6 +1,6 @@
 """The Stripe account, which a recovery pauses. Buyers get their payment links once it is confirmed.
 
-See `core.destinations`.
+See `node.state.destinations`.
 """
 
 from __future__ import annotations
@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from coopnode.common.i18n import Message
-from coopnode.core import destinations
-from coopnode.core.context import NodeContext
-from coopnode.core.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.modules.stripe import service
+from coopnode.node.state import destinations
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.destinations import Destination, DestinationKey, ShopFiles
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import PaymentKind
-from coopnode.sales.payments import methods, status
-from coopnode.sales.payments.destinations import warn_buyers
-from coopnode.storage import Transaction
+from coopnode.shop.payments import methods, status
+from coopnode.shop.payments.destinations import warn_buyers
 
 _SHOWN_CHARS = 4
 """Stripe's dashboard lists each key by its prefix and its last four characters."""

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from coopnode.common.i18n import Message
-from coopnode.core import hooks
-from coopnode.core.context import NodeContext
 from coopnode.modules.stripe.service import STRIPE_JOB
+from coopnode.node.state import hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import PaymentKind
-from coopnode.sales.payments.methods import load_payment_methods
-from coopnode.storage import Transaction
+from coopnode.shop.payments.methods import load_payment_methods
 
 
 @hooks.list_obligations.implement

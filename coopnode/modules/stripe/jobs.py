@@ -22,25 +22,25 @@ from typing import TYPE_CHECKING, Any
 
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.core.context import NodeContext
-from coopnode.core.host import NodeHost
-from coopnode.core.jobs import JobKind, JobResult
 from coopnode.modules.stripe import service
 from coopnode.modules.stripe.destinations import is_account_paused
 from coopnode.modules.stripe.models import CheckoutSession, SessionState, StripeCallError, StripeDispute, StripeRefund
 from coopnode.modules.stripe.service import STRIPE_JOB, PaymentTask, StripeFailure, update_task
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.host import NodeHost
+from coopnode.node.state.jobs import JobKind, JobResult
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.jobs import JobRow
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders import payments
 from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderState
-from coopnode.sales.orders.automatic_texts import TEST_PAYMENT
-from coopnode.sales.payments import recording, status
-from coopnode.sales.payments.providers import RETURN_PATH
-from coopnode.sales.payments.recording import ReportedTransaction
-from coopnode.storage import Transaction
-from coopnode.storage.tables.jobs import JobRow
+from coopnode.shop.orders.automatic_texts import TEST_PAYMENT
+from coopnode.shop.payments import recording, status
+from coopnode.shop.payments.providers import RETURN_PATH
+from coopnode.shop.payments.recording import ReportedTransaction
 
 if TYPE_CHECKING:
     from coopnode.modules.stripe.gateway import StripeGateway

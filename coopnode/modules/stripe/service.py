@@ -14,20 +14,20 @@ from importlib.util import find_spec
 import msgspec
 from msgspec.structs import replace
 
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
-from coopnode.core import keystore
-from coopnode.core.context import NodeContext
 from coopnode.modules.stripe import MODULE
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.jobs import JobRow
 from coopnode.protocol.orders.events import PaymentKind
 from coopnode.protocol.orders.models import OrderState
-from coopnode.sales.payments import methods, status, views
-from coopnode.sales.payments.providers import PaymentProvider
-from coopnode.sales.payments.rpc_schemas import StripeOrderStatus
-from coopnode.storage import Transaction
-from coopnode.storage.tables.jobs import JobRow
+from coopnode.shop.payments import methods, status, views
+from coopnode.shop.payments.providers import PaymentProvider
+from coopnode.shop.payments.rpc_schemas import StripeOrderStatus
 
 STRIPE_JOB = "stripe"
 """Checks the order whose ID is its key. It repeats while the order awaits anything or was paid recently."""

@@ -6,20 +6,20 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.governance.members.rpc_schemas import CreateInvitation
 from coopnode.modules.succession import handover
 from coopnode.modules.succession.rpc_schemas import CreateSuccessor, GetPredecessorFile, JoinSuccessor
-from coopnode.node.liveness import report as liveness
-from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.headers import download_response
-from coopnode.web.shutdown import SHUTDOWN_KEY
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.governance.members.rpc_schemas import CreateInvitation
+from coopnode.node.runtime.liveness import report as liveness
+from coopnode.node.server.headers import download_response
+from coopnode.node.server.shutdown import SHUTDOWN_KEY
+from coopnode.node.storage import Transaction
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.redirects import see_other
 
 PATH = "/admin/successor"
 INVITATION_USES, INVITATION_DAYS = 100, 30

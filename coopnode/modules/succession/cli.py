@@ -7,13 +7,13 @@ from pathlib import Path
 import click
 from msgspec.structs import asdict
 
-from coopnode.cli import output
-from coopnode.cli.commands.run import restart_node
-from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.common.errors import NodeError
-from coopnode.governance.members.rpc_schemas import CreateInvitation, GetCoop
 from coopnode.modules.succession import rpc_schemas
-from coopnode.node.control_client import SocketRpcClient
+from coopnode.node.cli import output
+from coopnode.node.cli.commands.run import restart_node
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.governance.members.rpc_schemas import CreateInvitation, GetCoop
+from coopnode.node.runtime.control_client import SocketRpcClient
 
 MAX_INVITATION_USES = 100
 CONSEQUENCES = (

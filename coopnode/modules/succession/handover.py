@@ -11,13 +11,15 @@ from collections.abc import Iterator
 
 import msgspec
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import format_datetime
-from coopnode.core.consensus import state_proofs
-from coopnode.core.context import NodeContext
-from coopnode.governance import minutes_document, operations
-from coopnode.governance.rpc_schemas import GetMinutes
-from coopnode.p2p.join import save_invitation
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.governance import minutes_document, operations
+from coopnode.node.governance.rpc_schemas import GetMinutes
+from coopnode.node.p2p.join import save_invitation
+from coopnode.node.state.consensus import state_proofs
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import StorageError, Transaction
+from coopnode.node.storage.tables.predecessors import SCHEDULED_KEY
 from coopnode.protocol.catalog.countersignatures import COUNTERSIGNED, RECORD_COPIES
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.encoding import encode, unpack
@@ -28,10 +30,8 @@ from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury.journal import COST_COLLECTION, JOURNAL_COLLECTION
 from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
-from coopnode.storage import StorageError, Transaction
-from coopnode.storage.tables.predecessors import SCHEDULED_KEY
-from coopnode.treasury import operations as treasury
-from coopnode.treasury import rpc_schemas as treasury_schemas
+from coopnode.shop.treasury import operations as treasury
+from coopnode.shop.treasury import rpc_schemas as treasury_schemas
 
 COOP_META_PREFIXES = ("application", "invitation", "own_ballot/", "own_pending_", "resubmit_", "teller_", "trustee_")
 """Prefixes of the keys in `meta` that describe unfinished business in the predecessor."""

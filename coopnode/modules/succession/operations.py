@@ -4,14 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
-from coopnode.core.context import NodeContext
-from coopnode.core.genesis import sign_sole_genesis
-from coopnode.core.host import NodeHost
-from coopnode.core.local_coop_state import CoopMembership, membership_from_genesis, require_supported_rules
-from coopnode.core.publisher import PublisherPhase
-from coopnode.core.rpc import mutation, node_operation, query
 from coopnode.modules.succession import handover
 from coopnode.modules.succession.rpc_schemas import (
     CreateSuccessor,
@@ -22,13 +15,20 @@ from coopnode.modules.succession.rpc_schemas import (
     PredecessorFile,
     PredecessorFileList,
 )
-from coopnode.p2p import join
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p import join
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.genesis import sign_sole_genesis
+from coopnode.node.state.host import NodeHost
+from coopnode.node.state.local_coop_state import CoopMembership, membership_from_genesis, require_supported_rules
+from coopnode.node.state.publisher import PublisherPhase
+from coopnode.node.state.rpc import mutation, node_operation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.identity import MemberIdentity, resolve_identity
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import blocks, parameters, versions
 from coopnode.protocol.governance.blocks import CoopGenesis
 from coopnode.protocol.governance.invitation import InvitationCode
-from coopnode.storage import Transaction
 
 ADMISSION_PARAMETERS = ("admission", "attesters")
 """Reset to their defaults: a successor starts with one member, who can neither hold a vote nor find attesters."""

@@ -19,12 +19,12 @@ from typing import TYPE_CHECKING
 import click
 from click.core import ParameterSource
 
-from coopnode.cli import output
-from coopnode.cli.commands.run import print_setup_links
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.node.control_client import SocketRpcClient
+from coopnode.node.cli import output
+from coopnode.node.cli.commands.run import print_setup_links
+from coopnode.node.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.node.runtime.control_client import SocketRpcClient
 
 if TYPE_CHECKING:
     from coopnode.modules.systemd.units import ServiceDefinition
@@ -204,7 +204,7 @@ def _get_program() -> tuple[str, ...]:
 
 def _check_installable(unit: SystemdUnit, data_dir: DataDirectory, definition: ServiceDefinition) -> None:
     """Raise NodeError if the service would not be able to run."""
-    from coopnode.core import keystore
+    from coopnode.node.state import keystore
 
     if not SYSTEMD_RUNTIME_DIR.is_dir() or shutil.which("systemctl") is None:
         line = f"@reboot {shlex.join([*definition.program, '--home', str(definition.home), 'run'])}"

@@ -13,12 +13,12 @@ from typing import Any
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.keys import derive_public_key
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id
 from coopnode.protocol.orders.trade_accounts import TRADE_ACCOUNT, AccountStatus, TradeMessageType, sign_company_message
-from coopnode.storage import Transaction
 
 OPTIONAL_TERMS = ("exemption_reason", "monthly_invoice", "price_list", "vat_id_verified")
 

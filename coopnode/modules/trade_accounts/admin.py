@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.money import format_amount
 from coopnode.common.schemas import Json
@@ -14,12 +13,13 @@ from coopnode.modules.trade_accounts import rpc_schemas as schemas
 from coopnode.modules.trade_accounts import views
 from coopnode.modules.trade_accounts.operations import DEFAULT_PAYMENT_DAYS
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
-from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import parse_form, read_integer
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import SAVED, flash
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.storage import Transaction
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import parse_form, read_integer
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.flash import SAVED, flash
+from coopnode.shop.site.redirects import see_other
 
 PATH, SUPPLIERS_PATH = "/admin/customers", "/admin/suppliers"
 PAGE_SIZE = 50

@@ -14,7 +14,8 @@ from typing import Any
 from coopnode.common.schemas import Json
 from coopnode.modules.trade_accounts import accounts
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable, TradeOrderRow
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.storage import Transaction
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.bodies import EventBody
@@ -22,11 +23,10 @@ from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.trade_accounts import MAX_OPEN_INVOICES, AccountStatus, TradeMessageType
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.customer_accounts import find_order_terms
-from coopnode.sales.invoices import issuing
-from coopnode.sales.orders import loading
-from coopnode.sales.payments import status as payment_status
-from coopnode.storage import Transaction
+from coopnode.shop.invoices import issuing
+from coopnode.shop.orders import loading
+from coopnode.shop.orders.customer_accounts import find_order_terms
+from coopnode.shop.payments import status as payment_status
 
 PREPAID_ID_PREFIX = "credit:"
 """The start of the `payment_id` of payments from prepaid credit, and of refunds to it."""

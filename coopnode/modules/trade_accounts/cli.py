@@ -7,10 +7,10 @@ from typing import Any
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, F, add_command, with_examples
-from coopnode.cli.operations import add_operation
 from coopnode.modules.trade_accounts import rpc_schemas as schemas
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, F, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
 
 _note_option = click.option("--note", default="", help="A message to the customer.")
 _reference_option = click.option("--reference", default="", help="For your books, such as the bank's reference.")

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import Message, _
-from coopnode.core.context import NodeContext
 from coopnode.modules.trade_accounts.notifications import SELLER_SCOPE, TradeEvent, describe_for_customer
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
-from coopnode.node.notifications.builders import describe_sender
-from coopnode.node.notifications.channels import OutgoingNotification
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
-from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import NotificationRow
+from coopnode.shop.notifications.builders import describe_sender
+from coopnode.shop.notifications.channels import OutgoingNotification
+from coopnode.shop.notifications.tables.notifications import NotificationRow
 
 # A company's name is a stranger's text, and webhooks may go to a third party, so it is left out.
 _SELLER_SUBJECTS = {

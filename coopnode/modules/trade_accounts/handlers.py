@@ -13,14 +13,14 @@ from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_cus
 from coopnode.modules.trade_accounts.price_lists import handlers as delivery
 from coopnode.modules.trade_accounts.privacy import DECLINED_RETENTION_DAYS
 from coopnode.modules.trade_accounts.tables import CreditEntryRow, TradeAccountRow, TradeAccountTable
-from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol import validation
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage, decode_private_part
 from coopnode.protocol.orders import trade_accounts
 from coopnode.protocol.orders.trade_accounts import CUSTOMER_TYPES, TRADE_ACCOUNT, AccountStatus, TradeMessageType
-from coopnode.sales.guests import blocklist
+from coopnode.shop.buyers.guests import blocklist
 
 _BANK_REFERENCE = re.compile(r"[0-9-]{10} bank:[0-9a-f/]+")
 MAX_PENDING_PER_NODE = 200

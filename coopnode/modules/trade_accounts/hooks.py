@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from coopnode.common.i18n import Message, _
-from coopnode.core import hooks as core_hooks
-from coopnode.core.context import NodeContext
 from coopnode.modules.trade_accounts import balances, views
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
+from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales import hooks as sales_hooks
-from coopnode.sales.hooks import LocalOrder
-from coopnode.sales.orders import sending
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow
+from coopnode.shop.orders import hooks as sales_hooks
+from coopnode.shop.orders import sending
+from coopnode.shop.orders.hooks import LocalOrder
+from coopnode.shop.orders.tables.orders import OrderRow
 
 
 @sales_hooks.order_changed.implement

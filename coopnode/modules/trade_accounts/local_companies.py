@@ -7,7 +7,7 @@ from typing import Protocol
 
 from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 
 
 class LocalCompany(Protocol):

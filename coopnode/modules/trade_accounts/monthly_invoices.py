@@ -19,20 +19,20 @@ from coopnode.common.i18n import Message
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_seller
 from coopnode.modules.trade_accounts.rpc_schemas import InvoiceRunResult
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.storage.tables.messages import MAX_INT64
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_ORDER_LINES
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.trade_accounts import TRADE_ACCOUNT
-from coopnode.sales.invoices import collective, issuing, requirements
-from coopnode.sales.invoices.issuing import InvoiceDraft
-from coopnode.sales.orders.handlers import MAX_MESSAGES_PER_SIDE
-from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number
-from coopnode.sales.payments import recording, references
-from coopnode.storage.tables.messages import MAX_INT64
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.shop.invoices import collective, issuing, requirements
+from coopnode.shop.invoices.issuing import InvoiceDraft
+from coopnode.shop.orders.handlers import MAX_MESSAGES_PER_SIDE
+from coopnode.shop.orders.numbering import INVOICE_SERIES, allocate_number
+from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.payments import recording, references
 
 log = logging.getLogger(__name__)
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.modules.trade_accounts import accounts, balances
@@ -16,7 +15,8 @@ from coopnode.modules.trade_accounts.local_companies import find_local_company
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_seller
 from coopnode.modules.trade_accounts.price_lists import handlers as delivery
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders.trade_accounts import AccountStatus, TradeMessageType
 

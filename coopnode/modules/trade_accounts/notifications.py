@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from enum import StrEnum
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import Message
 from coopnode.modules.trade_accounts.local_companies import find_local_company
 from coopnode.modules.trade_accounts.tables import TradeAccountRow
-from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales.guests.email_limits import EmailTopic, limit_email
-from coopnode.sales.orders.notifications import get_notification_channels
-from coopnode.storage.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.shop.buyers.guests.email_limits import EmailTopic, limit_email
+from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.shop.orders.notifications import get_notification_channels
 
 SELLER_SCOPE, CUSTOMER_SCOPE = "trade_seller", "trade_customer"
 """A notification's `side`. Its `thread_id` is the seller's member ID followed by the customer ID."""

@@ -7,24 +7,24 @@ from typing import Any
 
 import msgspec
 
-from coopnode.catalog import member_names
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.money import format_money, parse_price_input
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.trade_accounts import accounts, monthly_invoices, moves, views
 from coopnode.modules.trade_accounts import rpc_schemas as schemas
 from coopnode.modules.trade_accounts.accounts import CompanyCredentials
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog import member_names
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.orders.trade_accounts import PRIVATE_FIELDS, AccountStatus, TradeMessageType
-from coopnode.sales.orders import customers as order_customers
-from coopnode.sales.orders.sending import checking_input
-from coopnode.storage import Transaction
+from coopnode.shop.orders import customers as order_customers
+from coopnode.shop.orders.sending import checking_input
 
 DEFAULT_PAYMENT_DAYS = 30
 MAX_SELLERS_PER_APPLICATION = 200

@@ -2,7 +2,7 @@
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.i18n import Message
-from coopnode.sales.legal.privacy import PrivacyFact
+from coopnode.shop.legal.privacy import PrivacyFact
 
 DECLINED_RETENTION_DAYS = 90
 """How long a seller keeps a declined application, as every site's privacy notice promises."""

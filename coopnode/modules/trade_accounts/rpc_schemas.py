@@ -6,12 +6,12 @@ from typing import Annotated
 
 from msgspec import Struct
 
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
-from coopnode.sales.schemas import PostalAddress
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.shop.schemas import PostalAddress
 
 
 class OpenInvoice(Struct):

@@ -6,20 +6,20 @@ import json
 from collections import defaultdict
 from collections.abc import Mapping
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import format_amount
-from coopnode.core.context import NodeContext
 from coopnode.modules.trade_accounts import accounts, balances, views
 from coopnode.modules.trade_accounts.price_lists.contracts import PriceListContract, list_customer_lists
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.trade_accounts import AccountStatus
-from coopnode.sales import customer_accounts
-from coopnode.sales.customer_accounts import CustomerAccounts, CustomerContract, CustomerTerms, PrepaidEntry
-from coopnode.storage import Transaction
+from coopnode.shop.orders import customer_accounts
+from coopnode.shop.orders.customer_accounts import CustomerAccounts, CustomerContract, CustomerTerms, PrepaidEntry
 
 
 @customer_accounts.open_customer_accounts.implement

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from coopnode.storage.feature_table import FeatureTable
+from coopnode.node.storage.feature_table import FeatureTable
 
 _MEMBER_ID_BYTES = 20
 

@@ -7,11 +7,8 @@ from collections.abc import Iterable
 
 from msgspec.structs import asdict
 
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.email_addresses import normalize_email
 from coopnode.common.schemas import Json
-from coopnode.core.context import NodeContext
 from coopnode.modules.trade_accounts import accounts, balances
 from coopnode.modules.trade_accounts.rpc_schemas import (
     AccountOrder,
@@ -23,12 +20,15 @@ from coopnode.modules.trade_accounts.rpc_schemas import (
     TradeTerms,
 )
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.bodies import select_fields
 from coopnode.protocol.orders.trade_accounts import AccountStatus
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.schemas import PostalAddress
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.schemas import PostalAddress
 
 
 def build_account_list(tx: Transaction, context: NodeContext, rows: Iterable[TradeAccountRow]) -> TradeAccountList:

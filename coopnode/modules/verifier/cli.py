@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import json_option, with_examples
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.node.cli import output
+from coopnode.node.cli.context import json_option, with_examples
 
 if TYPE_CHECKING:
     from coopnode.protocol.goal_rooms.testimonial import SignedTestimonial
@@ -152,7 +152,7 @@ def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
     """Describe an order and its status, given the order's verified proof."""
     from coopnode.common.money import format_minor
     from coopnode.protocol.messaging.messages import get_party_member_id
-    from coopnode.sales.payments.views import list_signed_accounts, list_signed_urls
+    from coopnode.shop.payments.views import list_signed_accounts, list_signed_urls
 
     order = order_proof.order
     seller, buyer = get_party_member_id(order.seller).hex(), get_party_member_id(order.buyer).hex()
@@ -250,7 +250,7 @@ def _describe_member(state_proof: VerifiedState, member_id: bytes) -> VerifiedCl
 
 def _describe_policy_value(state_proof: VerifiedState, name: str) -> VerifiedClaim:
     """Describe the value of one of the co-op's policy parameters, given a verified proof."""
-    from coopnode.governance import labels as governance_labels
+    from coopnode.node.governance import labels as governance_labels
     from coopnode.protocol.governance.parameters import PARAMETERS
 
     parameter, fields = state_proof.get_policy_entry(name), {"kind": "policy", "name": name}

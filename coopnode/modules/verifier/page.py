@@ -15,7 +15,7 @@ from importlib import resources
 from aiohttp import web
 
 import coopnode
-from coopnode.web.services.container import WebServices
+from coopnode.node.server.services.container import WebServices
 
 ENTRY_MODULE = "page"
 """The module that imports all others."""

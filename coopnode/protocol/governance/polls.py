@@ -165,10 +165,10 @@ class PollState(Struct, frozen=True, dict=True):
         """Return the yes votes that this kind of decision needs besides its majority, or 0."""
         if self.effect["kind"] in _TWO_VOTE_EFFECTS:
             return min(2, len(self.voters))
-        is_for_another = self.effect["kind"] == "rekey" and self.effect["member"] != self.proposal.member_id
-        if is_for_another and self.rules_version >= 2:
+        effect = self.effect
+        if self.rules_version >= 2 and effect["kind"] == "rekey" and effect["member"] != self.proposal.member_id:
             # Whoever holds the new key gets the member's shop and vote. A member without keys cannot help to pass it.
-            return min(2, len(self.electorate - {self.effect["member"]}))
+            return min(2, len(self.electorate - {effect["member"]}))
         return 0
 
     @cached_property

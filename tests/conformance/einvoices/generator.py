@@ -11,26 +11,26 @@ from pathlib import Path
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.sales.amendments.rpc_schemas import AmendOrder
-from coopnode.sales.cart import checkout
-from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.discounts.rpc_schemas import SetDiscount
-from coopnode.sales.invoices.rpc_schemas import (
+from coopnode.shop.cart import checkout
+from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.discounts.rpc_schemas import SetDiscount
+from coopnode.shop.invoices.rpc_schemas import (
     INCOMPLETE_INVOICE,
     ExportOrderDocument,
     IssueInvoice,
     SetInvoiceSettings,
     VoidInvoice,
 )
-from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
-from coopnode.sales.payments.rpc_schemas import AddPaymentMethod, RemovePaymentMethod
-from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod, RemovePaymentMethod
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from tests.support.order_environment import INVOICE_SETTINGS, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
-from tests.unit.sales.order_environment import INVOICE_SETTINGS, OrderEnvironment, create_environment
 
 ADDRESSES = {
     "DE": {"street": "Lime Street 2\nRear building\n3rd floor\nLeft", "postcode": "20095", "city": "Hamburg"},

@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice
-from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.conformance.einvoices import schematron
+from tests.modules.trade_accounts.trade_environment import load_invoice_file, set_terms, ship_orders
+from tests.support.order_environment import create_environment
 from tests.support.rpc import rpc
-from tests.unit.modules.trade_accounts.trade_environment import load_invoice_file, set_terms, ship_orders
-from tests.unit.sales.order_environment import create_environment
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 

@@ -1,6 +1,6 @@
 """Reference for validating questions and choices (protocol/spec/voting.md).
 
-The tally methods are in `tests.unit.protocol.reference_tally`, which is also independent of the product.
+The tally methods are in `tests.protocol.reference_tally`, which is also independent of the product.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from tests.conformance.reference.encoding import VectorInput, VectorOutput, require
-from tests.unit.protocol import reference_tally
+from tests.protocol import reference_tally
 
 OPTION_LIMITS = {
     "yes_no": (0, 0),

@@ -17,7 +17,7 @@ from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p import messages
 from tests.conformance import adapters, reference, spec
 from tests.conformance.vectors import builders, generate
-from tests.unit.protocol import reference_tally
+from tests.protocol import reference_tally
 
 Vector = dict[str, Any]
 

@@ -16,7 +16,7 @@ import pytest
 from coopnode.protocol.crypto import keys
 from coopnode.protocol.errors import ProtocolError
 from tests.conformance.verifier.test_verifier import CRYPTO_BACKENDS, run_script
-from tests.unit.protocol.crypto.test_keys import (
+from tests.protocol.crypto.test_keys import (
     LOW_ORDER,
     NOT_CANONICAL,
     VECTORS,

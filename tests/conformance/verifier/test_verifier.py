@@ -16,11 +16,11 @@ import pytest
 
 from coopnode.protocol.governance import reconvene
 from coopnode.protocol.messaging.messages import make_party_id
-from tests.unit.core.consensus import test_state_proofs
-from tests.unit.protocol.builders import make_member
-from tests.unit.protocol.goal_rooms.test_testimonial import ANNA, BERT, make_proof, make_testimonial
-from tests.unit.protocol.governance import test_state_proofs as governance_test_state_proofs
-from tests.unit.protocol.offer_cases import OfferCase, offer_cases
+from tests.node.state.consensus import test_state_proofs
+from tests.protocol.builders import make_member
+from tests.protocol.goal_rooms.test_testimonial import ANNA, BERT, make_proof, make_testimonial
+from tests.protocol.governance import test_state_proofs as governance_test_state_proofs
+from tests.protocol.offer_cases import OfferCase, offer_cases
 
 pytestmark = pytest.mark.slow
 

@@ -17,7 +17,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from coopnode.core.consensus.teller_replacement import ReconveneCalls, can_call_unprompted
+from coopnode.node.state.consensus.teller_replacement import ReconveneCalls, can_call_unprompted
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import reconvene

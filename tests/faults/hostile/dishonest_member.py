@@ -31,19 +31,19 @@ from urllib.parse import quote
 
 from msgspec.structs import replace
 
-from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.modules.rfqs.rpc_schemas import AddRfq
-from coopnode.p2p.messaging.send_receive import RECOVERY_GRACE_MS
+from coopnode.node.governance.rpc_schemas import CreateProposal
+from coopnode.node.p2p.messaging.send_receive import RECOVERY_GRACE_MS
 from coopnode.protocol.catalog.quota import DEFAULT_QUOTAS, QuotaTier
-from coopnode.sales.orders.rpc_schemas import BuyItems
+from coopnode.shop.orders.rpc_schemas import BuyItems
 from tests.faults.hostile import member_seeds as seeds
 from tests.faults.hostile.honest_node import HonestNode, NodeStuckError, run_honest_node
 from tests.faults.hostile.member_attacks import DishonestMember
 from tests.faults.suite import GuaranteeResult, SuiteBudget
+from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.guest_browser import GuestBrowser
+from tests.support.order_environment import CUSTOMER
 from tests.support.rpc import rpc
-from tests.unit.sales.order_environment import CUSTOMER
-from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
-from tests.unit.web.guest_browser import GuestBrowser
 
 TARGET_INPUTS, BATCH_SIZE, BATCHES_PER_COOP = 50_000, 2_500, 4
 MAX_LOOP_CPU_MS = 50
@@ -236,7 +236,10 @@ async def attack(
     quota = replace(DEFAULT_QUOTAS[QuotaTier.ACTIVE], statements_per_minute=60_000, heads_per_minute=60_000)
     logging.getLogger().addHandler(report)
     try:
-        with patch.dict(DEFAULT_QUOTAS, {QuotaTier.ACTIVE: quota}), patch("coopnode.p2p.peer_bans.INITIAL_BAN_MS", 0):
+        with (
+            patch.dict(DEFAULT_QUOTAS, {QuotaTier.ACTIVE: quota}),
+            patch("coopnode.node.p2p.peer_bans.INITIAL_BAN_MS", 0),
+        ):
             while (sent := report.sent.total()) < inputs and time.monotonic() < deadline_s:
                 await _attack_coop(directory / str(sent), inputs - sent, rng, report, timeout_s)
     except NodeStuckError as error:

@@ -21,15 +21,15 @@ from typing import Any
 import aiohttp
 from aiosmtpd.smtp import SMTP, Envelope
 
-from coopnode.core.context import NodeContext
-from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetProposal
 from coopnode.modules.hub.workers.service import WorkerPool
-from coopnode.node.runtime import NodeRuntime
+from coopnode.node.governance.rpc_schemas import CastBallot, CreateProposal, GetProposal
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.app import serve
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.storage import Transaction
-from coopnode.web.app import serve
 from tests.support.rpc import rpc
-from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, stock_record
+from tests.support.web_harness import LocalCoop, RunningNode, listing_record, stock_record
 
 HONEST_NAME = "The Mill"
 _POLL_INTERVAL_S = 0.2

@@ -19,26 +19,26 @@ from urllib.parse import parse_qsl, unquote, urlencode, urljoin, urlsplit
 from lxml import html
 from PIL import Image
 
-from coopnode.accounts.buyers import sign_in
 from coopnode.common.features import get_modules
 from coopnode.common.schemas import get_query_schemas
 from coopnode.modules.partners.rpc_schemas import AddPartner
 from coopnode.modules.storefronts.rpc_schemas import SetStorefront
-from coopnode.node.rpc_schemas import SetProfile
-from coopnode.storage import Transaction
-from coopnode.storage.image_store import ImageStore
-from coopnode.web.api.endpoints import list_endpoints
-from coopnode.web.app import create_app
-from coopnode.web.rendering.templates import get_buyer_cookie_name
+from coopnode.node.runtime.rpc_schemas import SetProfile
+from coopnode.node.server.api.endpoints import list_endpoints
+from coopnode.node.server.app import create_app
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.image_store import ImageStore
+from coopnode.shop.buyers import sign_in
+from coopnode.shop.site.rendering import get_buyer_cookie_name
 from tests.faults.hostile.honest_node import HonestNode
 from tests.faults.hostile.http_mutations import FORM, JSON, MULTIPART, XML, Fields, HttpInput
+from tests.modules.assistants.test_api import priced
+from tests.modules.partners.test_service import Partnership, get_id
 from tests.support import cxml
+from tests.support.buyer_browser import BuyerBrowser
 from tests.support.companies import create_company, get_user
 from tests.support.rpc import rpc
-from tests.unit.modules.assistants.test_api import priced
-from tests.unit.modules.partners.test_service import Partnership, get_id
-from tests.unit.web.buyer_browser import BuyerBrowser
-from tests.unit.web.harness import LocalCoop, running_node
+from tests.support.web_harness import LocalCoop, running_node
 
 DESTRUCTIVE_ROUTE = re.compile(
     "sign-out|delete|erase|remove|leave|close|forget|/end|/language|company/(users|settings/)"

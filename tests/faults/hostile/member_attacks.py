@@ -15,15 +15,17 @@ from unittest.mock import patch
 
 import msgspec
 
-from coopnode.catalog import forwarded_searches as searches
-from coopnode.catalog.models import ProductCode, SearchLocation, SearchQuery
-from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms.service import load_room
 from coopnode.modules.rfqs.postings import derive_rfq_key
-from coopnode.node.runtime import NodeRuntime
-from coopnode.p2p.messaging.addresses_and_relays import get_contact
-from coopnode.p2p.messaging.delivery import MESSAGES_PATH, RELAY_FETCH_PATH
-from coopnode.p2p.peer_client import LISTINGS_PATH, SEARCH_PATH, PeerClient, TunnelTarget
+from coopnode.node.catalog import forwarded_searches as searches
+from coopnode.node.catalog.models import ProductCode, SearchLocation, SearchQuery
+from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
+from coopnode.node.p2p.messaging.delivery import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.node.p2p.peer_client import LISTINGS_PATH, SEARCH_PATH, PeerClient, TunnelTarget
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol.catalog.head import HEAD_DOMAIN, SignedHead
 from coopnode.protocol.crypto import identity, keys, signing
 from coopnode.protocol.encoding import unpack
@@ -34,14 +36,12 @@ from coopnode.protocol.orders import price_lists
 from coopnode.protocol.orders.bodies import QuoteBody
 from coopnode.protocol.orders.models import compute_quote_total
 from coopnode.protocol.p2p import messages
-from coopnode.storage import Transaction
-from coopnode.storage.tables.peers import PeerAddressRow
 from tests.faults.hostile import member_seeds as seeds
 from tests.faults.hostile.member_seeds import Fields
 from tests.faults.hostile.value_mutations import LARGE_VALUES, iter_paths, mutate, pack, replace_at, sweep
 from tests.support.network import ScriptedPeer, connect_peer, honest_responder, wait_until
-from tests.unit.sales.order_environment import CUSTOMER
-from tests.unit.web.harness import wait_until as poll_until
+from tests.support.order_environment import CUSTOMER
+from tests.support.web_harness import wait_until as poll_until
 
 T = TypeVar("T")
 _QUERY = SearchQuery("flour", ("food",), price_from=1, near=SearchLocation(1, 2, 5_000), attributes=(("a", "b"),))

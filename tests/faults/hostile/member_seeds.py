@@ -15,7 +15,7 @@ from coopnode.protocol.messaging.messages import SALT_BYTES, decode_direct_messa
 from coopnode.protocol.orders import events, trade_accounts
 from coopnode.protocol.p2p.messages import decode_wire_message
 from tests.fuzz.protocol_targets import _load_vectors
-from tests.unit.web.populated_coop import ALL_LISTING_FIELDS
+from tests.support.populated_coop import ALL_LISTING_FIELDS
 
 Fields = dict[str, Any]
 SKU = "flour"

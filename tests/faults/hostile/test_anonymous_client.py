@@ -11,7 +11,7 @@ from aiohttp import web
 
 from tests.faults.hostile.anonymous_client import AttackReport, HostileClient, attack
 from tests.faults.hostile.http_mutations import HttpInput
-from tests.unit.modules.feeds.harness import serve_http
+from tests.modules.feeds.harness import serve_http
 
 pytestmark = pytest.mark.slow
 

@@ -10,9 +10,9 @@ from typing import Any, cast, get_args
 import msgspec
 import pytest
 
-from coopnode.catalog.forwarded_searches import AnySearch
-from coopnode.catalog.search_service import SearchService
 from coopnode.common.features import get_index
+from coopnode.node.catalog.forwarded_searches import AnySearch
+from coopnode.node.catalog.search_service import SearchService
 from coopnode.protocol.catalog import office_records, records
 from coopnode.protocol.goal_rooms.changes import ChangeKind
 from coopnode.protocol.governance.statements import STATEMENT_SCHEMAS
@@ -22,7 +22,7 @@ from tests.faults.hostile import member_seeds as seeds
 from tests.faults.hostile.dishonest_member import attack
 from tests.faults.hostile.member_attacks import SEARCHES
 from tests.faults.hostile.value_mutations import mutate
-from tests.unit.p2p.test_query_forwarding import get, run_shops
+from tests.node.p2p.test_query_forwarding import get, run_shops
 
 pytestmark = pytest.mark.slow
 

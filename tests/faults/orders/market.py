@@ -18,27 +18,27 @@ from typing import Any
 
 from coopnode.common import config
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.core import own_records
-from coopnode.core.context import NodeContext
-from coopnode.core.publisher import RECOVER_SINCE_KEY, PublisherPhase
-from coopnode.inventory.rpc_schemas import AddListing, SetStock
-from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
+from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.publisher import RECOVER_SINCE_KEY, PublisherPhase
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import STOCK, decode_record, make_stock_key
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales.guests.rpc_schemas import SetGuestLimits
-from coopnode.sales.orders import buyer_automation as order_buyer
-from coopnode.sales.orders import handlers as order_handlers
-from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
-from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderTable
+from coopnode.shop.buyers.guests.rpc_schemas import SetGuestLimits
+from coopnode.shop.orders import buyer_automation as order_buyer
+from coopnode.shop.orders import handlers as order_handlers
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
+from coopnode.shop.orders.tables.orders import OrderTable
+from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.support.members import FakeClock, InMemoryCoop
 from tests.support.rpc import rpc
-from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
 SHOP_NAMES = ("anna", "bert", "cora", "dora")
 INITIAL_STOCK = {"last": 2, "some": 12}

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
+from coopnode.node.storage import Database
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.storage import Database
 from tests.faults.orders.market import SimulatedMarket, remove_templates
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]

@@ -9,9 +9,9 @@ import pytest
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis.stateful import run_state_machine_as_test
 
-from coopnode.core import restore_detection
-from coopnode.p2p.messaging import recovery
-from coopnode.sales.orders import reservations
+from coopnode.node.p2p.messaging import recovery
+from coopnode.node.state import restore_detection
+from coopnode.shop.orders import reservations
 from tests.faults.orders import __main__
 from tests.faults.orders.market import MarketInvariantError, SimulatedMarket, remove_templates
 from tests.faults.orders.state_machine import EVENT_COUNTS, OrderFaultMachine

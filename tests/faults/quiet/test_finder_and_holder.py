@@ -17,37 +17,37 @@ from msgspec.structs import replace
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.core import fork_report, keystore
-from coopnode.core.consensus.state_proofs import build_roster_proof
-from coopnode.core.context import NodeContext
-from coopnode.governance.members.rpc_schemas import CreateInvitation, ReplaceRecoverySheet, RotateKey
-from coopnode.node.backups import holder, records, restore, state
-from coopnode.node.backups.records import BackupRecord
-from coopnode.node.backups.replica import BackupReplica
-from coopnode.node.backups.search import SheetClient, SheetSearch
-from coopnode.node.backups.stores import HolderListing, LogDirectory, MemberStore, StoreError, rank_members
-from coopnode.node.doctor.data_directory_checks import run_checks
-from coopnode.node.rpc_schemas import DismissOtherCopy
-from coopnode.p2p.peer_client import BACKUPS_PATH, BLOCKS_PATH, TunnelTarget
+from coopnode.node.governance.members.rpc_schemas import CreateInvitation, ReplaceRecoverySheet, RotateKey
+from coopnode.node.p2p.peer_client import BACKUPS_PATH, BLOCKS_PATH, TunnelTarget
+from coopnode.node.runtime.backups import holder, records, restore, state
+from coopnode.node.runtime.backups.records import BackupRecord
+from coopnode.node.runtime.backups.replica import BackupReplica
+from coopnode.node.runtime.backups.search import SheetClient, SheetSearch
+from coopnode.node.runtime.backups.stores import HolderListing, LogDirectory, MemberStore, StoreError, rank_members
+from coopnode.node.runtime.doctor.data_directory_checks import run_checks
+from coopnode.node.runtime.rpc_schemas import DismissOtherCopy
+from coopnode.node.server.api import chain_and_joining, peer_backups
+from coopnode.node.state import fork_report, keystore
+from coopnode.node.state.consensus.state_proofs import build_roster_proof
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.change_log import ChangeLog, RowChange
+from coopnode.node.storage.engines import open_read_only
+from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol import backups
 from coopnode.protocol.backups import MAX_NUMBER, LogPosition, format_name
 from coopnode.protocol.crypto.identity import IdentityStatement, encode_identity_body, resolve_identity
 from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, CoopState
 from coopnode.protocol.limits import EPOCHS_PER_ERA
 from coopnode.protocol.p2p import tunnel
-from coopnode.sales.cart import checkout
-from coopnode.sales.orders.rpc_schemas import CreateOrder, CustomerDetails
-from coopnode.sales.schemas import OrderItemInput
-from coopnode.storage import Transaction
-from coopnode.storage.change_log import ChangeLog, RowChange
-from coopnode.storage.engines import open_read_only
-from coopnode.storage.tables.peers import PeerAddressRow
-from coopnode.web.api import chain_and_joining, peer_backups
+from coopnode.shop.cart import checkout
+from coopnode.shop.orders.rpc_schemas import CreateOrder, CustomerDetails
+from coopnode.shop.schemas import OrderItemInput
+from tests.node.runtime import test_continuous_backup
+from tests.node.runtime.test_continuous_backup import SHEET, BackedUpShop, configure
 from tests.support.backups import get_sheet, write_file
+from tests.support.cli_runner import NodeCli
 from tests.support.network import run_cluster, wait_until
-from tests.unit.cli.runner import NodeCli
-from tests.unit.node import test_continuous_backup
-from tests.unit.node.test_continuous_backup import SHEET, BackedUpShop, configure
 
 pytestmark = [pytest.mark.slow, pytest.mark.on_file]
 shop = test_continuous_backup.shop
@@ -103,7 +103,7 @@ async def write_branch_as_thief(shop: BackedUpShop, monkeypatch: pytest.MonkeyPa
     await shop.save(b"own account")
     names = {file.stem for file in shop.list_held()}
     with monkeypatch.context() as patch:
-        patch.setattr("coopnode.p2p.dialer.PeerDialer.run", lambda _: asyncio.Future())  # without gossip
+        patch.setattr("coopnode.node.p2p.dialer.PeerDialer.run", lambda _: asyncio.Future())  # without gossip
         thief = await shop.cluster.start("thief")
         patch.setattr(BackupReplica, "_check", only_list)
         await thief.node.write(lambda tx: tx.meta.set("note", b"thief's account"))
@@ -344,7 +344,7 @@ async def test_trial_restore_under_rules_version_1_shows_no_key_change_either(
     await shop.save(b"kept")
     shown = pose_as_old_holders(monkeypatch)
     monkeypatch.setattr(CoopState, "rules_version", property(lambda _: 1))
-    monkeypatch.setattr("coopnode.cli.commands.backup.is_interactive", lambda: is_interactive)
+    monkeypatch.setattr("coopnode.node.cli.commands.backup.is_interactive", lambda: is_interactive)
     result = await run_cli(shop.target.path, "restore", "--from", shop.cluster["bert"].node.url, stdin=f"{SHEET}\nn\n")
     assert (result.exit_code, "out of use for good?" in result.stderr) == (1, True), result.output
     assert {statement.era for statement in shown} <= {0}

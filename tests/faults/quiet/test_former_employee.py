@@ -20,33 +20,32 @@ import pytest
 from aiohttp import web
 from click.testing import Result
 
-from coopnode.accounts import passwords
-from coopnode.accounts.rpc_schemas import AddUser, RemoveUser, ResetUser, SetUser
 from coopnode.common import config
 from coopnode.common.errors import NodeError
 from coopnode.common.permissions import Role
 from coopnode.common.rpc import RpcRequest
-from coopnode.core import destinations, keystore
 from coopnode.demo.mail_server import DemoMailServer
-from coopnode.governance.members.rpc_schemas import RotateKey
-from coopnode.integrations.rpc_schemas import AddWebhook
-from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.admin_api.rpc_schemas import AddApiToken
 from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.feeds.service import get_scheduler
-from coopnode.node import registry
-from coopnode.node.backups.stores import rank_holders
-from coopnode.node.rpc_schemas import GetStatus
-from coopnode.p2p.join import join_coop
-from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
-from coopnode.sales.payments.rpc_schemas import AddPaymentMethod, PaymentMethodSettings
-from coopnode.storage import Transaction
-from coopnode.storage.tables.users import UserTable
-from coopnode.web.middleware import admin_sessions
+from coopnode.node.governance.members.rpc_schemas import RotateKey
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.p2p.join import join_coop
+from coopnode.node.runtime import registry
+from coopnode.node.runtime.backups.stores import rank_holders
+from coopnode.node.runtime.rpc_schemas import GetStatus
+from coopnode.node.state import destinations, keystore
+from coopnode.node.storage import Transaction
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod, PaymentMethodSettings
+from coopnode.shop.users import admin_sessions, passwords
+from coopnode.shop.users.rpc_schemas import AddUser, RemoveUser, ResetUser, SetUser
+from coopnode.shop.users.tables.users import UserTable
+from coopnode.shop.webhooks.rpc_schemas import AddWebhook
+from tests.support.cli_runner import NodeCli
 from tests.support.members import seeded_random_bytes
 from tests.support.network import LiveCluster, LiveNode, run_canary, run_cluster, wait_until
 from tests.support.stripe_server import API_KEY, running_stripe
-from tests.unit.cli.runner import NodeCli
 
 pytestmark = [pytest.mark.slow, pytest.mark.on_file]
 
@@ -180,7 +179,7 @@ class Scene:
 
 @pytest.fixture
 async def scene(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Scene]:
-    monkeypatch.setattr("coopnode.node.backups.service.MAX_WAIT_S", 60)
+    monkeypatch.setattr("coopnode.node.runtime.backups.service.MAX_WAIT_S", 60)
     async with AsyncExitStack() as stack, run_cluster(tmp_path) as cluster:
         anna, _ = await cluster.create_coop("anna", "bert")
         roster = anna.context.require_roster()
@@ -300,7 +299,7 @@ async def test_honest_owner_answers_one_question(scene: Scene, monkeypatch: pyte
     await scene.execute(AddPaymentMethod(PaymentMethodSettings("transfer", iban=OWN_IBAN)))
     scene.configure(email="anna@shop.example", smtp_server=mail_server.address)
     await scene.lose_machine()
-    monkeypatch.setattr("coopnode.cli.commands.recover_destinations.is_interactive", lambda: True)
+    monkeypatch.setattr("coopnode.node.cli.commands.recover_destinations.is_interactive", lambda: True)
 
     printed = await scene.restore("", "yes", "none")  # Neither Enter nor a reflex confirms anything.
     for text in (f"Webhook 'erp': {scene.erp.url}/erp", mail_server.address, "DE89 3704", "Password of anna"):
@@ -406,7 +405,7 @@ async def test_request_that_a_recovery_overtakes_returns_no_secret(
 
 
 async def test_no_money_goes_to_unconfirmed_payment_details(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("coopnode.p2p.messaging.send_receive.RECOVERY_GRACE_MS", 0)  # Stripe would wait that long.
+    monkeypatch.setattr("coopnode.node.p2p.messaging.send_receive.RECOVERY_GRACE_MS", 0)  # Stripe would wait that long.
     stripe = await scene.stack.enter_async_context(running_stripe(monkeypatch, scene.anna.context.env.now_ms))
     await scene.execute(AddPaymentMethod(PaymentMethodSettings("stripe"), api_key=API_KEY))
     await scene.execute(AddPaymentMethod(PaymentMethodSettings("link", url="https://pay.example/anna")))

@@ -19,27 +19,27 @@ from typing import Any
 import aiohttp
 import pytest
 
-from coopnode.core.context import NodeContext
-from coopnode.governance.members.rpc_schemas import RotateKey
-from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.node.notifications.scheduler import get_due_reminders
-from coopnode.node.rpc_schemas import GetStatus
+from coopnode.node.governance.members.rpc_schemas import RotateKey
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.runtime.rpc_schemas import GetStatus
+from coopnode.node.state.context import NodeContext
 from coopnode.protocol.crypto.discount_codes import derive_code_key
-from coopnode.sales.discounts.rpc_schemas import ListDiscountCodes, SetDiscountCode
-from coopnode.sales.guests import email_consent, email_quotas
-from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
-from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
-from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.shop.buyers.guests import email_consent, email_quotas
+from coopnode.shop.discounts.rpc_schemas import ListDiscountCodes, SetDiscountCode
+from coopnode.shop.notifications.scheduler import get_due_reminders
+from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
+from tests.modules.shopping.builders import create_default_coop
+from tests.node.p2p.circuits.test_relay_server import RelayHarness, assert_spliced, harness, list_tokens, receive
+from tests.shop.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
+from tests.shop.site.test_admin_pages import log_in_admin
+from tests.shop.users.test_admin import coop, log_in, node, owner
+from tests.support.buyer_browser import BuyerBrowser, find_path
 from tests.support.jobs import run_due_jobs
 from tests.support.network import run_cluster, wait_until
 from tests.support.rpc import rpc
-from tests.unit.modules.shopping.builders import create_default_coop
-from tests.unit.p2p.circuits.test_relay_server import RelayHarness, assert_spliced, harness, list_tokens, receive
-from tests.unit.web.admin.test_admin_pages import log_in_admin
-from tests.unit.web.admin.test_users import coop, log_in, node, owner
-from tests.unit.web.buyer_browser import BuyerBrowser, find_path
-from tests.unit.web.harness import HttpResponse, RunningNode, running_node
-from tests.unit.web.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
+from tests.support.web_harness import HttpResponse, RunningNode, running_node
 
 pytestmark = pytest.mark.slow
 
@@ -69,7 +69,7 @@ class ProxiedBrowser(BuyerBrowser):
 @pytest.fixture
 async def shop(tmp_path: Path, smtp: FakeSmtpServer, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
     """A shop with default limits and a mail server. It sells eggs, of which it keeps no count."""
-    monkeypatch.setattr("coopnode.web.services.checkout.SELLER_WAIT_MS", 0)  # it answers its own guests at once
+    monkeypatch.setattr("coopnode.shop.cart.checkout_service.SELLER_WAIT_MS", 0)  # it answers its own guests at once
     with closing(create_default_coop(tmp_path)) as members:
         async with running_node(members.shops[0]) as running:
             running.node.context.config = replace(running.node.context.config, **mail_settings(smtp))
@@ -183,8 +183,8 @@ async def test_unpaid_orders_do_not_use_up_a_discount_code(shop: RunningNode) ->
 
 
 async def test_large_carts_displace_only_the_households_own(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("coopnode.sales.cart.large_carts.MAX_COOKIE_CHARS", 0)
-    monkeypatch.setattr("coopnode.sales.cart.large_carts.MAX_STORED_CARTS", 5)
+    monkeypatch.setattr("coopnode.shop.cart.large_carts.MAX_COOKIE_CHARS", 0)
+    monkeypatch.setattr("coopnode.shop.cart.large_carts.MAX_STORED_CARTS", 5)
     browsers = [ProxiedBrowser(shop) for _ in range(10)]
     for browser, address in zip(browsers, [BUYER, *HOUSEHOLD], strict=False):
         browser.address = address

@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.errors import NodeError
-from coopnode.core.context import NodeContext
-from coopnode.core.ingest.pipeline import IngestResult, IngestStatus
-from coopnode.governance.members.rpc_schemas import CreateInvitation, ListInvitations, RotateKey
-from coopnode.p2p.join import join_coop
+from coopnode.node.governance.members.rpc_schemas import CreateInvitation, ListInvitations, RotateKey
+from coopnode.node.p2p.join import join_coop
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.ingest.pipeline import IngestResult, IngestStatus
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import statements, versions
 from coopnode.protocol.governance.invitation import InvitationCode, format_invitation, parse_invitation

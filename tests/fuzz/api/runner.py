@@ -11,10 +11,10 @@ from dataclasses import replace
 from pathlib import Path
 from string import Template
 
+from tests.shop.webhooks.shop import serve_shop
 from tests.support.members import InMemoryCoop
-from tests.unit.integrations.shop import serve_shop
-from tests.unit.sales.order_environment import create_environment
-from tests.unit.web.populated_coop import populated_coop
+from tests.support.order_environment import create_environment
+from tests.support.populated_coop import populated_coop
 
 SEED = 7
 EXCLUDED_OPERATIONS = ("changes",)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node
+from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
 
 pytestmark = pytest.mark.slow
 

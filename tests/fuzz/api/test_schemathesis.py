@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS
-from coopnode.web.api.endpoints import list_endpoints
+from coopnode.node.server.api.endpoints import list_endpoints
 from tests.fuzz.api.runner import EXCLUDED_OPERATIONS, fuzz_admin_api, run_schemathesis
 
 pytestmark = pytest.mark.slow

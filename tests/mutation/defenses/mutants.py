@@ -27,20 +27,20 @@ def _in_file(path: str, *rows: tuple[str, ...]) -> list[DefenseMutant]:
 
 DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
-        "coopnode/accounts/actors.py",
+        "coopnode/node/runtime/actors.py",
         (
             "*request.list_permissions(), ",
             "",
-            "unit/web/admin/test_access_control.py::test_fulfillment_changes_quantities_but_no_price",
+            "shop/site/test_access_control.py::test_fulfillment_changes_quantities_but_no_price",
         ),
         (
             "fresh=is_sensitive",
             "fresh=False",
-            "unit/web/admin/test_users.py::test_stolen_session_cannot_change_credentials_or_bank_details",
+            "shop/users/test_admin.py::test_stolen_session_cannot_change_credentials_or_bank_details",
         ),
     ),
     *_in_file(
-        "coopnode/core/destinations.py",
+        "coopnode/node/state/destinations.py",
         (
             "    review = _load_review(tx) if key.value else None\n",
             "    review = None\n",
@@ -63,64 +63,64 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/node/liveness/report.py",
+        "coopnode/node/runtime/liveness/report.py",
         (
             "None if calls is None or calls.start_ms is None else max(",
             "None if calls is None else max(",
-            "unit/node/test_liveness.py::test_waiting_for_members_is_no_stall",
+            "node/runtime/test_liveness.py::test_waiting_for_members_is_no_stall",
         ),
         (
             "reverse=True)[max_faulty(len(state.tellers))]",
             "reverse=True)[0]",
-            "unit/node/test_liveness.py::test_connected_tellers_that_do_not_vote_are_named",
+            "node/runtime/test_liveness.py::test_connected_tellers_that_do_not_vote_are_named",
         ),
     ),
     *_in_file(
-        "coopnode/catalog/search/documents.py",
+        "coopnode/node/catalog/search/documents.py",
         (
             "decode_record(LISTING, key, value)",
             "msgspec.msgpack.decode(value)",
-            "unit/web/shop/test_hostile_catalogs.py::test_invalid_listings_take_no_place_and_are_not_counted",
+            "shop/products/test_hostile_catalogs.py::test_invalid_listings_take_no_place_and_are_not_counted",
             "faults/hostile/test_dishonest_member.py::test_node_outlives_signed_mutations",
         ),
     ),
     *_in_file(
-        "coopnode/catalog/seller_share.py",
+        "coopnode/node/catalog/seller_share.py",
         (
             "max(page_size // 5, min(page_size // 2, 4), 1)",
             "page_size",
-            "unit/catalog/search/test_seller_share.py::test_rival_is_on_the_first_page_and_every_result_appears_once",
+            "node/catalog/search/test_seller_share.py::test_rival_is_on_the_first_page_and_every_result_appears_once",
         ),
     ),
     *_in_file(
-        "coopnode/core/isolation.py",
+        "coopnode/node/state/isolation.py",
         (
             "if is_storage_failure(error):",
             "if True:",
-            "unit/core/test_isolation.py::test_failing_gossip_item_is_undone_alone",
-            "unit/core/test_isolation.py::test_final_block_is_kept_through_a_restart_and_retried",
+            "node/state/test_isolation.py::test_failing_gossip_item_is_undone_alone",
+            "node/state/test_isolation.py::test_final_block_is_kept_through_a_restart_and_retried",
         ),
     ),
     *_in_file(
-        "coopnode/catalog/visibility.py",
+        "coopnode/node/catalog/visibility.py",
         (
             "for target in self.targets if not target.sku",
             "for target in self.targets if False",
-            "unit/web/test_moderation.py::test_hiding_empties_a_running_site_and_can_be_undone",
+            "shop/moderation/test_pages.py::test_hiding_empties_a_running_site_and_can_be_undone",
         ),
         (
             "if not fingerprints or listing is None:",
             "if True:",
-            "unit/web/test_moderation.py::test_no_public_route_shows_what_is_moderated",
+            "shop/moderation/test_pages.py::test_no_public_route_shows_what_is_moderated",
         ),
         (
             "max(context.env.now_ms(), roster.time_ms)",
             "roster.time_ms",
-            "unit/web/test_moderation.py::test_unconfirmed_hold_lapses_without_a_block",
+            "shop/moderation/test_pages.py::test_unconfirmed_hold_lapses_without_a_block",
         ),
     ),
     *_in_file(
-        "coopnode/catalog/proofs.py",
+        "coopnode/node/catalog/proofs.py",
         (
             "            if self._is_local_only or not self._visibility.shows_listing(member_id, sku, None):\n"
             "                return None\n"
@@ -128,7 +128,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "            if remote is None or not self._visibility.shows_encoded(",
             "            remote = remote_catalogs.read_listing(self._tx, member_id, sku)\n"
             "            if remote is None or False and not self._visibility.shows_encoded(",
-            "unit/p2p/test_query_forwarding.py::test_forwarded_results_omit_what_this_site_hides",
+            "node/p2p/test_query_forwarding.py::test_forwarded_results_omit_what_this_site_hides",
         ),
     ),
     *_in_file(
@@ -136,23 +136,23 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if end_ms <= state.time_ms:",
             "if False:",
-            "unit/protocol/governance/test_holds.py::test_stewards_taking_turns_cannot_renew_a_hold",
+            "protocol/governance/test_holds.py::test_stewards_taking_turns_cannot_renew_a_hold",
         ),
     ),
     *_in_file(
-        "coopnode/web/shop/reports.py",
+        "coopnode/shop/moderation/pages.py",
         (
             "async with quota.acquire(request):",
             "if True:",
-            "unit/web/test_moderation.py::test_reports_are_validated_limited_and_expire",
+            "shop/moderation/test_pages.py::test_reports_are_validated_limited_and_expire",
         ),
     ),
     *_in_file(
-        "coopnode/web/templates/shop/proposal.html",
+        "coopnode/shop/governance/templates/shop/proposal.html",
         (
             '{% if can("governance:read") %}{{ liveness_macros',
             "{% if true %}{{ liveness_macros",
-            "unit/node/test_liveness.py::test_loss_of_two_of_five_is_explained_everywhere",
+            "node/runtime/test_liveness.py::test_loss_of_two_of_five_is_explained_everywhere",
         ),
     ),
     *_in_file(
@@ -160,17 +160,17 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "AddressPolicy(frozenset({AddressKind.PUBLIC}), strict=False)",
             "AddressPolicy(frozenset(AddressKind), strict=False)",
-            "unit/modules/punchout/test_shop.py::test_cart_is_transferred_edited_ordered_and_confirmed",
+            "modules/punchout/test_pages.py::test_cart_is_transferred_edited_ordered_and_confirmed",
         ),
         (
             "any(to_prefix(target).startswith(to_prefix(parts)) for parts in registered)",
             "any(registered)",
-            "unit/modules/punchout/test_documents.py::test_return_url_must_be_below_a_registered_one",
+            "modules/punchout/test_documents.py::test_return_url_must_be_below_a_registered_one",
         ),
         (
             "        if hmac.compare_digest(",
             "        if True or hmac.compare_digest(",
-            "unit/modules/punchout/test_shop.py::test_bad_requests_get_a_status_and_a_reason",
+            "modules/punchout/test_pages.py::test_bad_requests_get_a_status_and_a_reason",
         ),
     ),
     *_in_file(
@@ -178,15 +178,15 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    if any(thread.has_gaps or not thread.state.is_released for",
             "    if any(False for",
-            "unit/modules/bank/direct_debits/test_operations.py::test_two_treasurers_cannot_debit_the_same_month",
+            "modules/bank/direct_debits/test_operations.py::test_two_treasurers_cannot_debit_the_same_month",
         ),
     ),
     *_in_file(
-        "coopnode/web/middleware/response_cache.py",
+        "coopnode/node/server/middleware/response_cache.py",
         (
             "request.cookies.keys() <= {LANGUAGE_COOKIE}",
             "True",
-            "unit/web/shop/test_quick_order.py::test_company_sees_its_prices_everywhere_and_nobody_else_does",
+            "shop/cart/test_quick_order.py::test_company_sees_its_prices_everywhere_and_nobody_else_does",
         ),
     ),
     *_in_file(
@@ -194,7 +194,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    if channel.is_complete(head):",
             "    if True:",
-            "unit/modules/trade_accounts/price_lists/test_operations.py::test_list_is_replaced_only_when_all_parts_have_arrived",
+            "modules/trade_accounts/price_lists/test_operations.py::test_list_is_replaced_only_when_all_parts_have_arrived",
         ),
     ),
     *_in_file(
@@ -202,76 +202,76 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    if len(message.recipients) != 1 or all(",
             "    if len(message.recipients) != 1 and all(",
-            "unit/modules/storefronts/test_operations.py::test_third_member_cannot_block_a_commission_report",
+            "modules/storefronts/test_operations.py::test_third_member_cannot_block_a_commission_report",
         ),
     ),
     *_in_file(
-        "coopnode/core/trading_names.py",
+        "coopnode/node/state/trading_names.py",
         (
             "            if self.find_holder(name, member_id) is None and (cleaned := clean_name(name)):",
             "            if cleaned := clean_name(name):",
-            "unit/governance/test_member_names.py::test_imitated_name_is_replaced_and_its_holder_warned",
+            "node/governance/test_member_names.py::test_imitated_name_is_replaced_and_its_holder_warned",
         ),
     ),
     *_in_file(
-        "coopnode/catalog/product_details.py",
+        "coopnode/node/catalog/product_details.py",
         (
             "if product_matching.is_worded_alike(profile, other)",
             "if other",
-            "unit/web/shop/test_product_grouping.py::test_copied_gtin_neither_describes_nor_sells_the_product",
+            "shop/products/test_product_grouping.py::test_copied_gtin_neither_describes_nor_sells_the_product",
         ),
     ),
     *_in_file(
-        "coopnode/web/shop/json_ld.py",
+        "coopnode/node/server/api/json_ld.py",
         (
             "    shared = {name: value for name, value in first.items() if "
             "all(other.get(name) == value for other in others)}",
             "    shared = first",
-            "unit/web/shop/test_impersonation.py::test_text_appears_only_as_its_sellers",
+            "shop/products/test_impersonation.py::test_text_appears_only_as_its_sellers",
         ),
     ),
     *_in_file(
-        "coopnode/catalog/search/executor.py",
+        "coopnode/node/catalog/search/executor.py",
         (
             "        self._currency = search.currency or vocabulary.get_default_currency(context.own_seller)",
             "        self._currency = search.currency or vocabulary.get_default_currency(context.own_seller)\n"
             "        import tantivy\n"
             "        raw = tantivy.Index(engine.SCHEMA).parse_query_lenient(search.text, [documents.TITLE])[0]\n"
             "        self._match_text = lambda _: raw",
-            "unit/catalog/search/test_index.py::test_tantivy_query_syntax_is_not_interpreted",
+            "node/catalog/search/test_index.py::test_tantivy_query_syntax_is_not_interpreted",
         ),
     ),
     *_in_file(
-        "coopnode/catalog/search/title_terms.py",
+        "coopnode/node/catalog/search/title_terms.py",
         (
             "    if len(set(keys)) == len(keys):",
             "    if keys:",
-            "unit/catalog/search/test_text_query.py::test_stuffing_gains_no_place",
+            "node/catalog/search/test_text_query.py::test_stuffing_gains_no_place",
         ),
     ),
     *_in_file(
-        "coopnode/catalog/search/index.py",
+        "coopnode/node/catalog/search/index.py",
         (
             "min(max(offset, 0) + max(limit, 0), MAX_RESULT_WINDOW)",
             "max(offset, 0) + max(limit, 0)",
-            "unit/catalog/search/test_index.py::test_arbitrary_text_returns_valid_result",
+            "node/catalog/search/test_index.py::test_arbitrary_text_returns_valid_result",
         ),
     ),
     *_in_file(
-        "coopnode/catalog/search/query_parser.py",
-        ("[:MAX_QUERY_CHARS]", "", "unit/catalog/search/test_index.py::test_only_start_of_long_query_is_used"),
+        "coopnode/node/catalog/search/query_parser.py",
+        ("[:MAX_QUERY_CHARS]", "", "node/catalog/search/test_index.py::test_only_start_of_long_query_is_used"),
         (
             "_iter_tokens(text), MAX_QUERY_WORDS",
             "_iter_tokens(text), 500",
-            "unit/catalog/search/test_index.py::test_only_start_of_long_query_is_used",
+            "node/catalog/search/test_index.py::test_only_start_of_long_query_is_used",
         ),
     ),
     *_in_file(
-        "coopnode/catalog/search/stock_bitmap.py",
+        "coopnode/node/catalog/search/stock_bitmap.py",
         (
             "{**self._stock_sets.get(seller_bits, {}), member_id: stock_set}",
             "{member_id: stock_set}",
-            "unit/catalog/search/test_stock_bitmap.py::test_member_with_similar_id_cannot_clear_other_stock",
+            "node/catalog/search/test_stock_bitmap.py::test_member_with_similar_id_cannot_clear_other_stock",
         ),
     ),
     *_in_file(
@@ -280,7 +280,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "    return REPLACEMENT if char in _BIDI_CONTROLS or unicodedata.category(char) in "
             "_UNSAFE_CATEGORIES else char",
             "    return char",
-            "unit/cli/test_output.py::test_unsafe_characters_are_replaced",
+            "node/cli/test_output.py::test_unsafe_characters_are_replaced",
         ),
     ),
     *_in_file(
@@ -288,22 +288,22 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             '            if image.width * image.height > MAX_PIXELS.get(image_format or "", 0):',
             "            if False:",
-            "unit/common/test_image_processing.py::test_decompression_bomb_is_rejected",
+            "common/test_image_processing.py::test_decompression_bomb_is_rejected",
         ),
         (
             '            if image_format == "JPEG" and data.count(_JPEG_SCAN_MARKER) > MAX_JPEG_SCANS:',
             "            if False:",
-            "unit/common/test_image_processing.py::test_jpeg_with_too_many_scans_is_rejected",
+            "common/test_image_processing.py::test_jpeg_with_too_many_scans_is_rejected",
         ),
         (
             '        flattened.save(output, "WEBP", quality=_WEBP_QUALITY)',
             '        flattened.save(output, "WEBP", quality=_WEBP_QUALITY, exif=image.info.get("exif", b""))',
-            "unit/common/test_image_processing.py::test_metadata_is_stripped_and_orientation_applied",
+            "common/test_image_processing.py::test_metadata_is_stripped_and_orientation_applied",
         ),
         (
             "    except Exception as error:",
             "    except KeyError as error:",
-            "unit/common/test_image_processing.py::test_non_image_is_rejected",
+            "common/test_image_processing.py::test_non_image_is_rejected",
         ),
     ),
     *_in_file(
@@ -311,49 +311,49 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    if text.isprintable():",
             "    if True:",
-            "unit/common/test_logging.py::test_control_characters_cannot_inject_lines_or_escapes",
+            "common/test_logging.py::test_control_characters_cannot_inject_lines_or_escapes",
         ),
     ),
     *_in_file(
-        "coopnode/core/ingest/pipeline.py",
+        "coopnode/node/state/ingest/pipeline.py",
         (
             "            catalog_head.check_head_supersedes(head, current)",
             "            pass",
-            "unit/core/ingest/test_pipeline.py::test_head_is_accepted_once_and_stale_head_returns_newer",
+            "node/state/ingest/test_pipeline.py::test_head_is_accepted_once_and_stale_head_returns_newer",
         ),
     ),
     *_in_file(
-        "coopnode/core/keystore.py",
+        "coopnode/node/state/keystore.py",
         (
             "ARGON2_PASSES = 3",
             "ARGON2_PASSES = 1",
-            "unit/core/test_keystore.py::test_encrypted_file_uses_full_strength_argon2",
+            "node/state/test_keystore.py::test_encrypted_file_uses_full_strength_argon2",
         ),
     ),
     *_in_file(
-        "coopnode/core/publisher.py",
+        "coopnode/node/state/publisher.py",
         (
             "            if is_future and",
             "            if False and",
-            "unit/core/test_publisher.py::test_product_added_with_a_fast_clock_is_published_again",
+            "node/state/test_publisher.py::test_product_added_with_a_fast_clock_is_published_again",
         ),
         (
             "            catalog_merge.merge_branch(tx, head, branch, ",
             "            catalog_merge.merge_branch(tx, head, {}, ",
-            "unit/core/test_publisher.py::test_restored_database_recovers_state_from_peers",
+            "node/state/test_publisher.py::test_restored_database_recovers_state_from_peers",
         ),
         (
             "        if is_news and self._is_from_running_copy(tx, head):",
             "        if False:",
-            "unit/core/test_publisher.py::test_duplicate_nodes_halt_until_one_takes_over",
+            "node/state/test_publisher.py::test_duplicate_nodes_halt_until_one_takes_over",
         ),
     ),
     *_in_file(
-        "coopnode/core/database_rollback_reports.py",
+        "coopnode/node/state/database_rollback_reports.py",
         (
             "meta.set_int(LOSS_CONFIRMED_KEY, now_ms)",
             "pass",
-            "unit/core/test_database_rollback_reports.py::test_confirmed_reporter_is_trusted_again",
+            "node/state/test_database_rollback_reports.py::test_confirmed_reporter_is_trusted_again",
         ),
     ),
     *_in_file(
@@ -361,7 +361,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "_get_work_used(mailbox, sender) >= MAX_WORK_PER_HOUR",
             "False",
-            "unit/modules/goal_rooms/test_handlers.py::test_entries_with_old_parents_are_rate_limited",
+            "modules/goal_rooms/test_handlers.py::test_entries_with_old_parents_are_rate_limited",
         ),
     ),
     *_in_file(
@@ -369,7 +369,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if not key_number or not mailbox.can_send:",
             "if True:",
-            "unit/modules/goal_rooms/test_key_announcements.py::test_entry_signed_with_rotated_key_is_rejected",
+            "modules/goal_rooms/test_key_announcements.py::test_entry_signed_with_rotated_key_is_rejected",
         ),
     ),
     *_in_file(
@@ -377,7 +377,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if self.steps > self._max_steps:",
             "if False:",
-            "unit/modules/goal_rooms/test_operations.py::test_excess_formulas_do_not_make_the_room_unreadable",
+            "modules/goal_rooms/test_operations.py::test_excess_formulas_do_not_make_the_room_unreadable",
         ),
     ),
     *_in_file(
@@ -385,7 +385,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             " or not content.startswith(_SIGNATURES.get(extension.lower(), ()))",
             "",
-            "unit/modules/goal_rooms/test_files.py::test_hostile_files_are_rejected",
+            "modules/goal_rooms/test_files.py::test_hostile_files_are_rejected",
         ),
     ),
     *_in_file(
@@ -393,7 +393,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             " or change_count >= MAX_MEMBER_CHANGES",
             "",
-            "unit/modules/goal_rooms/test_handlers.py::test_quota_counts_changes_as_well_as_entries",
+            "modules/goal_rooms/test_handlers.py::test_quota_counts_changes_as_well_as_entries",
         ),
     ),
     *_in_file(
@@ -401,15 +401,15 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "steps_left -= steps",
             "pass",
-            "unit/modules/goal_rooms/test_operations.py::test_excess_formulas_do_not_make_the_room_unreadable",
+            "modules/goal_rooms/test_operations.py::test_excess_formulas_do_not_make_the_room_unreadable",
         ),
     ),
     *_in_file(
-        "coopnode/governance/operator_alerts.py",
+        "coopnode/node/governance/operator_alerts.py",
         (
             'proposal.effect["kind"] != "rekey"',
             "True",
-            "unit/governance/members/test_key_recovery.py::test_owner_is_warned_of_takeover_and_voids_it_by_rotating",
+            "node/governance/members/test_key_recovery.py::test_owner_is_warned_of_takeover_and_voids_it_by_rotating",
         ),
     ),
     *_in_file(
@@ -418,7 +418,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "    return keystore.encrypt_secret(context.keys, text.encode(), _associated_data(feed), "
             "context.env.random_bytes)",
             "    return text.encode()",
-            "unit/modules/feeds/test_http_client.py::test_credentials_are_encrypted_and_never_shown",
+            "modules/feeds/test_http_client.py::test_credentials_are_encrypted_and_never_shown",
         ),
     ),
     *_in_file(
@@ -426,7 +426,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "PurePosixPath(unquote(urlsplit(url).path)).name",
             "unquote(urlsplit(url).path)",
-            "unit/modules/feeds/test_http_client.py::test_download_file_name_has_no_path",
+            "modules/feeds/test_http_client.py::test_download_file_name_has_no_path",
         ),
     ),
     *_in_file(
@@ -434,7 +434,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if not _needs_host(name, value)}",
             "}",
-            "unit/modules/hosting/test_restrictions.py::test_imported_settings_count_only_if_the_host_grants_them",
+            "modules/hosting/test_restrictions.py::test_imported_settings_count_only_if_the_host_grants_them",
         ),
     ),
     *_in_file(
@@ -442,12 +442,12 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if is_tenant else",
             "if False else",
-            "unit/modules/hosting/test_restrictions.py::test_imported_feeds_reach_neither_files_nor_the_private_network",
+            "modules/hosting/test_restrictions.py::test_imported_feeds_reach_neither_files_nor_the_private_network",
         ),
     ),
     *_in_file(
-        "coopnode/web/request_bodies.py",
-        ("self.line_count += 1", "pass", "unit/web/test_request_bodies.py::test_requests_over_a_limit_are_refused"),
+        "coopnode/node/server/request_bodies.py",
+        ("self.line_count += 1", "pass", "node/server/test_request_bodies.py::test_requests_over_a_limit_are_refused"),
         (
             "RuntimeWarning, ValueError, ",
             "",
@@ -456,154 +456,154 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     ),
     *_in_file(
         "coopnode/common/xml.py",
-        ("depth > MAX_DEPTH or ", "", "unit/web/test_request_bodies.py::test_files_over_a_limit_are_refused"),
+        ("depth > MAX_DEPTH or ", "", "node/server/test_request_bodies.py::test_files_over_a_limit_are_refused"),
     ),
     *_in_file(
         "coopnode/modules/feeds/http_client.py",
         (
             "frozenset(AddressKind) if allow_private and is_same_origin else redirect_kinds",
             "frozenset(AddressKind)",
-            "unit/modules/feeds/test_http_client.py::test_public_url_cannot_redirect_to_private_network",
+            "modules/feeds/test_http_client.py::test_public_url_cannot_redirect_to_private_network",
         ),
     ),
     *_in_file(
-        "coopnode/inventory/importers/archives.py",
+        "coopnode/shop/imports/archives.py",
         (
             "member.compress_type not in _STREAMABLE_COMPRESSION",
             "False",
-            "unit/inventory/importers/test_archives.py::test_non_streamable_compression_is_rejected",
+            "shop/imports/test_archives.py::test_non_streamable_compression_is_rejected",
         ),
     ),
     *_in_file(
-        "coopnode/node/archives/archive.py",
+        "coopnode/node/runtime/archives/archive.py",
         (
             "(member.name not in allowed_names and",
             '(member.name != "../keys.json" and member.name not in allowed_names and',
-            "unit/modules/hosting/test_archive.py::test_unexpected_archive_member_is_rejected",
+            "modules/hosting/test_archive.py::test_unexpected_archive_member_is_rejected",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/circuits/server.py",
+        "coopnode/node/p2p/circuits/server.py",
         (
             "if not reservation.calls.try_acquire(",
             "if False and reservation.calls.try_acquire(",
-            "unit/p2p/circuits/test_relay_server.py::test_bursts_of_calls_stay_within_the_relays_connection_limits",
+            "node/p2p/circuits/test_relay_server.py::test_bursts_of_calls_stay_within_the_relays_connection_limits",
         ),
         (
             "raise ConnectionAbortedError",
             "pass",
-            "unit/p2p/circuits/test_relay_server.py::test_daily_budgets_cut_off_only_the_caller_or_member_that_exceeds_them",
+            "node/p2p/circuits/test_relay_server.py::test_daily_budgets_cut_off_only_the_caller_or_member_that_exceeds_them",
         ),
         (
             "status.is_over_quota or self._is_member_over_budget(member_id)",
             "status.is_over_quota",
-            "unit/p2p/circuits/test_relay_server.py::test_daily_budgets_cut_off_only_the_caller_or_member_that_exceeds_them",
+            "node/p2p/circuits/test_relay_server.py::test_daily_budgets_cut_off_only_the_caller_or_member_that_exceeds_them",
         ),
         (
             "self._context.config.circuit_relay and ",
             "",
-            "unit/p2p/circuits/test_relay_server.py::test_reservations_follow_the_settings_and_bans",
+            "node/p2p/circuits/test_relay_server.py::test_reservations_follow_the_settings_and_bans",
         ),
         (
             "return self._tokens.pop((member_id, token), None)",
             "return next(iter(self._tokens.values()), None)",
-            "unit/p2p/circuits/test_relay_server.py::test_replayed_foreign_and_expired_tokens_are_rejected",
+            "node/p2p/circuits/test_relay_server.py::test_replayed_foreign_and_expired_tokens_are_rejected",
         ),
         (
             "if len(self._silent) >= MAX_SILENT_CALLERS:",
             "if False:",
-            "unit/p2p/circuits/test_relay_server.py::test_silent_callers_are_bounded_and_never_reach_the_member",
+            "node/p2p/circuits/test_relay_server.py::test_silent_callers_are_bounded_and_never_reach_the_member",
         ),
         (
             " or not self._has_capacity(reservation, circuit)",
             "",
-            "unit/p2p/circuits/test_relay_server.py::test_circuits_are_limited_per_address_per_reservation_and_in_total",
+            "node/p2p/circuits/test_relay_server.py::test_circuits_are_limited_per_address_per_reservation_and_in_total",
         ),
         (
             "await self._host.write(save_traffic, traffic)",
             "pass",
-            "unit/p2p/circuits/test_relay_server.py::test_monthly_quota_ends_circuits_and_survives_a_restart",
+            "node/p2p/circuits/test_relay_server.py::test_monthly_quota_ends_circuits_and_survives_a_restart",
         ),
         (
             "roster().can_sell(member_id)",
             "roster().is_member(member_id)",
-            "unit/p2p/circuits/test_relay_client.py::test_suspended_member_loses_its_reservation",
+            "node/p2p/circuits/test_relay_client.py::test_suspended_member_loses_its_reservation",
         ),
     ),
     *_in_file(
-        "coopnode/core/supervision.py",
+        "coopnode/node/state/supervision.py",
         (
             "yield\n    except Exception as error:",
             "yield\n    except ValueError as error:",
-            "unit/p2p/test_peer_client.py::test_unexpected_error_does_not_end_the_wait_for_admission",
+            "node/p2p/test_peer_client.py::test_unexpected_error_does_not_end_the_wait_for_admission",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/circuits/client.py",
+        "coopnode/node/p2p/circuits/client.py",
         (
             "list(filter(self._is_allowed, addresses))",
             "addresses",
-            "unit/p2p/circuits/test_relay_client.py::test_relay_cannot_put_an_internal_address_into_invitations",
+            "node/p2p/circuits/test_relay_client.py::test_relay_cannot_put_an_internal_address_into_invitations",
         ),
         (
             " and not self._announcements.try_consume(now_ms, 1)",
             "",
-            "unit/p2p/circuits/test_relay_client.py::test_unsteady_relay_cannot_use_up_the_statement_quota",
+            "node/p2p/circuits/test_relay_client.py::test_unsteady_relay_cannot_use_up_the_statement_quota",
         ),
         (
             " and now_ms - link.reserved_at_ms >= STABLE_RESERVATION_MS",
             "",
-            "unit/p2p/circuits/test_relay_client.py::test_unsteady_relay_cannot_use_up_the_statement_quota",
+            "node/p2p/circuits/test_relay_client.py::test_unsteady_relay_cannot_use_up_the_statement_quota",
         ),
     ),
     *_in_file(
-        "coopnode/storage/tables/peers.py",
+        "coopnode/node/storage/tables/peers.py",
         (
             '"invitation relay" if is_circuit_url(url) else ',
             "",
-            "unit/p2p/circuits/test_relay_client.py::test_circuit_url_in_an_invitation_has_only_a_members_trust",
+            "node/p2p/circuits/test_relay_client.py::test_circuit_url_in_an_invitation_has_only_a_members_trust",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/circuits/splice.py",
+        "coopnode/node/p2p/circuits/splice.py",
         (
             "asyncio.timeout(STALL_TIMEOUT_S)",
             "asyncio.timeout(None)",
-            "unit/p2p/circuits/test_relay_server.py::test_stalled_and_idle_circuits_are_closed",
+            "node/p2p/circuits/test_relay_server.py::test_stalled_and_idle_circuits_are_closed",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/connection.py",
+        "coopnode/node/p2p/connection.py",
         (
             "CIRCUIT_SESSION_TIMEOUT_MS if is_held or self.is_circuit else ",
             "",
-            "unit/p2p/circuits/test_relay_client.py::test_stalled_and_stopped_relays_are_replaced",
+            "node/p2p/circuits/test_relay_client.py::test_stalled_and_stopped_relays_are_replaced",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/address_policy.py",
+        "coopnode/node/p2p/address_policy.py",
         (
             "        host, _ = parse_strict_url(get_direct_url(url))\n        if",
             "        host, _ = parse_strict_url(url)\n        if",
-            "unit/p2p/test_dialer.py::test_circuit_urls_grant_no_access_beyond_the_relays_own_url",
+            "node/p2p/test_dialer.py::test_circuit_urls_grant_no_access_beyond_the_relays_own_url",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/address_policy.py",
+        "coopnode/node/p2p/address_policy.py",
         (
             "    if ip in _NAT64:",
             "    if False:",
-            "unit/p2p/test_address_policy.py::test_address_is_classified_by_its_destination",
-            "unit/p2p/test_address_policy.py::test_ipv6_embedding_does_not_change_classification",
+            "node/p2p/test_address_policy.py::test_address_is_classified_by_its_destination",
+            "node/p2p/test_address_policy.py::test_ipv6_embedding_does_not_change_classification",
         ),
         (
             "        if kind not in self.kinds:",
             "        if False:",
-            "unit/p2p/test_address_policy.py::test_dns_rebinding_is_blocked",
+            "node/p2p/test_address_policy.py::test_dns_rebinding_is_blocked",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/connection.py",
+        "coopnode/node/p2p/connection.py",
         (
             '            log.info("%r closed: %s", self, error)',
             "            self.close(RejectionReason.FORGED)",
@@ -611,84 +611,84 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/p2p/dialer.py",
+        "coopnode/node/p2p/dialer.py",
         (
             "return _rank_by_trust(address), backoff",
             "return 0, backoff",
-            "unit/p2p/test_dialer.py::test_mdns_flood_does_not_delay_known_addresses",
+            "node/p2p/test_dialer.py::test_mdns_flood_does_not_delay_known_addresses",
         ),
         (
             " or parse_address_source(stored_address.source) is AddressSource.MDNS",
             "",
-            "unit/p2p/test_dialer.py::test_mdns_cannot_hide_signed_address",
+            "node/p2p/test_dialer.py::test_mdns_cannot_hide_signed_address",
         ),
         (
             "        if url in known_urls:",
             "        if True:",
-            "unit/p2p/test_dialer.py::test_evicted_mdns_address_does_not_return_as_verified",
+            "node/p2p/test_dialer.py::test_evicted_mdns_address_does_not_return_as_verified",
         ),
         (
             "        elif is_from_mdns:",
             "        elif False:",
-            "unit/p2p/test_dialer.py::test_short_lived_mdns_connections_are_limited",
+            "node/p2p/test_dialer.py::test_short_lived_mdns_connections_are_limited",
         ),
         (
             "            stored_address = stored.get(url)\n",
             "            stored_address = stored.get(url)\n"
             "            addresses = [entry for entry in addresses if entry.url != url]\n",
-            "unit/p2p/test_dialer.py::test_claiming_another_members_address_does_not_block_it",
+            "node/p2p/test_dialer.py::test_claiming_another_members_address_does_not_block_it",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/duplicate_nodes.py",
+        "coopnode/node/p2p/duplicate_nodes.py",
         (
             " instance_ids.DUPLICATE_RUN_IDS_KEY",
             "",
-            "unit/p2p/test_gossip_service.py::test_replayed_duplicate_proof_does_not_undo_takeover",
+            "node/p2p/test_gossip_service.py::test_replayed_duplicate_proof_does_not_undo_takeover",
         ),
         (
             "duplicate_nodes.verify_duplicate_proof(report.proof, coop_id, identity)",
             "report.instance",
-            "unit/p2p/test_gossip_service.py::test_unproven_duplicate_claim_does_not_halt_node",
+            "node/p2p/test_gossip_service.py::test_unproven_duplicate_claim_does_not_halt_node",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/image_fetcher.py",
+        "coopnode/node/p2p/image_fetcher.py",
         (
             "        self._failed_ms[member_id, name] = self._host.context.env.monotonic_ms()",
             "        pass",
-            "unit/common/test_image_processing.py::test_failed_fetch_is_not_repeated",
+            "common/test_image_processing.py::test_failed_fetch_is_not_repeated",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/join.py",
+        "coopnode/node/p2p/join.py",
         (
             "    for offset in range(0, len(members), NAMES_PER_REQUEST):",
             "    for offset in range(0, 1_000_000, NAMES_PER_REQUEST):",
-            "unit/p2p/test_join.py::test_member_name_requests_are_bounded_by_roster",
+            "node/p2p/test_join.py::test_member_name_requests_are_bounded_by_roster",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/peer_client.py",
+        "coopnode/node/p2p/peer_client.py",
         (
             "except Exception as error:",
             "except ValueError as error:",
-            "unit/p2p/test_peer_client.py::test_unparsable_response_is_an_ordinary_failure",
+            "node/p2p/test_peer_client.py::test_unparsable_response_is_an_ordinary_failure",
         ),
         (
             "        elif proof.member_id != target.listener:",
             "        elif False:",
-            "unit/p2p/test_peer_client.py::test_request_is_not_sent_to_another_member",
+            "node/p2p/test_peer_client.py::test_request_is_not_sent_to_another_member",
         ),
         (
             "            if not membership.roster.is_member(proof.member_id):",
             "            if False:",
-            "unit/p2p/test_peer_client.py::test_invitation_is_sent_only_to_a_member",
+            "node/p2p/test_peer_client.py::test_invitation_is_sent_only_to_a_member",
         ),
         (
             "() if known is None else known.log",
             "()",
-            "unit/p2p/test_peer_client.py::test_tunnel_is_reused_until_the_listeners_key_is_replaced",
+            "node/p2p/test_peer_client.py::test_tunnel_is_reused_until_the_listeners_key_is_replaced",
         ),
     ),
     *_in_file(
@@ -696,7 +696,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "MAX_SINGLE_FRAME_MESSAGE_BYTES if is_peer_anonymous else ",
             "",
-            "unit/web/test_tunnel_server.py::test_tunnel_does_not_buffer_messages_of_several_frames",
+            "node/server/test_tunnel_server.py::test_tunnel_does_not_buffer_messages_of_several_frames",
         ),
     ),
     *_in_file(
@@ -704,89 +704,89 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    signing.verify_object(signed, domain, coop_id, listener.current.key)",
             "    pass",
-            "unit/p2p/test_peer_client.py::test_attacker_in_the_middle_cannot_pass_on_the_proof",
+            "node/p2p/test_peer_client.py::test_attacker_in_the_middle_cannot_pass_on_the_proof",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/join.py",
+        "coopnode/node/p2p/join.py",
         (
             "        if not context.database.read(_has_signed_for, context, coop_id):",
             "        if False:",
-            "unit/p2p/test_peer_client.py::test_chain_is_restored_only_for_the_coop_that_we_signed_for",
+            "node/p2p/test_peer_client.py::test_chain_is_restored_only_for_the_coop_that_we_signed_for",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/mdns.py",
+        "coopnode/node/p2p/mdns.py",
         (
             "    if any(address.url == url and not address.is_hint for address in addresses):",
             "    if False:",
-            "unit/p2p/test_mdns.py::test_announcements_cannot_displace_known_addresses_or_fill_the_table",
+            "node/p2p/test_mdns.py::test_announcements_cannot_displace_known_addresses_or_fill_the_table",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/gossip_service.py",
+        "coopnode/node/p2p/gossip_service.py",
         (
             "connection.is_open and self._is_member(connection)",
             "connection.is_open",
-            "unit/p2p/test_admission.py::test_stranger_is_not_synced_with_and_cannot_push",
+            "node/p2p/test_admission.py::test_stranger_is_not_synced_with_and_cannot_push",
         ),
         (
             "                connection.admitted.clear()",
             "                pass",
-            "unit/p2p/test_admission.py::test_member_that_leaves_loses_its_open_connection",
+            "node/p2p/test_admission.py::test_member_that_leaves_loses_its_open_connection",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/admission.py",
+        "coopnode/node/p2p/admission.py",
         (
             "connection.close(None, error.detail)",
             "del error",
-            "unit/p2p/test_admission.py::test_session_ends_when_its_key_is_replaced",
+            "node/p2p/test_admission.py::test_session_ends_when_its_key_is_replaced",
         ),
     ),
     *_in_file(
-        "coopnode/web/tunnel_server.py",
+        "coopnode/node/server/tunnel_server.py",
         (
             "RELAY_CLIENT_PREFIX + socket.handshake_hash.hex()",
             "RELAY_CLIENT_PREFIX",
-            "unit/web/test_tunnel_server.py::test_stalled_relayed_tunnels_do_not_block_other_callers",
+            "node/server/test_tunnel_server.py::test_stalled_relayed_tunnels_do_not_block_other_callers",
         ),
         (
             " and (route.path in paths or route.path.startswith(IMAGE_PATH))",
             "",
-            "unit/web/test_tunnel_server.py::test_tunnel_serves_only_what_peers_need",
+            "node/server/test_tunnel_server.py::test_tunnel_serves_only_what_peers_need",
         ),
         (
             "route.path, reject_plaintext)",
             "route.path, route.handler)",
-            "unit/web/test_tunnel_server.py::test_messages_and_applications_are_rejected_in_plaintext",
+            "node/server/test_tunnel_server.py::test_messages_and_applications_are_rejected_in_plaintext",
         ),
         (
             "        app[IS_TUNNEL_KEY] = True",
             "        pass",
-            "unit/web/test_tunnel_server.py::test_rate_limit_applies_to_the_real_client_or_the_relay",
+            "node/server/test_tunnel_server.py::test_rate_limit_applies_to_the_real_client_or_the_relay",
         ),
         (
             'server(), client or "")',
             "server())",
-            "unit/web/test_tunnel_server.py::test_tunnels_beyond_a_clients_limit_are_closed",
+            "node/server/test_tunnel_server.py::test_tunnels_beyond_a_clients_limit_are_closed",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/mdns_guard.py",
+        "coopnode/node/p2p/mdns_guard.py",
         (
             'connection.close(None, "the connection is stalled")',
             "pass",
-            "unit/p2p/test_mdns_guard.py::test_stalled_connection_is_replaced",
+            "node/p2p/test_mdns_guard.py::test_stalled_connection_is_replaced",
         ),
         (
             'connection.close(None, "already connected")',
             "pass",
-            "unit/p2p/test_mdns_guard.py::test_impostor_cannot_displace_direct_connection",
+            "node/p2p/test_mdns_guard.py::test_impostor_cannot_displace_direct_connection",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/messaging/recovery.py",
+        "coopnode/node/p2p/messaging/recovery.py",
         (
             'LAST_COUNTED_KEY = "last_counted_message"',
             'LAST_COUNTED_KEY = "SELECT count FROM messages"',
@@ -794,35 +794,35 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/p2p/query_forwarding.py",
+        "coopnode/node/p2p/query_forwarding.py",
         (
             "if stock is None or listing.head.head_id != stock.head.head_id:",
             "if stock is None:",
-            "unit/p2p/test_query_forwarding.py::test_stock_and_listing_must_come_from_the_same_head",
+            "node/p2p/test_query_forwarding.py::test_stock_and_listing_must_come_from_the_same_head",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/quota_throttle.py",
+        "coopnode/node/p2p/quota_throttle.py",
         (
             '            author = b""',
             "            pass",
-            "unit/p2p/test_quota_throttle.py::test_applicants_share_one_quota",
+            "node/p2p/test_quota_throttle.py::test_applicants_share_one_quota",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/sync/deltas.py",
+        "coopnode/node/p2p/sync/deltas.py",
         (
             "        remaining_bytes -= len(bodies[name])",
             "        pass",
-            "unit/p2p/sync/test_scheduler.py::test_delta_decompression_is_bounded",
+            "node/p2p/sync/test_scheduler.py::test_delta_decompression_is_bounded",
         ),
     ),
     *_in_file(
-        "coopnode/treasury/former_members.py",
+        "coopnode/shop/treasury/former_members.py",
         (
             "(is_decided or (allow_undecided and rows))",
             "True",
-            "unit/treasury/test_former_members.py::test_one_witness_cannot_rewrite_the_reports",
+            "shop/treasury/test_former_members.py::test_one_witness_cannot_rewrite_the_reports",
         ),
     ),
     *_in_file(
@@ -830,7 +830,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if len(witnesses) < MIN_WITNESSES:",
             "if True:",
-            "unit/governance/test_countersignatures.py::test_former_treasurer_cannot_add_or_remove_entries",
+            "node/governance/test_countersignatures.py::test_former_treasurer_cannot_add_or_remove_entries",
         ),
     ),
     *_in_file(
@@ -838,18 +838,18 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    if new.version == current.version and new.head_id != current.head_id:",
             "    if False:",
-            "unit/protocol/catalog/test_head.py::test_two_heads_of_one_version_are_equivocation_and_lower_id_wins",
+            "protocol/catalog/test_head.py::test_two_heads_of_one_version_are_equivocation_and_lower_id_wins",
         ),
         (
             "    if ahead_ms > limits.MAX_CLOCK_SKEW_MS:",
             "    if False:",
-            "unit/protocol/catalog/test_head.py::test_head_may_be_at_most_five_minutes_ahead",
-            "unit/core/ingest/test_pipeline.py::test_future_head_is_deferred_until_its_time",
+            "protocol/catalog/test_head.py::test_head_may_be_at_most_five_minutes_ahead",
+            "node/state/ingest/test_pipeline.py::test_future_head_is_deferred_until_its_time",
         ),
         (
             "    return StreamVersion(current.epoch, max(now_us, current.rev + 1))",
             "    return StreamVersion(current.epoch, now_us)",
-            "unit/core/test_publisher.py::test_revisions_increase_when_clock_goes_back",
+            "node/state/test_publisher.py::test_revisions_increase_when_clock_goes_back",
         ),
     ),
     *_in_file(
@@ -857,22 +857,22 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "        signing.verify_object(signed, domain, coop_id, self.get_key_for_epoch(epoch))",
             "        signing.verify_object(signed, domain, coop_id, self.current.key)",
-            "unit/protocol/crypto/test_identity.py::test_key_is_rejected_outside_its_epochs",
+            "protocol/crypto/test_identity.py::test_key_is_rejected_outside_its_epochs",
         ),
         (
             "        if self.is_frozen and epoch > self.current.epoch:",
             "        if False:",
-            "unit/protocol/crypto/test_identity.py::test_frozen_identity_cannot_sign_past_fork_until_resolved",
+            "protocol/crypto/test_identity.py::test_frozen_identity_cannot_sign_past_fork_until_resolved",
         ),
         (
             "        signing.verify_object(signed, domain, coop_id, self.get_key_for_epoch(epoch))",
             "        return",
-            "unit/modules/simulator/test_scenarios.py::test_byzantine_nodes_cannot_forge_or_suppress_items",
+            "modules/simulator/test_scenarios.py::test_byzantine_nodes_cannot_forge_or_suppress_items",
         ),
         (
             "        return 0\n",
             "        return 1\n",
-            "unit/core/test_keystore.py::test_recovery_key_overrides_stolen_rotation_key",
+            "node/state/test_keystore.py::test_recovery_key_overrides_stolen_rotation_key",
         ),
         (
             "    return [\n"
@@ -880,7 +880,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "statement.epoch > previous.epoch\n"
             "    ]",
             "    return []",
-            "unit/governance/members/test_key_recovery.py::test_member_without_keys_is_recovered_by_vote",
+            "node/governance/members/test_key_recovery.py::test_member_without_keys_is_recovered_by_vote",
         ),
     ),
     *_in_file(
@@ -888,12 +888,12 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    if y in LOW_ORDER_Y:",
             "    if False:",
-            "unit/protocol/crypto/test_keys.py::test_published_vectors_get_strict_verdict",
+            "protocol/crypto/test_keys.py::test_published_vectors_get_strict_verdict",
         ),
         (
             "        key.verify(signature, message)",
             "        pass",
-            "unit/protocol/test_decoders.py::test_signed_or_hashed_bytes_reject_any_single_byte_change",
+            "protocol/test_decoders.py::test_signed_or_hashed_bytes_reject_any_single_byte_change",
         ),
     ),
     *_in_file(
@@ -901,7 +901,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             'return b"coopnode/" + domain.encode() + b"/v1\\0" + coop_id + body',
             "return body",
-            "unit/protocol/crypto/test_signing.py::test_signature_is_bound_to_kind_and_coop",
+            "protocol/crypto/test_signing.py::test_signature_is_bound_to_kind_and_coop",
         ),
     ),
     *_in_file(
@@ -909,8 +909,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    if len(raw) > max_bytes:",
             "    if False:",
-            "unit/protocol/test_encoding.py::test_decompression_bomb_is_rejected",
-            "unit/protocol/test_encoding.py::test_decompression_limit_is_exact",
+            "protocol/test_encoding.py::test_decompression_bomb_is_rejected",
+            "protocol/test_encoding.py::test_decompression_limit_is_exact",
         ),
     ),
     *_in_file(
@@ -918,12 +918,12 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "self.epoch // limits.EPOCHS_PER_KEY",
             "self.epoch",
-            "unit/protocol/goal_rooms/test_authorization.py::test_key_change_within_old_key_epochs_excludes_nothing",
+            "protocol/goal_rooms/test_authorization.py::test_key_change_within_old_key_epochs_excludes_nothing",
         ),
         (
             "entry.key_number > identity.current.epoch // limits.EPOCHS_PER_KEY",
             "False",
-            "unit/protocol/goal_rooms/test_entry.py::test_entry_beyond_current_key_epochs_is_rejected",
+            "protocol/goal_rooms/test_entry.py::test_entry_beyond_current_key_epochs_is_rejected",
         ),
     ),
     *_in_file(
@@ -931,7 +931,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "self._filter_excluded(\n                    member_id, key_number, masks[key_number]\n                )",
             "masks[key_number]",
-            "unit/protocol/goal_rooms/test_authorization.py::test_key_change_forged_by_thief_is_overridden",
+            "protocol/goal_rooms/test_authorization.py::test_key_change_forged_by_thief_is_overridden",
         ),
     ),
     *_in_file(
@@ -939,12 +939,12 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "len(room.participants) >= MAX_ROOM_TOTAL_PARTICIPANTS",
             "False",
-            "unit/protocol/goal_rooms/test_reducer.py::test_room_admits_at_most_500_participants_in_total",
+            "protocol/goal_rooms/test_reducer.py::test_room_admits_at_most_500_participants_in_total",
         ),
         (
             ">= MAX_ROOM_ITEMS_PER_MEMBER",
             "< 0",
-            "unit/protocol/goal_rooms/test_reducer.py::test_items_are_limited_to_2000_per_member",
+            "protocol/goal_rooms/test_reducer.py::test_items_are_limited_to_2000_per_member",
         ),
     ),
     *_in_file(
@@ -952,7 +952,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             '    if action["lists"] and state.time_ms < poll.due_ms:',
             "    if False:",
-            "unit/protocol/governance/actions/test_poll_lifecycle.py::test_poll_cannot_be_counted_early_or_twice",
+            "protocol/governance/actions/test_poll_lifecycle.py::test_poll_cannot_be_counted_early_or_twice",
         ),
     ),
     *_in_file(
@@ -960,7 +960,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if block.time_ms < now_ms - MAX_BLOCK_AGE_MS:",
             "if False:",
-            "unit/core/consensus/test_block_dates.py::test_leader_cannot_shorten_a_vote_by_backdating",
+            "node/state/consensus/test_block_dates.py::test_leader_cannot_shorten_a_vote_by_backdating",
         ),
     ),
     *_in_file(
@@ -968,7 +968,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "        if len(attested_ids - state.members.keys() - {subject_id}) >= MAX_ATTESTED_NON_MEMBERS:",
             "        if False:",
-            "unit/protocol/governance/test_admission.py::test_attestations_about_non_members_are_limited_per_member",
+            "protocol/governance/test_admission.py::test_attestations_about_non_members_are_limited_per_member",
         ),
     ),
     *_in_file(
@@ -976,12 +976,12 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    missing_outbound = MIN_OUTBOUND_CONNECTIONS - sum(connection.is_outbound for connection in alive)",
             "    missing_outbound = MIN_OUTBOUND_CONNECTIONS - len(alive)",
-            "unit/protocol/p2p/test_overlay.py::test_some_connections_are_always_outbound",
+            "protocol/p2p/test_overlay.py::test_some_connections_are_always_outbound",
         ),
         (
             "    return is_full_mesh(member_count) or connection_count < MAX_PEER_CONNECTIONS",
             "    return True",
-            "unit/protocol/p2p/test_overlay.py::test_inbound_connections_are_limited",
+            "protocol/p2p/test_overlay.py::test_inbound_connections_are_limited",
         ),
     ),
     *_in_file(
@@ -989,7 +989,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "        if summary.hash != expected.hash:",
             "        if False:",
-            "unit/p2p/test_gossip_service.py::test_mismatched_chunk_closes_session_and_is_not_stored",
+            "node/p2p/test_gossip_service.py::test_mismatched_chunk_closes_session_and_is_not_stored",
         ),
     ),
     *_in_file(
@@ -997,28 +997,28 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "                self._handshake_hash,\n",
             "",
-            "unit/protocol/p2p/test_session.py::test_proof_cannot_be_replayed_in_another_session",
+            "protocol/p2p/test_session.py::test_proof_cannot_be_replayed_in_another_session",
             "e2e/test_interception.py::test_mdns_impostor_reads_nothing",
         ),
         (
             "                signer.value,\n",
             '                "both",\n',
-            "unit/protocol/p2p/test_session.py::test_proof_cannot_be_reflected",
+            "protocol/p2p/test_session.py::test_proof_cannot_be_reflected",
         ),
         (
             "            if now_ms >= self._deadline_ms:",
             "            if False:",
-            "unit/protocol/p2p/test_session.py::test_handshake_times_out",
+            "protocol/p2p/test_session.py::test_handshake_times_out",
         ),
         (
             "            return self._deadline_ms\n",
             "            return self._deadline_ms + self._last_received_ms\n",
-            "unit/protocol/p2p/test_session.py::test_traffic_does_not_extend_handshake_timeout",
+            "protocol/p2p/test_session.py::test_traffic_does_not_extend_handshake_timeout",
         ),
         (
             "        if now_ms >= self._last_received_ms + self.timeout_ms:",
             "        if False:",
-            "unit/protocol/p2p/test_session.py::test_silent_peer_times_out",
+            "protocol/p2p/test_session.py::test_silent_peer_times_out",
         ),
     ),
     *_in_file(
@@ -1026,22 +1026,22 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "0, totals.shares_fee_minor -",
             "0, 0 -",
-            "unit/protocol/treasury/test_sales_reports.py::test_shares_exceeding_the_group_purchase_owe_a_fee",
+            "protocol/treasury/test_sales_reports.py::test_shares_exceeding_the_group_purchase_owe_a_fee",
         ),
         (
             "max(sold.fee_minor, min(0, bought.fee_minor))",
             "max(sold.fee_minor, bought.fee_minor)",
-            "unit/treasury/test_audits.py::test_forged_account_record_is_an_unproven_claim",
+            "shop/treasury/test_audits.py::test_forged_account_record_is_an_unproven_claim",
         ),
         (
             "return uncovered_minor + excess_minor",
             "return uncovered_minor",
-            "unit/protocol/treasury/test_sales_reports.py::test_invented_returns_earn_no_credit",
+            "protocol/treasury/test_sales_reports.py::test_invented_returns_earn_no_credit",
         ),
         (
             "min(charged_minor, MAX_BILLED_MINOR)",
             "charged_minor",
-            "unit/protocol/treasury/test_sales_reports.py::test_huge_commissions_leave_the_record_valid",
+            "protocol/treasury/test_sales_reports.py::test_huge_commissions_leave_the_record_valid",
         ),
     ),
     *_in_file(
@@ -1049,31 +1049,31 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "min(0, other_result_minor)",
             "other_result_minor",
-            "unit/protocol/treasury/test_refunds.py::test_no_sequence_of_self_dealing_orders_raises_the_net_result",
+            "protocol/treasury/test_refunds.py::test_no_sequence_of_self_dealing_orders_raises_the_net_result",
         ),
         (
             "max(declared_minor, evident_minor)",
             "evident_minor",
-            "unit/protocol/treasury/test_refunds.py::test_no_sequence_of_self_dealing_orders_raises_the_net_result",
+            "protocol/treasury/test_refunds.py::test_no_sequence_of_self_dealing_orders_raises_the_net_result",
         ),
-        ("max(0, unpaid.get(seller, 0))", "0", "unit/protocol/treasury/test_refunds.py::test_unpaid_fees_earn_nothing"),
+        ("max(0, unpaid.get(seller, 0))", "0", "protocol/treasury/test_refunds.py::test_unpaid_fees_earn_nothing"),
     ),
     *_in_file(
         "coopnode/protocol/treasury/sales.py",
         (
             "until_ms = max([now_ms, *times_ms])",
             "until_ms = max(times_ms)",
-            "unit/protocol/treasury/test_sales.py::test_fee_accrues_without_the_sellers_help",
+            "protocol/treasury/test_sales.py::test_fee_accrues_without_the_sellers_help",
         ),
         (
             " and not order.dispute",
             "",
-            "unit/protocol/treasury/test_sales.py::test_statement_bills_only_delivered_and_undisputed_orders",
+            "protocol/treasury/test_sales.py::test_statement_bills_only_delivered_and_undisputed_orders",
         ),
         (
             'if not referrer.get("on_statement") or',
             "if True or",
-            "unit/protocol/treasury/test_sales.py::test_storefront_that_placed_the_order_derives_its_commission",
+            "protocol/treasury/test_sales.py::test_storefront_that_placed_the_order_derives_its_commission",
         ),
     ),
     *_in_file(
@@ -1081,7 +1081,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "max(0, credited_minor - open_minor)",
             "credited_minor",
-            "unit/protocol/treasury/test_statements.py::test_buyer_cannot_omit_a_charge_and_collect_its_reversal",
+            "protocol/treasury/test_statements.py::test_buyer_cannot_omit_a_charge_and_collect_its_reversal",
         ),
     ),
     *_in_file(
@@ -1089,7 +1089,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "message.number < read_counts[message.author]",
             "True",
-            "unit/protocol/treasury/test_audits.py::test_seller_cannot_add_a_cancellation_that_was_never_delivered",
+            "protocol/treasury/test_audits.py::test_seller_cannot_add_a_cancellation_that_was_never_delivered",
         ),
     ),
     *_in_file(
@@ -1097,32 +1097,32 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "_select(by_member, MandateEventKind.GRANT)\n",
             "_select([*by_treasurer, *by_member], MandateEventKind.GRANT)\n",
-            "unit/protocol/treasury/test_mandates.py::test_treasurer_cannot_grant_a_mandate_by_sending_it_out_of_order",
+            "protocol/treasury/test_mandates.py::test_treasurer_cannot_grant_a_mandate_by_sending_it_out_of_order",
         ),
         (
             "bool(grants) and not is_revoked and",
             "bool(grants) and",
-            "unit/modules/bank/direct_debits/test_operations.py::test_revoked_mandate_is_not_used",
+            "modules/bank/direct_debits/test_operations.py::test_revoked_mandate_is_not_used",
         ),
         (
             ' and grants[-1].body["creditor_id"] == request.body["creditor_id"]',
             "",
-            "unit/modules/bank/direct_debits/test_operations.py::test_mandate_is_for_one_creditor_and_only_the_treasurer_has_it",
+            "modules/bank/direct_debits/test_operations.py::test_mandate_is_for_one_creditor_and_only_the_treasurer_has_it",
         ),
     ),
     *_in_file(
         "coopnode/modules/bank/direct_debits/service.py",
         (
-            "from coopnode.treasury import reports\n",
+            "from coopnode.shop.treasury import reports\n",
             "from types import SimpleNamespace\n"
             "reports = SimpleNamespace(get_treasurer_terms="
             "lambda _, c: dict.fromkeys(c.roster.members, [(0, 2**50)]))\n",
-            "unit/modules/bank/direct_debits/test_operations.py::test_request_from_another_member_is_not_shown",
+            "modules/bank/direct_debits/test_operations.py::test_request_from_another_member_is_not_shown",
         ),
         (
             "months[-mandates.MAX_REPORTED_MONTHS :]",
             "[]",
-            "unit/modules/bank/direct_debits/test_operations.py::test_next_treasurer_learns_what_was_collected",
+            "modules/bank/direct_debits/test_operations.py::test_next_treasurer_learns_what_was_collected",
         ),
     ),
     *_in_file(
@@ -1130,27 +1130,27 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             " and not _CSV_SYNTAX.search(preamble)",
             "",
-            "unit/modules/bank/test_readers.py::test_payer_cannot_plant_a_statement_in_the_remittance_text",
+            "modules/bank/test_readers.py::test_payer_cannot_plant_a_statement_in_the_remittance_text",
         ),
     ),
     *_in_file(
         "coopnode/protocol/orders/amendments.py",
-        ("if needs_consent(order, amended):", "if False:", "unit/protocol/orders/test_amendments.py::test_consent"),
+        ("if needs_consent(order, amended):", "if False:", "protocol/orders/test_amendments.py::test_consent"),
     ),
     *_in_file(
-        "coopnode/sales/orders/treasury_reporting.py",
+        "coopnode/shop/orders/treasury_reporting.py",
         (
             "+ sales.MAX_CLOCK_LEAD_MS",
             "+ 2**53",
-            "unit/treasury/test_audits.py::test_postdated_message_is_not_accepted",
+            "shop/treasury/test_audits.py::test_postdated_message_is_not_accepted",
         ),
     ),
     *_in_file(
-        "coopnode/sales/customer_accounts.py",
+        "coopnode/shop/orders/customer_accounts.py",
         (
             " and terms.home == get_party_member_id(order.buyer)",
             "",
-            "unit/modules/companies/test_suppliers.py::test_terms_and_balance_follow_a_move_and_the_old_node_loses_them",
+            "modules/companies/test_suppliers.py::test_terms_and_balance_follow_a_move_and_the_old_node_loses_them",
         ),
     ),
     *_in_file(
@@ -1158,20 +1158,20 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             " or row.balance_minor > get_available_minor(tx, account)",
             "",
-            "unit/modules/trade_accounts/test_accounts.py::test_only_one_of_two_racing_orders_gets_the_last_credit",
+            "modules/trade_accounts/test_accounts.py::test_only_one_of_two_racing_orders_gets_the_last_credit",
         ),
     ),
     *_in_file(
-        "coopnode/sales/guests/limits.py",
+        "coopnode/shop/buyers/guests/limits.py",
         (
             "held_milli, deducted_milli = holds.get(sku, (0, 0))",
             "held_milli, deducted_milli = 0, 0",
-            "unit/sales/orders/test_guest_limits.py::test_guests_cannot_drain_the_stock",
+            "shop/orders/test_guest_limits.py::test_guests_cannot_drain_the_stock",
         ),
         (
             "EmailConsent.NONE if own_guest is None",
             "EmailConsent.CONFIRMED if own_guest is None",
-            "unit/sales/orders/test_guest_limits.py::test_only_confirmation_on_the_sellers_own_site_raises_the_limit",
+            "shop/orders/test_guest_limits.py::test_only_confirmation_on_the_sellers_own_site_raises_the_limit",
         ),
     ),
     *_in_file(
@@ -1179,41 +1179,41 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if key == account.transfer_key:",
             "if True:",
-            "unit/modules/companies/test_suppliers.py::test_export_brings_no_terms_and_a_new_key_revokes_it",
+            "modules/companies/test_suppliers.py::test_export_brings_no_terms_and_a_new_key_revokes_it",
         ),
         (
             "if message.member_id != account.home:",
             "if False:",
-            "unit/modules/companies/test_suppliers.py::test_export_brings_no_terms_and_a_new_key_revokes_it",
+            "modules/companies/test_suppliers.py::test_export_brings_no_terms_and_a_new_key_revokes_it",
         ),
     ),
     *_in_file(
-        "coopnode/sales/orders/seller_automation.py",
+        "coopnode/shop/orders/seller_automation.py",
         (
             "details_email.queue_details(mailbox, thread_id, order)",
             "pass",
-            "unit/sales/payments/test_details_email.py::test_seller_emails_the_details_once",
+            "shop/payments/test_details_email.py::test_seller_emails_the_details_once",
         ),
     ),
     *_in_file(
-        "coopnode/sales/guests/blocklist.py",
+        "coopnode/shop/buyers/guests/blocklist.py",
         (
             "if not is_pending or",
             "if True or",
-            "unit/sales/orders/test_guest_limits.py::test_seller_refuses_the_guests_of_one_node",
+            "shop/orders/test_guest_limits.py::test_seller_refuses_the_guests_of_one_node",
         ),
     ),
     *_in_file(
-        "coopnode/treasury/audits.py",
+        "coopnode/shop/treasury/audits.py",
         (
             "is_awaited and now_ms < audit.deadline_ms",
             "is_awaited",
-            "unit/treasury/test_audits.py::test_silent_seller_only_delays_the_audit",
+            "shop/treasury/test_audits.py::test_silent_seller_only_delays_the_audit",
         ),
         (
             "if not is_entitled or not",
             "if not",
-            "unit/treasury/test_audits.py::test_orders_are_disclosed_only_to_a_treasurer_and_only_in_a_dispute",
+            "shop/treasury/test_audits.py::test_orders_are_disclosed_only_to_a_treasurer_and_only_in_a_dispute",
         ),
     ),
     *_in_file(
@@ -1221,100 +1221,100 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "unknown field {name[:40]!a}",
             "unknown field {name}",
-            "unit/protocol/test_validation.py::test_unknown_field_name_is_escaped_and_truncated_in_error",
+            "protocol/test_validation.py::test_unknown_field_name_is_escaped_and_truncated_in_error",
         ),
     ),
     *_in_file(
-        "coopnode/storage/image_store.py",
+        "coopnode/node/storage/image_store.py",
         (
             "        if excess_bytes <= 0:",
             "        if True:",
-            "unit/inventory/test_image_store.py::test_eviction_within_one_hour_removes_only_what_is_needed",
+            "node/inventory/test_image_store.py::test_eviction_within_one_hour_removes_only_what_is_needed",
         ),
     ),
     *_in_file(
-        "coopnode/treasury/journal_export.py",
+        "coopnode/shop/treasury/journal_export.py",
         (
             "escape_csv_formula(payee)",
             "payee",
-            "unit/treasury/test_reports.py::test_csv_export_escapes_formulas",
+            "shop/treasury/test_reports.py::test_csv_export_escapes_formulas",
         ),
     ),
     *_in_file(
-        "coopnode/web/admin/auth.py",
+        "coopnode/shop/site/admin/auth.py",
         (
             '                return mark_no_store(see_other("/login", next=request.rel_url.raw_path_qs))',
             "                return await handler(request)",
-            "unit/web/admin/test_admin_pages.py::test_admin_pages_require_login",
+            "shop/site/test_admin_pages.py::test_admin_pages_require_login",
         ),
     ),
     *_in_file(
-        "coopnode/web/admin/auth.py",
+        "coopnode/shop/site/admin/auth.py",
         (
             "request[_STATE_KEY].actor.require(permission)",
             "pass",
-            "unit/web/admin/test_access_control.py::test_every_admin_route_admits_only_its_roles",
+            "shop/site/test_access_control.py::test_every_admin_route_admits_only_its_roles",
         ),
         (
             "removed.\n"
             "            request[_STATE_KEY] = self._create_state(request, await self.require_login(request))",
             "removed.\n            request[_STATE_KEY] = self._create_state(request, current)",
-            "unit/web/admin/test_users.py::test_user_removed_during_a_request_cannot_finish_it",
+            "shop/users/test_admin.py::test_user_removed_during_a_request_cannot_finish_it",
         ),
         (
             "state.actor.require(fresh=True)",
             "pass",
-            "unit/web/admin/test_users.py::test_stolen_session_cannot_change_credentials_or_bank_details",
+            "shop/users/test_admin.py::test_stolen_session_cannot_change_credentials_or_bank_details",
         ),
         (
             "        state.is_sensitive = True\n",
             "",
-            "unit/web/admin/test_users.py::test_form_is_kept_across_the_confirmation_and_the_owner_is_notified",
+            "shop/users/test_admin.py::test_form_is_kept_across_the_confirmation_and_the_owner_is_notified",
         ),
     ),
     *_in_file(
-        "coopnode/accounts/users.py",
+        "coopnode/shop/users/users.py",
         (
             "    if changed.is_disabled:\n",
             "    if False:\n",
-            "unit/web/admin/test_users.py::test_changes_to_a_user_apply_at_once",
+            "shop/users/test_admin.py::test_changes_to_a_user_apply_at_once",
         ),
     ),
     *_in_file(
-        "coopnode/web/admin/login.py",
+        "coopnode/shop/users/admin/login.py",
         (
             "        self._password_throttle.begin_attempt(client, now_ms)\n",
             "",
-            "unit/web/admin/test_users.py::test_only_the_guesser_is_slowed_down",
+            "shop/users/test_admin.py::test_only_the_guesser_is_slowed_down",
         ),
         (
             "        self._code_throttle.begin_attempt(guesser, now_ms)\n",
             "",
-            "unit/web/admin/test_users.py::test_codes_cannot_be_guessed_from_many_addresses",
+            "shop/users/test_admin.py::test_codes_cannot_be_guessed_from_many_addresses",
         ),
     ),
     *_in_file(
-        "coopnode/accounts/totp.py",
+        "coopnode/shop/users/totp.py",
         (
             "    if step is None or step <= user.totp_step:",
             "    if step is None:",
-            "unit/web/admin/test_users.py::test_codes_work_only_once",
+            "shop/users/test_admin.py::test_codes_work_only_once",
         ),
     ),
     *_in_file(
-        "coopnode/catalog/search/vocabulary.py",
+        "coopnode/node/catalog/search/vocabulary.py",
         (
             "dict.fromkeys(terms + displaced)",
             "terms",
-            "unit/catalog/search/test_seller_share.py::test_invented_words_do_not_displace_a_rivals_word",
+            "node/catalog/search/test_seller_share.py::test_invented_words_do_not_displace_a_rivals_word",
         ),
     ),
     *_in_file(
-        "coopnode/node/https/addresses.py",
+        "coopnode/node/runtime/https/addresses.py",
         (
             "_MAX_NETLOC_CHARS = 253",
             "_MAX_NETLOC_CHARS = 10**6",
-            "unit/modules/storefronts/test_addresses.py::test_long_host_is_refused_before_it_is_encoded",
+            "modules/storefronts/test_addresses.py::test_long_host_is_refused_before_it_is_encoded",
         ),
     ),
     *_in_file(
@@ -1322,83 +1322,83 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if len(text) > _MAX_UNCHECKED_CHARS:",
             "if False:",
-            "unit/common/test_unicode.py::test_runs_of_every_combining_mark_are_cut",
+            "common/test_unicode.py::test_runs_of_every_combining_mark_are_cut",
         ),
     ),
     *_in_file(
-        "coopnode/sales/orders/notifications.py",
+        "coopnode/shop/orders/notifications.py",
         (
             "elif side is OrderSide.SELLER and event.kind is not OrderEventKind.PLACE_ORDER:",
             "elif False:",
-            "unit/sales/orders/test_guest_limits.py::test_member_cannot_flood_the_sellers_inbox",
+            "shop/orders/test_guest_limits.py::test_member_cannot_flood_the_sellers_inbox",
         ),
     ),
     *_in_file(
-        "coopnode/sales/guests/emails.py",
+        "coopnode/shop/buyers/guests/emails.py",
         (
             "not reserve_repeat(tx, context, email.address, content)",
             "False",
-            "unit/modules/companies/test_suppliers.py::test_seller_cannot_flood_a_companys_inbox",
+            "modules/companies/test_suppliers.py::test_seller_cannot_flood_a_companys_inbox",
         ),
     ),
     *_in_file(
-        "coopnode/sales/guests/email_quotas.py",
+        "coopnode/shop/buyers/guests/email_quotas.py",
         (
             "QUOTAS[purpose]",
             "EmailQuota(Quota(999, 99), Quota(999, 99))",
-            "unit/web/shop/test_legal_pages.py::test_number_and_email_only_send_the_buyer_a_link",
-            "unit/web/shop/test_account.py::test_requests_for_links_are_limited_and_reveal_no_account",
+            "shop/legal/test_pages.py::test_number_and_email_only_send_the_buyer_a_link",
+            "shop/buyers/test_account.py::test_requests_for_links_are_limited_and_reveal_no_account",
         ),
     ),
     *_in_file(
         "coopnode/common/email_addresses.py",
-        (' or "=?" in text', "", "unit/web/test_jobs.py::test_bad_email_delays_no_other"),
+        (' or "=?" in text', "", "shop/site/test_jobs.py::test_bad_email_delays_no_other"),
     ),
     *_in_file(
-        "coopnode/sales/guests/email_quotas.py",
+        "coopnode/shop/buyers/guests/email_quotas.py",
         (
             "if not _has_room(tx, site_quota,",
             "if False and _has_room(tx, site_quota,",
-            "unit/web/test_jobs.py::test_invitations_are_limited_and_stop_no_order_confirmation",
+            "shop/site/test_jobs.py::test_invitations_are_limited_and_stop_no_order_confirmation",
         ),
         (
             "quota.recipient, purposes, parties,",
             "quota.recipient, purposes, (),",
-            "unit/web/test_jobs.py::test_orders_in_a_buyers_name_lose_no_confirmation",
+            "shop/site/test_jobs.py::test_orders_in_a_buyers_name_lose_no_confirmation",
         ),
     ),
     *_in_file(
-        "coopnode/accounts/buyers/sign_in.py",
+        "coopnode/shop/buyers/sign_in.py",
         (
             "    tx.table(BuyerUserTable).revoke_links(link.email)",
             "    pass",
-            "unit/web/shop/test_account.py::test_link_works_once_and_only_by_a_click",
+            "shop/buyers/test_account.py::test_link_works_once_and_only_by_a_click",
         ),
         (
             "if link is None or not hmac.compare_digest(",
             "if link is None and not hmac.compare_digest(",
-            "unit/web/shop/test_account.py::test_link_works_once_and_only_by_a_click",
+            "shop/buyers/test_account.py::test_link_works_once_and_only_by_a_click",
         ),
         (
             " < MAX_VALID_LINKS",
             " < 99",
-            "unit/web/shop/test_account.py::test_requests_for_links_are_limited_and_reveal_no_account",
+            "shop/buyers/test_account.py::test_requests_for_links_are_limited_and_reveal_no_account",
         ),
     ),
     *_in_file(
-        "coopnode/node/notifications/order_confirmation.py",
+        "coopnode/shop/notifications/order_confirmation.py",
         (
             " if item.title != item.sku)",
             ")",
-            "unit/web/notifications/test_order_confirmation.py::test_unknown_sku_is_not_repeated_to_an_unconfirmed_address",
+            "shop/notifications/test_order_confirmation.py::test_unknown_sku_is_not_repeated_to_an_unconfirmed_address",
         ),
     ),
     *_in_file(
-        "coopnode/sales/cart/checkout.py",
+        "coopnode/shop/cart/checkout.py",
         (
             "email.lower() == verified_email",
             "bool(verified_email)",
-            "unit/web/shop/test_account.py::test_only_the_accounts_own_address_needs_no_confirmation",
+            "shop/buyers/test_account.py::test_only_the_accounts_own_address_needs_no_confirmation",
         ),
     ),
     *_in_file(
@@ -1406,7 +1406,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    except ProtocolError:\n        return False",
             "    except ProtocolError:\n        return True",
-            "unit/protocol/orders/test_customers.py::test_proof_is_worthless_in_any_other_order",
+            "protocol/orders/test_customers.py::test_proof_is_worthless_in_any_other_order",
         ),
     ),
     *_in_file(
@@ -1414,12 +1414,12 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if is_withdrawal != (purchase.requester == access.user.email):",
             "if False:",
-            "unit/modules/companies/test_service.py::test_order_over_the_limit_leaves_once_after_another_user_approves",
+            "modules/companies/test_service.py::test_order_over_the_limit_leaves_once_after_another_user_approves",
         ),
         (
             "        if list_approval_reasons(tx, context, access, totals, self.row.cost_center, self.row):",
             "        if False:",
-            "unit/modules/companies/test_service.py::test_higher_price_after_approval_needs_another_approval",
+            "modules/companies/test_service.py::test_higher_price_after_approval_needs_another_approval",
         ),
     ),
     *_in_file(
@@ -1427,56 +1427,56 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    passwords.check_strength(passphrase)",
             "    pass",
-            "unit/modules/companies/test_transfer.py::test_company_moves_with_its_key_history_and_invoices",
+            "modules/companies/test_transfer.py::test_company_moves_with_its_key_history_and_invoices",
         ),
     ),
     *_in_file(
-        "coopnode/web/shop/checkout.py",
+        "coopnode/shop/cart/pages/checkout.py",
         (
             "form.get(name) or ",
             "",
-            "unit/modules/companies/test_account_pages.py::test_user_removed_in_mid_checkout_orders_nothing",
+            "modules/companies/test_account_pages.py::test_user_removed_in_mid_checkout_orders_nothing",
         ),
     ),
     *_in_file(
-        "coopnode/web/shop/orders.py",
+        "coopnode/shop/orders/pages.py",
         (
             "await node.read(guest_hooks.find_business_checkout.run_until_result, order_rows[0].cart_id)",
             "None",
-            "unit/modules/companies/test_account_pages.py::test_request_is_approved_and_shows_in_the_spend",
+            "modules/companies/test_account_pages.py::test_request_is_approved_and_shows_in_the_spend",
         ),
     ),
     *_in_file(
-        "coopnode/accounts/buyers/order_history.py",
+        "coopnode/shop/buyers/order_history.py",
         (
             "if only_own and not is_own:",
             "if False:",
-            "unit/web/shop/test_account.py::test_account_takes_over_only_its_own_orders",
+            "shop/buyers/test_account.py::test_account_takes_over_only_its_own_orders",
         ),
     ),
     *_in_file(
-        "coopnode/storage/tables/buyer_accounts.py",
+        "coopnode/shop/buyers/tables/buyer_accounts.py",
         (
             "buyer_addresses WHERE account_id = ? AND id = ?",
             "buyer_addresses WHERE ? AND id = ?",
-            "unit/web/shop/test_account.py::test_addresses_and_lists_belong_to_one_account",
+            "shop/buyers/test_account.py::test_addresses_and_lists_belong_to_one_account",
         ),
     ),
     *_in_file(
-        "coopnode/web/shop/account/session.py",
+        "coopnode/shop/buyers/pages/session.py",
         (
             "            csrf.check_csrf_token(session.token, form)",
             "            pass",
-            "unit/web/shop/test_account.py::test_forms_need_the_token_and_sensitive_ones_a_recent_sign_in",
+            "shop/buyers/test_account.py::test_forms_need_the_token_and_sensitive_ones_a_recent_sign_in",
         ),
         (
             "if fresh and not session.is_fresh:",
             "if False:",
-            "unit/web/shop/test_account.py::test_forms_need_the_token_and_sensitive_ones_a_recent_sign_in",
+            "shop/buyers/test_account.py::test_forms_need_the_token_and_sensitive_ones_a_recent_sign_in",
         ),
     ),
     *_in_file(
-        "coopnode/accounts/passkeys.py",
+        "coopnode/shop/users/passkeys.py",
         (
             "    if stored is None or passkey.challenge_ms <= stored.challenge_ms:",
             "    if stored is None:",
@@ -1484,20 +1484,20 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/web/middleware/admin_sessions.py",
+        "coopnode/shop/users/admin_sessions.py",
         (
             "    tx.table(SessionTable).delete_for_user(session.user_id)\n",
             "",
-            "unit/web/admin/test_users.py::test_changed_password_ends_other_sessions",
+            "shop/users/test_admin.py::test_changed_password_ends_other_sessions",
         ),
     ),
     *_in_file(
-        "coopnode/web/admin/login.py",
+        "coopnode/shop/users/admin/login.py",
         (
             '    return path if path == ADMIN_HOME or path.startswith(("/admin/", "/admin?", '
             '"/votes/")) else ADMIN_HOME',
             "    return path or ADMIN_HOME",
-            "unit/web/admin/test_admin_pages.py::test_open_redirects_are_prevented",
+            "shop/site/test_admin_pages.py::test_open_redirects_are_prevented",
         ),
     ),
     *_in_file(
@@ -1505,12 +1505,12 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if scope not in token.scopes.split()]",
             "if False]",
-            "unit/modules/admin_api/test_api_access.py::test_every_operation_as_every_role_and_as_a_stranger",
+            "modules/admin_api/test_api_access.py::test_every_operation_as_every_role_and_as_a_stranger",
         ),
         (
             'hashlib.sha256(secret.encode(errors="replace")).digest()',
             'secret.encode(errors="replace")',
-            "unit/modules/admin_api/test_api_access.py::test_secret_is_neither_stored_nor_logged",
+            "modules/admin_api/test_api_access.py::test_secret_is_neither_stored_nor_logged",
         ),
     ),
     *_in_file(
@@ -1518,12 +1518,12 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    token = tokens.authorize(tx, request.secret, request.endpoint.scopes, context.env.now_ms())",
             "    token = tx.table(ApiTokenTable).list_all()[0]",
-            "unit/modules/admin_api/test_api_access.py::test_token_revoked_in_mid_request_changes_nothing",
+            "modules/admin_api/test_api_access.py::test_token_revoked_in_mid_request_changes_nothing",
         ),
         (
             "result.id.encode() if isinstance(result, AdminOrder) else body",
             "body",
-            "unit/modules/admin_api/test_api_operations.py::test_replay_does_not_outlive_erasure",
+            "modules/admin_api/test_api_operations.py::test_replay_does_not_outlive_erasure",
         ),
     ),
     *_in_file(
@@ -1531,15 +1531,15 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             'sensitive_action = Message("Created an API token")',
             "sensitive_action = None",
-            "unit/web/admin/test_integrations.py::test_secrets_need_fresh_authentication",
+            "shop/webhooks/test_admin.py::test_secrets_need_fresh_authentication",
         ),
     ),
     *_in_file(
-        "coopnode/integrations/webhooks.py",
+        "coopnode/shop/webhooks/webhooks.py",
         (
             "public if config.hosting_url else public | _LOCAL_KINDS",
             "public | _LOCAL_KINDS",
-            "unit/integrations/test_webhooks.py::test_hosted_seller_cannot_reach_the_hosts_network",
+            "shop/webhooks/test_webhooks.py::test_hosted_seller_cannot_reach_the_hosts_network",
         ),
     ),
     *_in_file(
@@ -1547,43 +1547,43 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "        if not webhooks.verify_webhook(settings, secret, request.headers, body):",
             "        if False:",
-            "unit/modules/feeds/test_api.py::test_signed_webhook_triggers_a_feed_run",
+            "modules/feeds/test_api.py::test_signed_webhook_triggers_a_feed_run",
         ),
         (
             "            if hmac.compare_digest(webhooks.get_webhook_token(node.context.keys, "
             "settings).encode(), token.encode()):",
             "            if True:",
-            "unit/modules/feeds/test_api.py::test_webhook_url_is_unguessable_and_body_is_limited",
+            "modules/feeds/test_api.py::test_webhook_url_is_unguessable_and_body_is_limited",
         ),
     ),
     *_in_file(
-        "coopnode/web/middleware/tls_handshakes.py",
+        "coopnode/node/server/middleware/tls_handshakes.py",
         (
             "self._usage.find_busiest()",
             "next(iter(self._pending))",
-            "unit/web/middleware/test_tls_handshakes.py::test_stalled_handshakes_displace_only_their_own_client",
+            "node/server/middleware/test_tls_handshakes.py::test_stalled_handshakes_displace_only_their_own_client",
         ),
         (
             "error.__traceback__ = None",
             "pass",
-            "unit/web/middleware/test_tls_handshakes.py::test_failed_handshake_is_freed_without_garbage_collection",
+            "node/server/middleware/test_tls_handshakes.py::test_failed_handshake_is_freed_without_garbage_collection",
         ),
         (
             "ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S",
             "ssl_handshake_timeout=3_600",
-            "unit/web/middleware/test_tls_handshakes.py::test_stalled_handshake_times_out",
+            "node/server/middleware/test_tls_handshakes.py::test_stalled_handshake_times_out",
         ),
     ),
     *_in_file(
-        "coopnode/web/middleware/connection_limits.py",
+        "coopnode/node/server/middleware/connection_limits.py",
         (
             "if connection.ssl_context is not None and",
             "if False and",
-            "unit/web/middleware/test_tls_handshakes.py::test_limiter_handles_idle_and_half_closed_tls_connections",
+            "node/server/middleware/test_tls_handshakes.py::test_limiter_handles_idle_and_half_closed_tls_connections",
         ),
     ),
     *_in_file(
-        "coopnode/web/middleware/responses.py",
+        "coopnode/node/server/middleware/responses.py",
         ("    if request.secure:", "    if False:", "browser/test_https.py::test_guest_orders_over_https"),
     ),
     *_in_file(
@@ -1595,7 +1595,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/web/middleware/peer_only.py",
+        "coopnode/node/server/middleware/peer_only.py",
         (
             "request.path.startswith(PEER_PATH_PREFIXES)",
             "True",
@@ -1603,7 +1603,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/p2p/reachability/service.py",
+        "coopnode/node/p2p/reachability/service.py",
         (
             "in self._checks.items() if check.is_usable",
             "in self._checks.items()",
@@ -1611,54 +1611,54 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/modules/port_mapping/port_mapper.py",
+        "coopnode/node/p2p/reachability/port_mapper.py",
         (
             "if problem := _find_problem(mapping, self._required_port):",
             "if problem := None:",
-            "unit/modules/port_mapping/test_port_mapper.py::test_unusable_mapping_is_removed_and_explained",
+            "node/p2p/reachability/test_port_mapper.py::test_unusable_mapping_is_removed_and_explained",
         ),
     ),
     *_in_file(
-        "coopnode/modules/port_mapping/gateway.py",
+        "coopnode/node/p2p/reachability/gateway.py",
         (
             "sender == str(route.gateway) and ",
             "",
-            "unit/modules/port_mapping/test_port_mapper.py::test_garbage_and_replies_from_other_hosts_are_ignored",
+            "node/p2p/reachability/test_port_mapper.py::test_garbage_and_replies_from_other_hosts_are_ignored",
         ),
     ),
     *_in_file(
-        "coopnode/modules/port_mapping/upnp.py",
+        "coopnode/node/p2p/reachability/upnp.py",
         (
             "except Exception as error:",
             "except OSError as error:",
-            "unit/modules/port_mapping/test_port_mapper.py::test_hostile_upnp_device_is_survived",
+            "node/p2p/reachability/test_port_mapper.py::test_hostile_upnp_device_is_survived",
         ),
-        (", only_ip=gateway", "", "unit/modules/port_mapping/test_port_mapper.py::test_upnp_contacts_only_the_gateway"),
+        (", only_ip=gateway", "", "node/p2p/reachability/test_port_mapper.py::test_upnp_contacts_only_the_gateway"),
     ),
     *_in_file(
-        "coopnode/p2p/reachability/dial_back.py",
+        "coopnode/node/p2p/reachability/dial_back.py",
         (
             "only_ip=address",
             "only_ip=None",
-            "unit/p2p/reachability/test_dial_back.py::test_only_the_requesters_address_is_dialed",
+            "node/p2p/reachability/test_dial_back.py::test_only_the_requesters_address_is_dialed",
         ),
         (
             " or not self._acquire_quota(connection.peer)",
             "",
-            "unit/p2p/reachability/test_dial_back.py::test_dial_backs_are_rate_limited_per_member",
+            "node/p2p/reachability/test_dial_back.py::test_dial_backs_are_rate_limited_per_member",
         ),
         (
             " and not has_arrived",
             " and False",
-            "unit/p2p/reachability/test_dial_back.py::test_one_lying_member_does_not_decide",
+            "node/p2p/reachability/test_dial_back.py::test_one_lying_member_does_not_decide",
         ),
     ),
     *_in_file(
-        "coopnode/web/middleware/plain_http.py",
+        "coopnode/node/server/middleware/plain_http.py",
         (
             "address[1] != config.http_port",
             "True",
-            "unit/modules/https/test_ports.py::test_plain_port_serves_no_page_before_the_first_certificate",
+            "node/runtime/https/test_ports.py::test_plain_port_serves_no_page_before_the_first_certificate",
         ),
         (
             "{url}/",
@@ -1667,11 +1667,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/modules/storefronts/shop.py",
+        "coopnode/modules/storefronts/pages.py",
         (
             "*storefront.embed_origins",
             '"*"',
-            "unit/modules/storefronts/test_shop.py::test_embed_works_only_on_named_sites",
+            "modules/storefronts/test_pages.py::test_embed_works_only_on_named_sites",
         ),
     ),
     *_in_file(
@@ -1679,7 +1679,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "other.name != name",
             "False",
-            "unit/modules/hosting/test_middleware.py::test_tenant_gets_only_the_domains_that_its_host_assigns",
+            "modules/hosting/test_middleware.py::test_tenant_gets_only_the_domains_that_its_host_assigns",
         ),
     ),
     *_in_file(
@@ -1687,96 +1687,96 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             '"setup.json", "tls"}',
             '"setup.json"}',
-            "unit/modules/https/test_cli.py::test_backup_omits_tls_keys_and_restore_keeps_them",
+            "node/runtime/https/test_cli.py::test_backup_omits_tls_keys_and_restore_keeps_them",
         ),
     ),
     *_in_file(
-        "coopnode/modules/https/store.py",
+        "coopnode/node/runtime/https/store.py",
         (
             "            self._write(candidate, pem)",
             "            self._write(candidate, pem)\n            self._write(self.certificate_path, pem)",
-            "unit/modules/https/test_manager.py::test_unusable_certificate_never_replaces_the_stored_one",
+            "node/runtime/https/test_manager.py::test_unusable_certificate_never_replaces_the_stored_one",
         ),
     ),
     *_in_file(
-        "coopnode/modules/https/manager.py",
+        "coopnode/node/runtime/https/manager.py",
         (
             "retry.host == self._host and",
             "False and",
-            "unit/modules/https/test_manager.py::test_retry_after_holds_across_restarts",
+            "node/runtime/https/test_manager.py::test_retry_after_holds_across_restarts",
         ),
     ),
     *_in_file(
-        "coopnode/web/listener.py",
+        "coopnode/node/server/listener.py",
         (
             "            if not self.admit(address[0]):",
             "            if False:",
-            "unit/web/test_listener.py::test_refused_client_is_closed_before_reading",
+            "node/server/test_listener.py::test_refused_client_is_closed_before_reading",
         ),
     ),
     *_in_file(
-        "coopnode/web/middleware/connection_limits.py",
+        "coopnode/node/server/middleware/connection_limits.py",
         (
             "if rate_limit.is_private_address(address):",
             "if False:",
-            "unit/web/middleware/test_connection_limits.py::test_private_address_is_never_blocked",
+            "node/server/middleware/test_connection_limits.py::test_private_address_is_never_blocked",
         ),
         (
             "read_bytes >= progress.read_bytes + MIN_PROGRESS_BYTES",
             "read_bytes > progress.read_bytes",
-            "unit/web/middleware/test_connection_limits.py::test_slow_request_body_closes_connection",
+            "node/server/middleware/test_connection_limits.py::test_slow_request_body_closes_connection",
         ),
         (
             "            or (not awaiting_body and unsent != progress.unsent_bytes)",
             "            or not awaiting_body",
-            "unit/web/middleware/test_connection_limits.py::test_client_that_stops_reading_is_closed",
+            "node/server/middleware/test_connection_limits.py::test_client_that_stops_reading_is_closed",
         ),
         (
             "            while client is not None and len(client_connections) > self._max_per_client:",
             "            while False:",
-            "unit/web/middleware/test_connection_limits.py::test_per_client_limit_closes_idle_connections_first",
+            "node/server/middleware/test_connection_limits.py::test_per_client_limit_closes_idle_connections_first",
         ),
         (
             "for _ in range(excess):",
             "for _ in range(0):",
-            "unit/web/middleware/test_connection_limits.py::test_global_limit_closes_connections_of_largest_client",
+            "node/server/middleware/test_connection_limits.py::test_global_limit_closes_connections_of_largest_client",
         ),
         (
             "        if not rate.bucket.try_consume(now_ms, 1):",
             "        if True:",
-            "unit/web/middleware/test_connection_limits.py::test_new_connections_are_rate_limited",
+            "node/server/middleware/test_connection_limits.py::test_new_connections_are_rate_limited",
         ),
         (
             "        if rate.rejected_count >= MAX_REJECTED_ATTEMPTS and client not in self._blocked_until_ms:",
             "        if False:",
-            "unit/web/middleware/test_connection_limits.py::test_persistent_client_is_blocked_temporarily",
+            "node/server/middleware/test_connection_limits.py::test_persistent_client_is_blocked_temporarily",
         ),
         (
             "        return now_ms - progress.at_ms >= STALL_TIMEOUT_MS",
             "        return False",
-            "unit/web/middleware/test_connection_limits.py::test_incomplete_request_times_out",
+            "node/server/middleware/test_connection_limits.py::test_incomplete_request_times_out",
         ),
     ),
     *_in_file(
-        "coopnode/web/middleware/fair_queue.py",
+        "coopnode/node/server/middleware/fair_queue.py",
         (
             "if hdrs.UPGRADE in request.headers:",
             "if False:",
-            "unit/web/middleware/test_fair_queue.py::test_idle_websockets_do_not_block_pages",
+            "node/server/middleware/test_fair_queue.py::test_idle_websockets_do_not_block_pages",
         ),
         (
             "            await slots.acquire(client, slot)",
             "            pass",
-            "unit/web/middleware/test_fair_queue.py::test_concurrency_is_limited_until_the_response_starts",
+            "node/server/middleware/test_fair_queue.py::test_concurrency_is_limited_until_the_response_starts",
         ),
         (
             "    return web.Response() if request.transport is None else await handler(request)",
             "    return await handler(request)",
-            "unit/web/middleware/test_fair_queue.py::test_disconnected_client_is_skipped",
+            "node/server/middleware/test_fair_queue.py::test_disconnected_client_is_skipped",
         ),
     ),
     *_in_file(
-        "coopnode/web/middleware/rate_limit.py",
+        "coopnode/node/server/middleware/rate_limit.py",
         (
             "while hops and is_trusted_proxy(address, proxies):",
             "while False:",
@@ -1785,34 +1785,34 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    while hops and is_trusted_proxy(address, proxies):",
             "    while hops:",
-            "unit/web/middleware/test_rate_limit.py::test_client_identification",
-            "unit/web/middleware/test_rate_limit.py::test_trusted_proxy_header_identifies_the_client",
+            "node/server/middleware/test_rate_limit.py::test_client_identification",
+            "node/server/middleware/test_rate_limit.py::test_trusted_proxy_header_identifies_the_client",
         ),
         (
             "self._rejections.get(key, 0) > MAX_FAST_REJECTIONS\n        )",
             "False)",
-            "unit/web/middleware/test_rate_limit.py::test_persistent_client_stays_flagged_until_quiet",
+            "node/server/middleware/test_rate_limit.py::test_persistent_client_stays_flagged_until_quiet",
         ),
     ),
     *_in_file(
-        "coopnode/web/middleware/responses.py",
+        "coopnode/node/server/middleware/responses.py",
         (
             "        if quota.wait_ms:",
             "        if False:",
-            "unit/web/middleware/test_responses.py::test_client_over_rate_limit_gets_429",
+            "node/server/middleware/test_responses.py::test_client_over_rate_limit_gets_429",
         ),
     ),
     *_in_file(
-        "coopnode/web/middleware/admin_sessions.py",
+        "coopnode/shop/users/admin_sessions.py",
         (
             "    session = tx.table(SessionTable).get(_hash_token(token)) if token else None",
             '    session = tx.table(SessionTable).get(_hash_token(token)) or SessionRow(b"", 1, now_ms, now_ms, 0, "")',
-            "unit/web/admin/test_admin_pages.py::test_session_fixation_is_prevented",
+            "shop/site/test_admin_pages.py::test_session_fixation_is_prevented",
         ),
         (
             '    return hashlib.sha256(token.encode(errors="replace")).digest()',
             '    return token.encode(errors="replace")',
-            "unit/web/admin/test_admin_pages.py::test_database_holds_no_usable_tokens",
+            "shop/site/test_admin_pages.py::test_database_holds_no_usable_tokens",
         ),
     ),
     *_in_file(
@@ -1820,15 +1820,15 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    headers.append((hdrs.X_FORWARDED_FOR, get_client_address(request)))",
             '    headers.append((hdrs.X_FORWARDED_FOR, request.headers.get("X-Forwarded-For", "")))',
-            "unit/modules/hosting/test_middleware.py::test_untrusted_forwarded_for_is_not_passed_on",
+            "modules/hosting/test_middleware.py::test_untrusted_forwarded_for_is_not_passed_on",
         ),
     ),
     *_in_file(
-        "coopnode/core/consensus/engine.py",
+        "coopnode/node/state/consensus/engine.py",
         (
             'action["kind"] == "silent" and not',
             "False and not",
-            "unit/core/consensus/test_heartbeats.py::test_leader_cannot_evict_a_member_by_ignoring_heartbeats",
+            "node/state/consensus/test_heartbeats.py::test_leader_cannot_evict_a_member_by_ignoring_heartbeats",
         ),
     ),
     *_in_file(
@@ -1836,7 +1836,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             'for call in verified if call.fields["group"] == group}',
             "for call in verified}",
-            "unit/protocol/governance/test_block_validation.py::test_one_confirmation_cannot_serve_two_groups",
+            "protocol/governance/test_block_validation.py::test_one_confirmation_cannot_serve_two_groups",
         ),
     ),
     *_in_file(
@@ -1844,15 +1844,15 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "        return self.size // 2 + 1",
             "        return 2",
-            "unit/governance/test_secret_polls.py::test_fewer_than_threshold_databases_and_all_traffic_reveal_no_ballot",
+            "node/governance/test_secret_polls.py::test_fewer_than_threshold_databases_and_all_traffic_reveal_no_ballot",
         ),
     ),
     *_in_file(
-        "coopnode/core/ingest/pipeline.py",
+        "coopnode/node/state/ingest/pipeline.py",
         (
             "statement_rules.verify_proofs(statement, membership.roster)",
             "pass",
-            "unit/governance/test_secret_polls.py::test_copied_or_plain_ballot_is_neither_stored_nor_forwarded",
+            "node/governance/test_secret_polls.py::test_copied_or_plain_ballot_is_neither_stored_nor_forwarded",
         ),
     ),
     *_in_file(
@@ -1860,7 +1860,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "elections.sum_ballots(self.poll, ballots) != self.secret.encrypted_sum",
             "False",
-            "unit/protocol/governance/test_secret_ballots.py::test_trustee_decrypts_only_the_sum_that_it_has_computed",
+            "protocol/governance/test_secret_ballots.py::test_trustee_decrypts_only_the_sum_that_it_has_computed",
         ),
     ),
     *_in_file(
@@ -1868,7 +1868,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "has_quorum = len(voters) >= poll.quorum",
             "has_quorum = True",
-            "unit/protocol/governance/test_secret_ballots.py::test_count_without_quorum_has_no_sum_and_reopens",
+            "protocol/governance/test_secret_ballots.py::test_count_without_quorum_has_no_sum_and_reopens",
         ),
     ),
     *_in_file(
@@ -1876,47 +1876,47 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "complaint := key_generation.find_complaint(*arguments)",
             "complaint := None",
-            "unit/governance/test_secret_polls.py::test_trustee_who_deals_a_false_share_is_excluded",
+            "node/governance/test_secret_polls.py::test_trustee_who_deals_a_false_share_is_excluded",
         ),
     ),
     *_in_file(
-        "coopnode/core/consensus/engine.py",
+        "coopnode/node/state/consensus/engine.py",
         (
             "not self.trustee_service.can_accept(ctx, action)",
             "False",
-            "unit/governance/test_secret_polls.py::test_tellers_refuse_false_totals",
+            "node/governance/test_secret_polls.py::test_tellers_refuse_false_totals",
         ),
     ),
     *_in_file(
-        "coopnode/core/consensus/trustee_secrets.py",
+        "coopnode/node/state/consensus/trustee_secrets.py",
         (
             "if len(needed) < len(secrets):",
             "if False:",
-            "unit/governance/test_secret_polls.py::test_nothing_is_decrypted_without_a_quorum",
+            "node/governance/test_secret_polls.py::test_nothing_is_decrypted_without_a_quorum",
         ),
     ),
     *_in_file(
-        "coopnode/core/consensus/own_ballots.py",
+        "coopnode/node/state/consensus/own_ballots.py",
         (
             "        if ballot.statement.signed.to_bytes() in returned:",
             "        if returned:",
-            "unit/governance/test_ballot_status.py::test_only_a_quorum_of_tellers_confirms_and_only_for_that_ballot",
+            "node/governance/test_ballot_status.py::test_only_a_quorum_of_tellers_confirms_and_only_for_that_ballot",
         ),
     ),
     *_in_file(
-        "coopnode/governance/redaction.py",
+        "coopnode/node/governance/redaction.py",
         (
             "    if proposal.is_public:",
             "    if True:",
-            "unit/web/test_members_only.py::test_anonymous_crawl_finds_no_named_ballot_and_no_accusation",
+            "shop/site/test_members_only.py::test_anonymous_crawl_finds_no_named_ballot_and_no_accusation",
         ),
     ),
     *_in_file(
-        "coopnode/p2p/request_handlers.py",
+        "coopnode/node/p2p/request_handlers.py",
         (
             "    if entry.is_current:",
             "    if True:",
-            "unit/web/test_members_only.py::test_peer_endpoints_serve_members_business_only_to_members",
+            "shop/site/test_members_only.py::test_peer_endpoints_serve_members_business_only_to_members",
         ),
     ),
     *_in_file(
@@ -1924,48 +1924,48 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             'DIALER_DOMAIN = "tunnel-dialer"',
             'DIALER_DOMAIN = "tunnel"',
-            "unit/web/test_members_only.py::test_dialer_proof_is_valid_only_on_its_own_channel",
+            "shop/site/test_members_only.py::test_dialer_proof_is_valid_only_on_its_own_channel",
         ),
     ),
     *_in_file(
-        "coopnode/core/consensus/engine.py",
+        "coopnode/node/state/consensus/engine.py",
         (
             "self._env.random_bytes(statements.SALT_BYTES)",
             "bytes(statements.SALT_BYTES)",
-            "unit/web/test_members_only.py::test_publicly_known_hashes_cover_a_salt",
+            "shop/site/test_members_only.py::test_publicly_known_hashes_cover_a_salt",
         ),
     ),
     *_in_file(
-        "coopnode/governance/views.py",
+        "coopnode/node/governance/views.py",
         (
             "return poll_id in self.chain.public_polls",
             "return True",
-            "unit/web/test_members_only.py::test_publicity_applies_only_to_polls_that_open_under_it",
+            "shop/site/test_members_only.py::test_publicity_applies_only_to_polls_that_open_under_it",
         ),
     ),
     *_in_file(
-        "coopnode/governance/ballot_status.py",
+        "coopnode/node/governance/ballot_status.py",
         (
             "        if member_id in count.voted:",
             "        if last_cast is not None:",
-            "unit/governance/test_ballot_status.py::test_voter_is_told_which_ballot_counted",
+            "node/governance/test_ballot_status.py::test_voter_is_told_which_ballot_counted",
         ),
     ),
     *_in_file(
-        "coopnode/web/rendering/templates.py",
+        "coopnode/shop/site/rendering.py",
         (
             "        autoescape=True,",
             "        autoescape=False,",
-            "unit/web/shop/test_catalog.py::test_member_content_is_escaped",
-            "unit/web/shop/test_catalog.py::test_search_query_is_escaped",
+            "shop/products/test_catalog.py::test_member_content_is_escaped",
+            "shop/products/test_catalog.py::test_search_query_is_escaped",
         ),
     ),
     *_in_file(
-        "coopnode/web/shop/json_ld.py",
+        "coopnode/node/server/api/json_ld.py",
         (
             "        text = text.replace(char, escaped)",
             "        pass",
-            "unit/web/shop/test_json_ld.py::test_text_cannot_escape_the_script_element",
+            "shop/products/test_json_ld.py::test_text_cannot_escape_the_script_element",
         ),
     ),
     *_in_file(
@@ -1973,7 +1973,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "script-src '{_csp_hash(script)}'",
             "script-src 'unsafe-inline'",
-            "unit/modules/verifier/test_page.py::test_csp_allows_only_the_inline_script_and_style",
+            "modules/verifier/test_page.py::test_csp_allows_only_the_inline_script_and_style",
         ),
     ),
     *_in_file(
@@ -1989,15 +1989,15 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "best.overrides(recorded_path[0])",
             "False",
-            "unit/core/consensus/test_accidents.py::test_recovery_overrides_a_recorded_rotation",
+            "node/state/consensus/test_accidents.py::test_recovery_overrides_a_recorded_rotation",
         ),
     ),
     *_in_file(
-        "coopnode/core/consensus/block_dates.py",
+        "coopnode/node/state/consensus/block_dates.py",
         (
             "return is_postponed",
             "return False",
-            "unit/core/consensus/test_accidents.py::test_moving_the_clock_does_not_oust_a_member",
+            "node/state/consensus/test_accidents.py::test_moving_the_clock_does_not_oust_a_member",
         ),
     ),
     *_in_file(
@@ -2005,15 +2005,15 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             'parameters.get_int_parameter(state.policy, "leave_ms")',
             "0",
-            "unit/governance/test_due_process.py::test_notice_to_leave_can_be_undone",
+            "node/governance/test_due_process.py::test_notice_to_leave_can_be_undone",
         ),
     ),
     *_in_file(
-        "coopnode/node/backups/download.py",
+        "coopnode/node/runtime/backups/download.py",
         (
             "if not may_retry:",
             "self.sources = []\n        if not may_retry:",
-            "unit/node/test_continuous_backup.py::test_one_good_holder_is_enough_and_none_is_believed",
+            "node/runtime/test_continuous_backup.py::test_one_good_holder_is_enough_and_none_is_believed",
         ),
         (
             " and self._wasted_ms[source.party] < allowance_ms",
@@ -2022,7 +2022,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/node/backups/search.py",
+        "coopnode/node/runtime/backups/search.py",
         (
             " or self._context.require_roster().rules_version > 1",
             "",
@@ -2035,7 +2035,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/node/backups/commit_proofs.py",
+        "coopnode/node/runtime/backups/commit_proofs.py",
         (
             "    if not earlier:",
             "    if True:",
@@ -2048,7 +2048,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/core/keystore.py",
+        "coopnode/node/state/keystore.py",
         (
             "rotation_seed = random_bytes(32)  #",
             "rotation_seed = current.rotation_seed  #",
@@ -2056,7 +2056,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/node/backups/stores.py",
+        "coopnode/node/runtime/backups/stores.py",
         (
             "sorted(shuffled, key=get_seniority)",
             "shuffled",
@@ -2064,7 +2064,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/web/api/peer_backups.py",
+        "coopnode/node/server/api/peer_backups.py",
         (
             " and request.method == hdrs.METH_GET",
             "",
@@ -2072,7 +2072,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/sales/cart/checkout.py",
+        "coopnode/shop/cart/checkout.py",
         (
             "RepeatableCheckout(generate_access_token(context.env),",
             "RepeatableCheckout(key,",
@@ -2084,18 +2084,18 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             'verify_offer_proof(data or b"", self._coop_id)',
             'verify_offer_proof(data or b"", None)',
-            "unit/modules/partners/test_service.py::test_lies_fail_and_the_next_site_answers",
+            "modules/partners/test_service.py::test_lies_fail_and_the_next_site_answers",
         ),
         (
             " or offer.state.slot < min_slot",
             "",
-            "unit/modules/partners/test_service.py::test_replays_end_once_an_honest_site_has_shown_a_later_block",
+            "modules/partners/test_service.py::test_replays_end_once_an_honest_site_has_shown_a_later_block",
         ),
-        ("cost * MAX_SIZE_COST", "0", "unit/modules/partners/test_service.py::test_large_answers_use_up_the_budget"),
+        ("cost * MAX_SIZE_COST", "0", "modules/partners/test_service.py::test_large_answers_use_up_the_budget"),
         (
             "self._allows_loopback and ",
             "",
-            "unit/modules/partners/test_service.py::test_public_node_calls_no_private_address",
+            "modules/partners/test_service.py::test_public_node_calls_no_private_address",
         ),
     ),
     *_in_file(
@@ -2103,7 +2103,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "row.slot >= self.get_state(row.coop_id).slot",
             "True",
-            "unit/modules/partners/test_service.py::test_replays_end_once_an_honest_site_has_shown_a_later_block",
+            "modules/partners/test_service.py::test_replays_end_once_an_honest_site_has_shown_a_later_block",
         ),
     ),
     *_in_file(
@@ -2111,25 +2111,25 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "-1) + 1) %",
             "-1) * 0) %",
-            "unit/modules/partners/test_service.py::test_sites_take_turns_are_named_and_can_be_disabled",
+            "modules/partners/test_service.py::test_sites_take_turns_are_named_and_can_be_disabled",
         ),
         (
             " if shows(",
             " if True or shows(",
-            "unit/modules/partners/test_service.py::test_illegal_listing_is_reported_and_hidden",
+            "modules/partners/test_service.py::test_illegal_listing_is_reported_and_hidden",
         ),
         (
             "if is_limited or ",
             "if ",
-            "unit/modules/partners/test_service.py::test_floods_are_limited_for_each_visitor_and_partner",
+            "modules/partners/test_service.py::test_floods_are_limited_for_each_visitor_and_partner",
         ),
     ),
     *_in_file(
-        "coopnode/modules/partners/shop.py",
+        "coopnode/modules/partners/pages.py",
         (
             "fair_queue.release_slot(request)  #",
             "#",
-            "unit/modules/partners/test_service.py::test_silent_partner_delays_no_local_page",
+            "modules/partners/test_service.py::test_silent_partner_delays_no_local_page",
         ),
     ),
     *_in_file(
@@ -2137,15 +2137,15 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if self._fetches.try_acquire(",
             "if True or self._fetches.try_acquire(",
-            "unit/modules/assistants/test_api.py::test_platform_profiles",
+            "modules/assistants/test_api.py::test_platform_profiles",
         ),
     ),
     *_in_file(
-        "coopnode/modules/assistants/shop.py",
+        "coopnode/modules/assistants/pages.py",
         (
             "items=items)",
             "items=items, **request.query)",
-            "unit/modules/assistants/test_api.py::test_permalink_changes_nothing_and_earns_no_commission",
+            "modules/assistants/test_api.py::test_permalink_changes_nothing_and_earns_no_commission",
         ),
     ),
     *_in_file(
@@ -2153,15 +2153,15 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             '{"plain": terms}',
             '{"plain": terms + listing.get("text", "")}',
-            "unit/modules/assistants/test_api.py::test_seller_text_stays_in_results_and_no_tool_writes",
+            "modules/assistants/test_api.py::test_seller_text_stays_in_results_and_no_tool_writes",
         ),
     ),
     *_in_file(
-        "coopnode/node/backups/stores.py",
+        "coopnode/node/runtime/backups/stores.py",
         (
             "RETENTION_MS = 14 * DAY_MS",
             "RETENTION_MS = 0",
-            "unit/node/test_continuous_backup.py::test_thief_cannot_displace_backups_but_they_expire",
+            "node/runtime/test_continuous_backup.py::test_thief_cannot_displace_backups_but_they_expire",
         ),
     ),
     *_in_file(
@@ -2173,7 +2173,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/core/consensus/engine.py",
+        "coopnode/node/state/consensus/engine.py",
         (
             "and not self._has_invitation_proof(ctx, action)",
             "and False",

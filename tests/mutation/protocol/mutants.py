@@ -691,7 +691,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/core/ingest/pipeline.py",
+        "coopnode/node/state/ingest/pipeline.py",
         (
             "skip head verification on ingest",
             "catalog 3.2",
@@ -774,7 +774,7 @@ MUTANTS: tuple[Mutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/p2p/request_handlers.py",
+        "coopnode/node/p2p/request_handlers.py",
         (
             "advance the cursor too far",
             "gossip 6",

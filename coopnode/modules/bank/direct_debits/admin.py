@@ -8,14 +8,14 @@ from aiohttp import web
 
 from coopnode.common.schemas import Json
 from coopnode.modules.bank.direct_debits import rpc_schemas as schemas
-from coopnode.sales.payments.pain import MEDIA_TYPE
-from coopnode.treasury import reports
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import parse_form, read_integer
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import flash
-from coopnode.web.rendering.headers import download_response
+from coopnode.node.server.headers import download_response
+from coopnode.shop.payments.pain import MEDIA_TYPE
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import parse_form, read_integer
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.flash import flash
+from coopnode.shop.site.redirects import see_other
+from coopnode.shop.treasury import reports
 
 PATH = "/admin/treasury/direct-debit"
 _DIRECT_DEBIT_GRANT = flash("direct_debit_grant", "Your mandate has been sent to the treasurer.")

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
 from coopnode.common.i18n import format_month
 from coopnode.modules.bank.direct_debits import rpc_schemas as schemas
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
 
 
 @click.group("direct-debit")

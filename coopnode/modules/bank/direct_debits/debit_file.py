@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import date
 from xml.etree.ElementTree import SubElement
 
-from coopnode.sales.payments import pain
+from coopnode.shop.payments import pain
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.bank.direct_debits.service import index_thread, load_mandate
-from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.treasury import mandates
 from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind

@@ -13,15 +13,9 @@ from contextlib import suppress
 import msgspec
 from stdnum.eu import at_02
 
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import parse_date_ms
-from coopnode.core import destinations
-from coopnode.core.context import NodeContext
-from coopnode.core.destinations import Destination, DestinationKey, ShopFiles
-from coopnode.core.rpc import mutation, parse_member_id, query
 from coopnode.modules.bank.direct_debits import debit_file
 from coopnode.modules.bank.direct_debits.rpc_schemas import (
     MIN_NOTICE_DAYS,
@@ -43,15 +37,21 @@ from coopnode.modules.bank.direct_debits.service import (
     load_mandate,
     parse_sepa_account,
 )
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import destinations
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.destinations import Destination, DestinationKey, ShopFiles
+from coopnode.node.state.rpc import mutation, parse_member_id, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import DirectMessage, make_party_id
 from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind
 from coopnode.protocol.treasury.models import to_month
-from coopnode.sales.payments import pain
-from coopnode.storage import Transaction
-from coopnode.treasury import billing_statements, reports
-from coopnode.treasury.operations import parse_statement_period
+from coopnode.shop.payments import pain
+from coopnode.shop.treasury import billing_statements, reports
+from coopnode.shop.treasury.operations import parse_statement_period
 
 MAX_NOTICE_DAYS = 60
 _SETTINGS_KEY = "direct_debit_creditor"
@@ -194,7 +194,7 @@ def get_debit_file(tx: Transaction, context: NodeContext, request: GetDirectDebi
 
 
 def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
-    """Yield the account that direct debits are paid into, which a recovery pauses; see `core.destinations`."""
+    """Yield the account that direct debits are paid into, which a recovery pauses; see `node.state.destinations`."""
     if creditor := _load_creditor(tx):
         label = Message("Bank account for direct debits")
         detail = f"{creditor.iban}, {creditor.name}"

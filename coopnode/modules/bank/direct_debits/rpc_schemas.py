@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
+from coopnode.node.catalog.schemas import PriceSchema
 
 MIN_NOTICE_DAYS = 5
 """How long before its due date a debit is announced, as the mandate's text promises."""

@@ -4,25 +4,25 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
-from coopnode.governance.offices import is_office_holder
 from coopnode.modules.bank.direct_debits import rpc_schemas as schemas
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.governance.offices import is_office_holder
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, DirectMessage, get_party_member_id
 from coopnode.protocol.treasury import mandates
 from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind, MandateState
-from coopnode.sales.invoices.bank_details import is_sepa
-from coopnode.sales.orders.sending import checking_input
-from coopnode.sales.payments import pain
-from coopnode.sales.payments.transfers import parse_party
-from coopnode.storage import Transaction
-from coopnode.treasury import reports
+from coopnode.shop.invoices.bank_details import is_sepa
+from coopnode.shop.orders.sending import checking_input
+from coopnode.shop.payments import pain
+from coopnode.shop.payments.transfers import parse_party
+from coopnode.shop.treasury import reports
 
 CURRENCY = "EUR"
 """SEPA direct debits exist only in euros."""

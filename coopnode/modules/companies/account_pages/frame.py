@@ -7,19 +7,19 @@ from collections.abc import Awaitable, Callable
 from aiohttp import web
 from msgspec import Struct
 
-from coopnode.accounts.buyers.sign_in import BuyerSession
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.money import parse_price_input
 from coopnode.common.schemas import Json
 from coopnode.modules.companies import users
 from coopnode.modules.companies.tables import CompanyRole
 from coopnode.modules.companies.users import ALL_ROLES, COMPANY_PATH, CompanyAccess
-from coopnode.storage import Transaction
-from coopnode.web.admin.auth import Form
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import ACCOUNT_SAVED
-from coopnode.web.shop.account.session import BuyerAuth
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.pages.session import BuyerAuth
+from coopnode.shop.buyers.sign_in import BuyerSession
+from coopnode.shop.site.admin.auth import Form
+from coopnode.shop.site.flash import ACCOUNT_SAVED
+from coopnode.shop.site.redirects import see_other
 
 CompanyAction = Callable[[Transaction, CompanyAccess, Form], object]
 

@@ -7,8 +7,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.buyers.sign_in import BuyerSession
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.schemas import Json
 from coopnode.modules.companies import service, spend, users
@@ -17,18 +15,20 @@ from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.service import ORDERS_PATH
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
-from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales.cart import estimate
-from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.cart.models import CartItem, ShoppingCart
-from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.schemas import PostalAddress, SellerCartSchema
-from coopnode.storage import Transaction
-from coopnode.web.admin.auth import Form
-from coopnode.web.api.catalog import parse_int_param
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.headers import download_response
-from coopnode.web.shop.account.session import BuyerAuth
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.server.api.catalog import parse_int_param
+from coopnode.node.server.headers import download_response
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.pages.session import BuyerAuth
+from coopnode.shop.buyers.sign_in import BuyerSession
+from coopnode.shop.cart import estimate
+from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.cart.models import CartItem, ShoppingCart
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.schemas import PostalAddress, SellerCartSchema
+from coopnode.shop.site.admin.auth import Form
+from coopnode.shop.site.redirects import see_other
 
 PAGE_SIZE, MAX_PAGE = 20, 10_000
 _DECISIONS = (PurchaseStatus.ORDERED, PurchaseStatus.REJECTED, PurchaseStatus.WITHDRAWN)

@@ -6,15 +6,15 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.modules.companies import users
 from coopnode.modules.companies.account_pages import frame, order_pages, settings_pages, supplier_pages
 from coopnode.modules.companies.tables import CompanyRole
 from coopnode.modules.companies.users import COMPANY_PATH
-from coopnode.storage import Transaction
-from coopnode.web.services.container import WebServices
-from coopnode.web.shop.account.saved_pages import AddressBook, create_address_routes
-from coopnode.web.shop.account.session import BuyerAuth
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.pages.saved_pages import AddressBook, create_address_routes
+from coopnode.shop.buyers.pages.session import BuyerAuth
+from coopnode.shop.buyers.sign_in import BuyerSession
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:

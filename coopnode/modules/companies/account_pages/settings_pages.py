@@ -7,8 +7,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.buyers.sign_in import BuyerSession
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.money import format_amount
 from coopnode.common.regions import list_countries, parse_currency
@@ -18,16 +16,18 @@ from coopnode.modules.companies.account_pages.frame import CompanyPage, parse_li
 from coopnode.modules.companies.registration import CompanyDetails
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
-from coopnode.sales import addresses
-from coopnode.storage import Transaction
-from coopnode.web.admin.auth import Form
-from coopnode.web.middleware import csrf
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import ACCOUNT_SAVED, flash
-from coopnode.web.rendering.headers import download_response
-from coopnode.web.request_bodies import MAX_BODY_BYTES, read_posted_form
-from coopnode.web.shop.account.saved_pages import parse_address, to_address_fields
-from coopnode.web.shop.account.session import ACCOUNT_PATH, SIGN_IN_PATH, BuyerAuth
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.server.headers import download_response
+from coopnode.node.server.request_bodies import MAX_BODY_BYTES, read_posted_form
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.pages.saved_pages import parse_address, to_address_fields
+from coopnode.shop.buyers.pages.session import ACCOUNT_PATH, SIGN_IN_PATH, BuyerAuth
+from coopnode.shop.buyers.sign_in import BuyerSession
+from coopnode.shop.orders import addresses
+from coopnode.shop.site import csrf
+from coopnode.shop.site.admin.auth import Form
+from coopnode.shop.site.flash import ACCOUNT_SAVED, flash
+from coopnode.shop.site.redirects import see_other
 
 _CONTACT_FIELDS = ("email", "phone", "vat_id", "peppol")
 

@@ -6,10 +6,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.buyers.sign_in import BuyerSession
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
-from coopnode.core.rpc import parse_member_id
 from coopnode.modules.companies import suppliers, users
 from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.suppliers import SUPPLIERS_PATH
@@ -18,12 +15,15 @@ from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
 from coopnode.modules.trade_accounts import views
 from coopnode.modules.trade_accounts.price_lists import contracts, operations
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
-from coopnode.storage import Transaction
-from coopnode.web.admin.auth import Form
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import ACCOUNT_SAVED, flash
-from coopnode.web.rendering.headers import download_response
-from coopnode.web.shop.account.session import BuyerAuth
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.server.headers import download_response
+from coopnode.node.state.rpc import parse_member_id
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.pages.session import BuyerAuth
+from coopnode.shop.buyers.sign_in import BuyerSession
+from coopnode.shop.site.admin.auth import Form
+from coopnode.shop.site.flash import ACCOUNT_SAVED, flash
+from coopnode.shop.site.redirects import see_other
 
 _ROLES = CompanyRole.APPROVER | CompanyRole.ACCOUNTS_PAYABLE | CompanyRole.ADMINISTRATOR
 _APPLIED = flash("applied", "Application sent.", for_buyers=True)

@@ -8,11 +8,11 @@ from collections.abc import Iterable
 from msgspec import Struct
 
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.import_draft import ImportDraft
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
-from coopnode.storage import Transaction
-from coopnode.storage.import_draft import ImportDraft
 
 
 class SalesDeduction(Struct):

@@ -14,20 +14,20 @@ from decimal import Decimal
 
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.core.context import NodeContext
-from coopnode.core.host import NodeHost
-from coopnode.core.jobs import JobResult
 from coopnode.modules.feeds import connectors, credentials, models
 from coopnode.modules.feeds.connector_protocol import ProductBatch, SourceUnavailableError, with_retries
 from coopnode.modules.feeds.http_client import FeedHttpClient
 from coopnode.modules.feeds.models import FILE_KINDS
 from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.feeds.writeback.tables import FeedSaleRow, FeedSaleStatus, FeedSaleTable
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.host import NodeHost
+from coopnode.node.state.jobs import JobResult
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.jobs import JobRow
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
-from coopnode.storage import Transaction
-from coopnode.storage.tables.jobs import JobRow
 
 RETRY_DELAYS_S = (60, 120, 240, 480, 960, 1_920, 3_600)
 """Kept short, because the external shop may oversell until it learns of the sale."""

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from coopnode.common.i18n import Message
-from coopnode.storage.feature_table import FeatureTable
-from coopnode.storage.tables.jobs import JobRow, decode_error, encode_error
+from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.tables.jobs import JobRow, decode_error, encode_error
 
 WRITEBACK_JOB = "stock_writeback"
 """Reports a sale. Its key is the sale's reference, and its destination the feed."""

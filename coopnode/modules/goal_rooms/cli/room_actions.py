@@ -10,11 +10,11 @@ from collections.abc import Callable, Mapping
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.modules.goal_rooms.cli import room_output
 from coopnode.modules.goal_rooms.rpc_schemas import ActionFields, ActionValue, PerformRoomAction
 from coopnode.modules.goal_rooms.schemas import RoomActionResponse
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, json_option, pass_state, with_examples
 
 Decorator = Callable[[Callable[..., None]], Callable[..., None]]
 COMMANDS: list[click.Command] = []

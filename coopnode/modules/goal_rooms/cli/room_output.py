@@ -5,10 +5,10 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Iterable, Sequence
 
-from coopnode.catalog.schemas import TestimonialSchema
-from coopnode.cli import output
 from coopnode.modules.goal_rooms import schemas
 from coopnode.modules.goal_rooms.rpc_schemas import WrittenTestimonial
+from coopnode.node.catalog.schemas import TestimonialSchema
+from coopnode.node.cli import output
 
 KEY_LENGTH = 8
 PENDING_MESSAGES = {

@@ -10,13 +10,13 @@ from typing import Any
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
 from coopnode.modules.goal_rooms import rpc_schemas as schemas
 from coopnode.modules.goal_rooms.cli import room_actions, room_output
 from coopnode.modules.goal_rooms.cli.room_actions import drop_unset_options, goal_options
 from coopnode.modules.goal_rooms.cli.room_output import KEY_LENGTH, format_day
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
 from coopnode.protocol.limits import MAX_FILE_BYTES
 
 _PENDING_LABELS = {"sign": "your signature", "commitment": "commitment confirmation", "handover": "hand-over"}

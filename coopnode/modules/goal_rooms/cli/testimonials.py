@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
 from coopnode.modules.goal_rooms import rpc_schemas as schemas
 from coopnode.modules.goal_rooms.cli.room_output import format_testimonial
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
 
 
 @click.group("testimonial")

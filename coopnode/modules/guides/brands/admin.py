@@ -6,15 +6,15 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
 from coopnode.modules.guides import office_records
 from coopnode.modules.guides.brands import rpc_schemas as schemas
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.office_records import STEWARD
-from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.rendering.flash import SAVED
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.flash import SAVED
 
 BRAND_FIELDS = ("name", "description", "guide", "logo_url")
 

@@ -6,10 +6,10 @@ from datetime import UTC, datetime
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import with_examples
-from coopnode.cli.operations import add_operation
 from coopnode.modules.guides.brands import rpc_schemas as schemas
+from coopnode.node.cli import output
+from coopnode.node.cli.context import with_examples
+from coopnode.node.cli.operations import add_operation
 
 
 @click.group()

@@ -13,24 +13,24 @@ from typing import Any
 from msgspec import Struct, convert
 from msgspec.structs import asdict
 
-from coopnode.catalog import publication_status
-from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.member_names import resolve_current_member
-from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.inputs import parse_last_day_ms
 from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
-from coopnode.core.context import NodeContext
-from coopnode.core.own_records import omit_empty
-from coopnode.core.rpc import mutation, query
-from coopnode.governance.guide_markup import get_image_name
 from coopnode.modules.guides import office_records
 from coopnode.modules.guides.brands import rpc_schemas
+from coopnode.node.catalog import publication_status
+from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.member_names import resolve_current_member
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.rpc_schemas import PublishResult
+from coopnode.node.governance.guide_markup import get_image_name
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.own_records import omit_empty
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import office_records as catalog_office_records
 from coopnode.protocol.catalog.office_records import BRAND, BRAND_LICENSE, STEWARD
-from coopnode.storage import Transaction
 
 MAX_BRAND_KEY_BYTES = 40
 """Leaves room for a member ID and a timestamp in a record key."""

@@ -6,10 +6,10 @@ from typing import Annotated
 
 from msgspec import Struct
 
-from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
+from coopnode.node.catalog.rpc_schemas import PublishResult
 
 
 class BrandLicense(Struct):

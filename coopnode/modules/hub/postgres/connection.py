@@ -15,7 +15,7 @@ from coopnode.modules.hub.postgres import connect
 from coopnode.modules.hub.postgres import dsn as postgres_dsn
 from coopnode.modules.hub.postgres.dialect import translate_batch_sql, translate_sql
 from coopnode.modules.hub.postgres.driver import PostgresDriver, PostgresError, encode_columns
-from coopnode.storage.database import (
+from coopnode.node.storage.database import (
     RejectedValueError,
     StaleDatabaseError,
     StorageError,

@@ -13,12 +13,18 @@ from typing import cast
 
 from coopnode import __version__
 from coopnode.modules.hub.postgres.dialect import GAPLESS_SEQ_TABLE, PRELUDE_SQL
-from coopnode.storage import versions
-from coopnode.storage.database import Database, IncompatibleSchemaError, StorageError, Transaction, WrappedStorageError
-from coopnode.storage.engines import StorageEngine
-from coopnode.storage.migrations import MIGRATION_SET, MIGRATIONS
-from coopnode.storage.table_layouts import ROWID, get_table_layouts
-from coopnode.storage.trie.chunk_cache import ChunkCache
+from coopnode.node.storage import versions
+from coopnode.node.storage.database import (
+    Database,
+    IncompatibleSchemaError,
+    StorageError,
+    Transaction,
+    WrappedStorageError,
+)
+from coopnode.node.storage.engines import StorageEngine
+from coopnode.node.storage.migrations import MIGRATION_SET, MIGRATIONS
+from coopnode.node.storage.table_layouts import ROWID, get_table_layouts
+from coopnode.node.storage.trie.chunk_cache import ChunkCache
 
 try:
     from coopnode.modules.hub.postgres.connection import PostgresConnection

@@ -10,7 +10,7 @@ import re
 from functools import cache
 from itertools import count
 
-from coopnode.storage.table_layouts import ROWID, get_table_layouts, has_implicit_rowid
+from coopnode.node.storage.table_layouts import ROWID, get_table_layouts, has_implicit_rowid
 
 GAPLESS_SEQ_TABLE = "gossip_items"
 """The table whose row numbers peers use as a sync cursor. Unlike a PostgreSQL sequence, they advance only on commit."""

@@ -12,13 +12,13 @@ from collections.abc import Callable, Iterator
 from typing import Any, cast
 
 from coopnode.modules.hub.postgres.dialect import GAPLESS_SEQ_TABLE
+from coopnode.node.storage import versions
+from coopnode.node.storage._sqlite_utils import Database as UtilsDatabase
+from coopnode.node.storage.database import Database, StorageError, Transaction
+from coopnode.node.storage.integrity import iter_corrupt_streams
+from coopnode.node.storage.migrations import build_migrations
+from coopnode.node.storage.table_layouts import ROWID, TableLayout, get_table_layouts
 from coopnode.protocol.encoding import encode, unpack
-from coopnode.storage import versions
-from coopnode.storage._sqlite_utils import Database as UtilsDatabase
-from coopnode.storage.database import Database, StorageError, Transaction
-from coopnode.storage.integrity import iter_corrupt_streams
-from coopnode.storage.migrations import build_migrations
-from coopnode.storage.table_layouts import ROWID, TableLayout, get_table_layouts
 
 PROGRESS_KEY = "transfer_progress"
 """Key in the target's `meta` table that identifies the source state and the position reached."""

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from coopnode.p2p.sync.deltas import get_changes_since
+from coopnode.node.p2p.sync.deltas import get_changes_since
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.trie.collections import CollectionChanges
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import StreamId, StreamVersion
 from coopnode.protocol.catalog.records import LISTING, PROFILE, STOCK
 from coopnode.protocol.limits import STREAM_PUBLIC
-from coopnode.storage import Transaction
-from coopnode.storage.trie.collections import CollectionChanges
 
 StreamChange = tuple[StreamId, Mapping[str, CollectionChanges], int]
 """A change to one member's catalog: (catalog ID, changes by collection, sequence number)."""

@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, pass_unchecked_state, with_examples
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, pass_unchecked_state, with_examples
 
 
 @click.command()

@@ -9,10 +9,10 @@ from typing import Any
 
 import msgpack
 
+from coopnode.node.storage.trie.collections import CollectionChanges
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import PROFILE, STOCK
 from coopnode.protocol.limits import STREAM_PUBLIC
-from coopnode.storage.trie.collections import CollectionChanges
 
 INIT_MESSAGE, CHANGE_MESSAGE, PROGRESS_MESSAGE = "init", "change", "progress"
 PROGRESS_HEADER = "Coopnode-Progress"

@@ -16,26 +16,26 @@ from typing import Any
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from coopnode.catalog.search.indexer import SearchIndexer
-from coopnode.catalog.search.stock_indexer import run_steps
 from coopnode.common import config as config_module
 from coopnode.common import logging as logging_module
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.garbage_collector import reduce_collections
-from coopnode.core.context import NodeContext
-from coopnode.core.keystore import MemberKeys
 from coopnode.modules.hub.workers import ipc
-from coopnode.node.runtime import NodeRuntime
+from coopnode.node.catalog.search.indexer import SearchIndexer
+from coopnode.node.catalog.search.stock_indexer import run_steps
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.api import catalog, products
+from coopnode.node.server.headers import CACHEABLE_KEY
+from coopnode.node.server.middleware import responses
+from coopnode.node.server.middleware.connection_limits import MAX_LINE_BYTES
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.keystore import MemberKeys
+from coopnode.node.storage import Database, open_database
+from coopnode.node.storage.trie.collections import CollectionChanges
 from coopnode.protocol.catalog.head import StreamId
-from coopnode.storage import Database, open_database
-from coopnode.storage.trie.collections import CollectionChanges
-from coopnode.web.api import catalog, products
-from coopnode.web.middleware import responses
-from coopnode.web.middleware.connection_limits import MAX_LINE_BYTES
-from coopnode.web.rendering.headers import CACHEABLE_KEY
-from coopnode.web.services.container import WebServices
-from coopnode.web.shop import catalog as catalog_pages
+from coopnode.shop.products.pages import catalog as catalog_pages
 
 log = logging.getLogger(__name__)
 

@@ -14,8 +14,8 @@ from aiohttp import hdrs, web
 from yarl import URL
 
 from coopnode.common.errors import NodeError
-from coopnode.web.middleware.rate_limit import get_client_address
-from coopnode.web.middleware.reverse_proxy import (
+from coopnode.node.server.middleware.rate_limit import get_client_address
+from coopnode.node.server.middleware.reverse_proxy import (
     PROXY_TIMEOUT,
     REGENERATED_RESPONSE_HEADERS,
     filter_proxy_headers,

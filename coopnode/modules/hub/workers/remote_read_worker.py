@@ -19,28 +19,28 @@ from typing import Any, cast
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
-from coopnode.catalog.search.index import CorruptIndexError
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.common.garbage_collector import reduce_collections
-from coopnode.core.context import NodeContext
-from coopnode.core.keystore import MemberKeys
 from coopnode.modules.hub.postgres.database import ReadOnlyPostgresDatabase, check_version, open_reader_database
 from coopnode.modules.hub.workers.change_poller import ChangePoller, StreamChange
 from coopnode.modules.hub.workers.proxy_to_node import NodeProxy
 from coopnode.modules.hub.workers.service import WORKER_INFO_META_KEY, WORKER_ROUTES
-from coopnode.node.runtime import NodeRuntime
+from coopnode.node.catalog.search.index import CorruptIndexError
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.api import catalog, products
+from coopnode.node.server.listener import PublicListener
+from coopnode.node.server.middleware import fair_queue, response_cache, responses
+from coopnode.node.server.middleware.connection_limits import create_limited_runner
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.server.shutdown import SHUTDOWN_TIMEOUT_S
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.keystore import MemberKeys
+from coopnode.node.storage import StorageError, StorageUnavailableError, Transaction
 from coopnode.protocol.encoding import unpack
-from coopnode.storage import StorageError, StorageUnavailableError, Transaction
-from coopnode.web.api import catalog, products
-from coopnode.web.listener import PublicListener
-from coopnode.web.middleware import fair_queue, response_cache, responses
-from coopnode.web.middleware.connection_limits import create_limited_runner
-from coopnode.web.services.container import WebServices
-from coopnode.web.shop import catalog as catalog_pages
-from coopnode.web.shutdown import SHUTDOWN_TIMEOUT_S
+from coopnode.shop.products.pages import catalog as catalog_pages
 
 log = logging.getLogger(__name__)
 NONCE_META_KEY = "store_nonce"

@@ -18,18 +18,18 @@ from functools import partial
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from coopnode.core.supervision import cancel_tasks, idle, waiting
 from coopnode.modules.hub.workers import ipc
 from coopnode.modules.hub.workers.worker_client import WorkerClient
-from coopnode.node.module_services import ModuleService
-from coopnode.node.runtime import NodeRuntime
+from coopnode.node.runtime.module_services import ModuleService
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.headers import CACHEABLE_KEY, DOMAIN_STOREFRONT_KEY
+from coopnode.node.server.middleware import response_cache, responses
+from coopnode.node.state.supervision import cancel_tasks, idle, waiting
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.trie.collections import CollectionChanges
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.encoding import encode
-from coopnode.storage import Transaction
-from coopnode.storage.trie.collections import CollectionChanges
-from coopnode.web.middleware import response_cache, responses
-from coopnode.web.rendering.headers import CACHEABLE_KEY, DOMAIN_STOREFRONT_KEY
 
 log = logging.getLogger(__name__)
 WORKER_ROUTES = frozenset(

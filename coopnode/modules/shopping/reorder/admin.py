@@ -6,16 +6,16 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.catalog.models import SearchQuery
 from coopnode.common.errors import parsing_input
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.reorder.rpc_schemas import ListReorderRules, RemoveReorderRule, SetReorderRule
 from coopnode.modules.shopping.service import ShoppingService
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import parse_form
-from coopnode.web.admin.inventory import parse_stock_quantity
-from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.rendering.flash import REMOVED, flash
+from coopnode.node.catalog.models import SearchQuery
+from coopnode.shop.products.admin.inventory import parse_stock_quantity
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import parse_form
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.flash import REMOVED, flash
 
 PATH = "/admin/reorder"
 _FIELDS = ("sku", "reorder_point", "quantity", "line")

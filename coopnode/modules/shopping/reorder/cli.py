@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
 from coopnode.modules.shopping.reorder.rpc_schemas import ListReorderRules, RemoveReorderRule, SetReorderRule
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
 
 
 @click.group()
@@ -23,7 +23,7 @@ def reorder() -> None:
 @click.option("--buy", "line", default="", help="Shopping list line to use instead: '25 kg rye flour'.")
 def set_rule(state: CliContext, sku: str, point: str, *, quantity: int, line: str) -> None:
     """Reorder a product when its stock drops to POINT."""
-    from coopnode.cli.commands.inventory import parse_quantity_option
+    from coopnode.node.cli.commands.inventory import parse_quantity_option
 
     result = state.execute(SetReorderRule(sku, parse_quantity_option(point), quantity, line))
     output.exit_if_json(result)

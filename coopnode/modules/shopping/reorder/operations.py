@@ -7,9 +7,6 @@ from __future__ import annotations
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.money import format_milli
-from coopnode.core import own_records
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
 from coopnode.modules.shopping.parser import parse
 from coopnode.modules.shopping.reorder.rpc_schemas import (
     ListReorderRules,
@@ -20,12 +17,15 @@ from coopnode.modules.shopping.reorder.rpc_schemas import (
     SetReorderRule,
 )
 from coopnode.modules.shopping.reorder.tables import ReorderRuleRow, ReorderRuleTable
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
-from coopnode.storage import Transaction
 
 MAX_REORDER_QUANTITY = 1_000_000
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from coopnode.storage.feature_table import FeatureTable
+from coopnode.node.storage.feature_table import FeatureTable
 
 
 class ReorderRuleRow(Struct, frozen=True):

@@ -19,7 +19,7 @@ from coopnode.modules.simulator.peer_sessions import SimulatedSync
 from coopnode.modules.simulator.scenarios.broadcast import finish_run
 from coopnode.modules.simulator.scheduler import SECOND
 from coopnode.modules.simulator.storage import MemoryTransaction
-from coopnode.p2p.request_handlers import handle_request
+from coopnode.node.p2p.request_handlers import handle_request
 from coopnode.protocol.limits import SHORT_ID_BYTES
 from coopnode.protocol.p2p import messages
 from coopnode.protocol.p2p.items import GossipItem

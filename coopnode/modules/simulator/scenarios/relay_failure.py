@@ -11,7 +11,7 @@ from coopnode.modules.simulator.parameters import InvalidSimulationError, Simula
 from coopnode.modules.simulator.scenarios.broadcast import finish_run
 from coopnode.modules.simulator.scenarios.faults import ALLOWED_FAULTS
 from coopnode.modules.simulator.scheduler import SECOND
-from coopnode.p2p.circuits.client import WANTED_RELAYS
+from coopnode.node.p2p.circuits.client import WANTED_RELAYS
 from coopnode.protocol.limits import CIRCUIT_SESSION_TIMEOUT_MS, MIN_CONNECTIONS, SESSION_TIMEOUT_MS
 
 MAX_FAILOVER_S = CIRCUIT_SESSION_TIMEOUT_MS / 1_000 + 10

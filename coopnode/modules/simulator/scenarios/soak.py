@@ -17,7 +17,6 @@ from typing import Any
 
 from msgspec import structs
 
-from coopnode.core.local_coop_state import CoopMembership
 from coopnode.modules.simulator import metrics
 from coopnode.modules.simulator.cluster import SimulatedCluster
 from coopnode.modules.simulator.coop import SimulatedCoop, VerificationCache
@@ -29,6 +28,7 @@ from coopnode.modules.simulator.parameters import SimulationParameters
 from coopnode.modules.simulator.recorder import SimulationRecorder
 from coopnode.modules.simulator.scheduler import MS, SECOND, EventScheduler
 from coopnode.modules.simulator.storage import SharedItems
+from coopnode.node.state.local_coop_state import CoopMembership
 from coopnode.protocol.durations import DAY_MS, WEEK_MS
 from coopnode.protocol.governance.charter import DEFAULT_RULES, ORDINARY
 from coopnode.protocol.governance.polls import PollResult, PollState

@@ -10,16 +10,16 @@ from aiohttp import web
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.inventory.importers import code_tables
 from coopnode.modules.trade_accounts.price_lists import files
 from coopnode.modules.trade_accounts.price_lists import rpc_schemas as schemas
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import FormErrors, read_currency
-from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import REMOVED, flash
-from coopnode.web.rendering.headers import download_response
-from coopnode.web.request_bodies import read_posted_form
-from coopnode.web.services.uploads import read_upload
+from coopnode.node.server.headers import download_response
+from coopnode.node.server.request_bodies import read_posted_form
+from coopnode.shop.imports import code_tables
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import FormErrors, read_currency
+from coopnode.shop.site.flash import REMOVED, flash
+from coopnode.shop.site.redirects import see_other
+from coopnode.shop.site.uploads import read_upload
 
 PATH = "/admin/price-lists"
 LIST_PATH = f"{PATH}/show"

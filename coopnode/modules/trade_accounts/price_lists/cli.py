@@ -6,12 +6,12 @@ from pathlib import Path
 
 import click
 
-from coopnode.cli import output
-from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
-from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.trade_accounts.price_lists import rpc_schemas as schemas
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
+from coopnode.node.cli.option_types import CURRENCY
 
 PROBLEM_LABELS = {
     "unknown_sku": "not in your catalog",
@@ -50,8 +50,8 @@ def import_price_list(
     Columns: sku, price or discount_percent, and optionally min_quantity, valid_from, valid_until and part_number.
     Nothing changes if any row is invalid. An existing list keeps its customers, currency and tax basis by default.
     """
-    from coopnode.inventory.importers.code_tables import InvalidRowsError
     from coopnode.modules.trade_accounts.price_lists import files
+    from coopnode.shop.imports.code_tables import InvalidRowsError
 
     name, overview = " ".join((name or file.stem).split()), state.execute(schemas.ListPriceLists())
     previous = next((row for row in overview.price_lists if row.name == name), None)

@@ -12,14 +12,14 @@ from typing import Any
 
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListRow, PriceListTable
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.discounts import BASIS_POINTS, NAMED, DiscountRule
 from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.decimals import PRICE_PLACES, ExactNumber, decode_decimal, round_to_places
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.protocol.orders.trade_accounts import AccountStatus
-from coopnode.sales.customer_accounts import CustomerContract
-from coopnode.storage import Transaction
+from coopnode.shop.orders.customer_accounts import CustomerContract
 
 
 def list_customer_lists(tx: Transaction, own_id: bytes, customer_id: bytes, site: bytes = b"") -> list[PriceListRow]:

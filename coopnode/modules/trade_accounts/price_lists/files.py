@@ -22,16 +22,17 @@ from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.text import escape_csv_formula
-from coopnode.inventory.importers import code_tables, fields
-from coopnode.inventory.importers.column_names import describe_price_column
-from coopnode.inventory.importers.models import BadRow
-from coopnode.inventory.importers.tables import TableRow, TableSource, format_columns
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListRow
+from coopnode.node.inventory import fields
 from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, encode_decimal, round_to_places
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import MAX_PRICE_MINOR, MAX_SKU_BYTES
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.protocol.orders.price_lists import MAX_LINES_PER_SKU, MAX_PRICE_LINES
+from coopnode.shop.imports import code_tables
+from coopnode.shop.imports.column_names import describe_price_column
+from coopnode.shop.imports.models import BadRow
+from coopnode.shop.imports.table_sources import TableRow, TableSource, format_columns
 
 ALL_PRODUCTS = "*"
 """In the SKU column. An empty cell is an error, so that a slip cannot discount the whole catalog."""

@@ -14,7 +14,7 @@ from typing import Any
 from coopnode.modules.trade_accounts.price_lists.contracts import load_audience
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListMessageRow, PriceListRow, PriceListTable
 from coopnode.modules.trade_accounts.tables import TradeAccountRow
-from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MIB
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, make_party_id

@@ -6,16 +6,17 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from hashlib import sha256
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, parsing_input, truncate_input
-from coopnode.core import own_records
-from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, parse_member_id, query
 from coopnode.modules.trade_accounts.price_lists import contracts, files, handlers
 from coopnode.modules.trade_accounts.price_lists import rpc_schemas as schemas
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListRow, PriceListTable
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, parse_member_id, query
+from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -27,7 +28,6 @@ from coopnode.protocol.orders import price_lists
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.protocol.orders.price_lists import MAX_LINES_PER_SKU, MAX_PRICE_LINES
 from coopnode.protocol.orders.trade_accounts import AccountStatus
-from coopnode.storage import Transaction
 
 _MAX_EXAMPLES = 5
 

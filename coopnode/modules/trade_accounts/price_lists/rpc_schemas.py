@@ -6,10 +6,10 @@ from typing import Annotated, ClassVar
 
 from msgspec import Struct
 
-from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
+from coopnode.node.catalog.rpc_schemas import NamedMember
 from coopnode.protocol.orders.price_lines import PriceLine
 
 PAGE_SIZE = 50

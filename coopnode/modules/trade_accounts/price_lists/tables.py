@@ -10,9 +10,9 @@ from typing import Any, NamedTuple
 
 from msgspec import Struct
 
+from coopnode.node.storage.feature_table import FeatureTable
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.protocol.orders.price_lists import MAX_LINES_PER_SKU, MAX_PRICE_LINES
-from coopnode.storage.feature_table import FeatureTable
 
 _LINE_COLUMNS = ", ".join(PriceLine._fields)
 

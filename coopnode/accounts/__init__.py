@@ -1,1 +1,0 @@
-"""Users of a node: roles, credentials, sessions and the audit log."""

@@ -1,1 +1,0 @@
-"""The node's core without networking: keys, catalog publishing, validation of peer data, consensus and RPC."""

@@ -1,0 +1,165 @@
+"""Shopping list pages for guests and members: enter a list, view matches and choose products.
+
+Lists are not stored. All state is encoded in a form field and round-trips through the browser, so no login is needed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from aiohttp import web
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import translate_message
+from coopnode.common.permissions import Permission
+from coopnode.common.schemas import Json
+from coopnode.modules.shopping import models, operations
+from coopnode.modules.shopping.match_models import LineMatch, LinePreference
+from coopnode.modules.shopping.models import ShoppingList
+from coopnode.modules.shopping.service import ShoppingService
+from coopnode.node.catalog.listing_views import require_price
+from coopnode.node.catalog.models import SearchQuery
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.server.request_bodies import read_posted_form
+from coopnode.node.server.services import listing_lookup
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.pages.session import BuyerAuth
+from coopnode.shop.site import csrf
+from coopnode.shop.site.admin.auth import AdminAuth
+from coopnode.shop.site.admin.forms import FormErrors
+from coopnode.shop.site.rendering import find_customer_id, render_page
+
+PATH = "/list"
+MultiForm = Mapping[str, Sequence[str]]
+"""Form values by field name. An uploaded file is represented by its text."""
+
+
+def create_routes(services: WebServices) -> list[web.RouteDef]:
+    """Return the shopping list page routes."""
+    node = services.node
+    auth = AdminAuth(node)
+
+    async def show_list_form(request: web.Request) -> web.Response:
+        """Show the shopping list form. A script prefills it when a shared link is opened."""
+        return await render_list_form(services, request, PATH)
+
+    async def show_matches(request: web.Request) -> web.Response:
+        """Show the offers that match a shopping list.
+
+        The form supplies the list as `text`, as a `file`, or as an encoded `list` that includes the buyer's product
+        choices.
+        """
+        form: MultiForm = {}
+        try:
+            form = await read_multi_form(request)
+            shopping_list = await read_list(services, request, form)
+            buyer_id = await auth.get_buyer_id(request)
+            matches = await node.services.get(ShoppingService).match_list(
+                shopping_list, SearchQuery(excluded_seller=buyer_id), customer_id=await find_customer_id(node, request)
+            )
+        except NodeError as error:
+            return await render_list_form(services, request, PATH, form, error)
+
+        def build(_tx: Transaction, catalog: CatalogReader) -> Json:
+            return {
+                "shopping_list": shopping_list,
+                "encoded_list": models.encode_list_link(shopping_list),
+                "matches": matches,
+                "found": sum(bool(match.acceptable_products) for match in matches),
+                "totals": _sum_cheapest_offers(matches),
+                "coverage": catalog.get_coverage(),
+                "note": listing_lookup.get_outage_note(node),
+            }
+
+        return await render_page(node, request, "shop/list_matches.html", build)
+
+    return [web.get(PATH, show_list_form), web.post(PATH, show_matches)]
+
+
+async def read_list(services: WebServices, request: web.Request, form: MultiForm) -> ShoppingList:
+    """Parse a posted list. For a signed-in member or buyer, save its choices and add those saved earlier."""
+    node, shopping_list = services.node, await asyncio.to_thread(parse_list_form, form)
+    if await AdminAuth(node).is_authorized_form(request, _get_text(form, csrf.CSRF_FIELD), Permission.PURCHASING_WRITE):
+        account_id = operations.MEMBER_ACCOUNT
+    elif session := await BuyerAuth(node).find_session(request):
+        csrf.check_origin(request, node.context.config.public_url)
+        account_id = session.user.account_id
+    else:
+        return shopping_list
+    keys = [models.get_line_key(line) for line in await asyncio.to_thread(shopping_list.parse_lines)]
+    # Choices that only came with someone else's link are not the buyer's own.
+    if changed := [key for index, key in enumerate(keys) if _read_choice(form, index) is not None]:
+        await node.write(operations.save_preferences, shopping_list, changed, account_id)
+    saved = await node.read(operations.load_preferences, account_id)
+    preferences = {key: saved[key] for key in keys if key in saved} | dict(shopping_list.preferences)
+    return replace(shopping_list, preferences=preferences)
+
+
+async def render_list_form(
+    services: WebServices,
+    request: web.Request,
+    action: str,
+    form: MultiForm | None = None,
+    error: NodeError | None = None,
+) -> web.Response:
+    """Show the shopping list form, with the text of a rejected *form*. A shared link is posted to the path *action*."""
+    values: Json = {"text": _get_text(form or {}, "text"), "shared_link_action": action}
+    if error is not None:
+        values["errors"] = FormErrors.of(translate_message(error))
+    template, status = "shop/shopping_list.html", 200 if error is None else 400
+    return await render_page(services.node, request, template, values, status=status)
+
+
+async def read_multi_form(request: web.Request) -> MultiForm:
+    """Read the posted form. Raises InvalidInputError if an uploaded file is not text."""
+    form = await read_posted_form(request)
+    return form.texts | {name: [models.decode_text_file(files[-1].file.read())] for name, files in form.files.items()}
+
+
+def parse_list_form(form: MultiForm) -> ShoppingList:
+    """Parse a shopping list and the product choices made on the previous page. Raises InvalidInputError."""
+    link, text = _get_text(form, "list"), _get_text(form, "text")
+    shopping_list = models.decode_list_link(link) if link else ShoppingList()
+    if "text" in form:
+        shopping_list = replace(shopping_list, text=text)
+    if "file" in form:
+        shopping_list = replace(shopping_list, text=_get_text(form, "file"))
+    if not shopping_list.text.strip():
+        raise InvalidInputError("Enter the items you need, one per line.")
+    for index, line in enumerate(shopping_list.parse_lines()):
+        if (preference := _read_choice(form, index)) is not None:
+            shopping_list = shopping_list.with_preference(line, preference)
+    return shopping_list
+
+
+def _read_choice(form: MultiForm, index: int) -> LinePreference | None:
+    """Return what the buyer has chosen for a line, or None if they changed nothing."""
+    picked, shown, selected, preselected = (
+        _get_product_numbers(form, f"{name}{index}") for name in ("pick", "shown", "selected", "preselected")
+    )
+    if picked or not shown or selected == preselected:
+        return LinePreference(picked) if picked else None
+    return LinePreference() if preselected and selected == shown else LinePreference(selected, shown - selected)
+
+
+def _get_text(form: MultiForm, name: str) -> str:
+    return form[name][0] if name in form else ""
+
+
+def _get_product_numbers(form: MultiForm, name: str) -> frozenset[int]:
+    """Return the product IDs in the form field `name`, which may be repeated."""
+    tokens = " ".join(form.get(name, ())).split()[: models.MAX_PREFERRED_PRODUCTS]  # a page shows fewer
+    return frozenset(int(token) for token in tokens if token.isascii() and token.isdigit() and len(token) <= 20)
+
+
+def _sum_cheapest_offers(matches: Sequence[LineMatch]) -> Counter[str]:
+    """Return the cost of a shopping list at the cheapest offers, in minor units per currency."""
+    sums: Counter[str] = Counter()
+    for product in filter(None, (match.cheapest_product for match in matches)):
+        if product.best_offer.cost_minor is not None:
+            sums[require_price(product.best_offer.listing)["currency"]] += product.best_offer.cost_minor
+    return sums

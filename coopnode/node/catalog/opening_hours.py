@@ -1,0 +1,132 @@
+"""Parsing and formatting of opening hours, stored in OpenStreetMap syntax.
+
+Times are local to the shop. Its time zone is derived offline from its coordinates.
+"""
+
+from __future__ import annotations
+
+import re
+from datetime import UTC, datetime, timedelta
+from functools import lru_cache
+from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
+
+from coopnode.common import i18n
+from coopnode.common.errors import InvalidInputError
+from coopnode.node.catalog.models import SearchLocation
+from coopnode.node.catalog.search import tokenizer
+
+DAYS = ("Mo", "Tu", "We", "Th", "Fr", "Sa", "Su")
+_DAY_ABBREVIATIONS = {
+    "en": DAYS,
+    "de": ("Mo", "Di", "Mi", "Do", "Fr", "Sa", "So"),
+    "fr": ("lu", "ma", "me", "je", "ve", "sa", "di"),
+}
+_DAY_NAMES = (
+    *("monday montag lundi", "tuesday dienstag mardi", "wednesday mittwoch mercredi", "thursday donnerstag jeudi"),
+    *("friday freitag vendredi", "saturday samstag sonnabend samedi", "sunday sonntag dimanche"),
+)
+_CLOSED = re.compile(r"\b(?:closed|geschlossen|zu|ruhetag|fermee?|off)\b", re.IGNORECASE)
+_HOLIDAYS = re.compile(r"\b(?:public holidays?|holidays|feiertage?|jours? feries?)\b", re.IGNORECASE)
+_WORD = re.compile(r"[^\W\d_]+\.?")
+_CLOCK = r"(\d{1,2})(?:[:.h](\d{2}))?(?: ?(?:h|uhr|o'clock)\b)?"
+_SPAN = re.compile(rf"\b{_CLOCK} ?(?:-|–|to|bis|a) ?{_CLOCK}", re.IGNORECASE)
+_DAILY = re.compile(r"\b(?:daily|every day|taglich|tous les jours)\b", re.IGNORECASE)
+_AM_PM = re.compile(r"\b(\d{1,2})(?:[:.](\d{2}))? ?([ap])\.?m\b\.?", re.IGNORECASE)
+_NOON = 12
+VALID_YEARS = range(2000, 3000)
+"""Years accepted for a departure time."""
+
+
+def parse_opening_hours(text: str) -> str:
+    """Convert opening hours to OpenStreetMap syntax: "Mon-Fri 8-18" becomes "Mo-Fr 08:00-18:00".
+
+    Raises InvalidInputError if they cannot be parsed.
+    """
+    from opening_hours import validate  # a large library
+
+    plain = " ".join(text.replace("\n", "; ").split()).strip("; ")
+    for candidate in (plain, _normalize_hours(plain)):
+        if validate(candidate):
+            return candidate
+    raise InvalidInputError("Enter the opening hours in this form: Mo-Fr 08:00-12:00, 13:30-18:00; Sa 08:00-12:00.")
+
+
+def format_opening_hours(hours: str) -> str:
+    """Format opening hours in the current locale, one rule per line."""
+    words = dict(zip(DAYS, _DAY_ABBREVIATIONS[i18n.get_locale()], strict=True))
+    words |= {"PH": i18n._("public holidays"), "off": i18n._("closed"), "closed": i18n._("closed")}
+    return "\n".join(_WORD.sub(lambda match: words.get(match[0], match[0]), rule.strip()) for rule in hours.split(";"))
+
+
+def get_local_time(now_ms: int, place: SearchLocation) -> datetime:
+    """Return the naive local time at a place."""
+    return datetime.fromtimestamp(now_ms / 1_000, get_time_zone(place) or UTC).replace(tzinfo=None)
+
+
+def get_time_zone(place: SearchLocation) -> ZoneInfo | None:
+    """Return the time zone of a place, or None if it is not known on this system."""
+    # Hundredths of a degree are precise enough, and let nearby shops share a cache entry.
+    return _lookup_time_zone(place.lat_e7 // 100_000, place.lon_e7 // 100_000)
+
+
+def parse_local_time(text: str) -> datetime:
+    """Parse a naive local time such as "2027-03-14T09:30". Raises InvalidInputError."""
+    try:
+        parsed = datetime.fromisoformat(text).replace(tzinfo=None)
+    except ValueError:
+        parsed = None
+    if parsed is None or parsed.year not in VALID_YEARS:
+        raise InvalidInputError("Enter the date and time in this form: 2027-03-14T09:30.")
+    return parsed
+
+
+# Helpers
+
+
+@lru_cache(maxsize=4_096)
+def _lookup_time_zone(lat_e2: int, lon_e2: int) -> ZoneInfo | None:
+    from opening_hours import OpeningHours  # a large library
+
+    begin = datetime(2027, 1, 1, tzinfo=ZoneInfo("UTC"))
+    try:
+        always = OpeningHours("24/7", coords=(lat_e2 / 100, lon_e2 / 100))
+        tzinfo = next(iter(always.intervals(begin, begin + timedelta(days=1))))[0].tzinfo
+    except (ZoneInfoNotFoundError, ValueError):
+        return None
+    return tzinfo if isinstance(tzinfo, ZoneInfo) else None
+
+
+def _normalize_hours(text: str) -> str:
+    """Rewrite free-form opening hours in OpenStreetMap syntax."""
+    plain = tokenizer.fold_text(text)
+    for pattern, replacement in ((_HOLIDAYS, "PH"), (_CLOSED, "off"), (_DAILY, "Mo-Su"), (_AM_PM, _to_24_hour)):
+        plain = pattern.sub(replacement, plain)
+    plain = _WORD.sub(lambda match: _normalize_day(match[0]), plain)
+    plain = _SPAN.sub(_format_time_range, plain).replace("–", "-")
+    plain = re.sub(r"\b([A-Z][a-z]) ?(?:-|to|bis|a|au) ?([A-Z][a-z])\b", r"\1-\2", plain)
+    plain = re.sub(r"([a-z]): ", r"\1 ", plain)
+    return re.sub(r"(?<=\d),? (?=(?:[A-Z][a-z]|PH)\b)", "; ", plain)
+
+
+def _normalize_day(word: str) -> str:
+    """Return the standard abbreviation of a day name, or any other word unchanged."""
+    plain = word.rstrip(".").lower()
+    for names in (_DAY_ABBREVIATIONS[i18n.get_locale()], *_DAY_ABBREVIATIONS.values()):
+        if plain in (name.lower() for name in names):
+            return DAYS[[name.lower() for name in names].index(plain)]
+    if len(plain) > 2:
+        for day, full_names in zip(DAYS, _DAY_NAMES, strict=True):
+            if any(name.startswith(plain) for name in full_names.split()):
+                return day
+    return word
+
+
+def _to_24_hour(match: re.Match[str]) -> str:
+    """Convert "5 pm" to "17:00"."""
+    hour, minute, half = match.groups()
+    return f"{int(hour) % _NOON + _NOON * (half.lower() == 'p')}:{minute or '00'}"
+
+
+def _format_time_range(match: re.Match[str]) -> str:
+    first, first_minute, last, last_minute = match.groups()
+    return f"{int(first):02d}:{first_minute or '00'}-{int(last):02d}:{last_minute or '00'}"

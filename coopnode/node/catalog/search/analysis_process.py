@@ -1,0 +1,81 @@
+"""A child process that analyzes listings in bulk, so that this work does not hold the node's GIL.
+
+Each request is a line of JSON. The answer is a line with the documents separated by tabs, which JSON never contains, or
+an empty line if a listing is invalid. The child exits when its input ends.
+"""
+
+from __future__ import annotations
+
+import logging
+import signal
+import subprocess
+import sys
+from collections.abc import Sequence
+from contextlib import suppress
+
+import msgspec
+
+from coopnode import __version__
+from coopnode.node.catalog.categories.classifier import CategoryMappings
+from coopnode.node.catalog.search import documents
+
+log = logging.getLogger(__name__)
+_Request = tuple[bytes, list[tuple[bytes, bytes]], list[tuple[tuple[str, ...], tuple[str, ...]]]]
+
+
+class AnalysisProcess:
+    """Starts the child on first use. If it fails, the work is done in this process until `stop`. Not thread-safe."""
+
+    def __init__(self) -> None:
+        self._child: subprocess.Popen[bytes] | None = None
+        self._has_failed = False
+
+    def build_documents(
+        self, member_id: bytes, rows: Sequence[tuple[bytes, bytes]], mappings: CategoryMappings
+    ) -> list[str]:
+        """Like `documents.build_documents`."""
+        try:
+            if not self._has_failed and (answer := self._ask((member_id, list(rows), list(mappings.items())))):
+                return answer.decode().split("\t")
+        except OSError as error:
+            log.warning("The process that analyzes listings has failed, so the node does that itself: %s", error)
+            self._has_failed = True
+        return documents.build_documents(member_id, rows, mappings)
+
+    def stop(self) -> None:
+        """End the child, if there is one."""
+        child, self._child, self._has_failed = self._child, None, False
+        if child is not None:
+            with suppress(BrokenPipeError), child:
+                child.kill()
+
+    def _ask(self, request: _Request) -> bytes:
+        if self._child is None:
+            command = [sys.executable, "-P", "-m", __name__, __version__]
+            # In its own session, Ctrl-C does not reach it.
+            self._child = subprocess.Popen(  # noqa: S603
+                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True
+            )
+        assert self._child.stdin is not None
+        assert self._child.stdout is not None
+        self._child.stdin.write(msgspec.json.encode(request) + b"\n")
+        self._child.stdin.flush()
+        answer = self._child.stdout.readline()
+        if not answer.endswith(b"\n"):
+            raise ChildProcessError("it has exited")
+        return answer[:-1]
+
+
+def _serve() -> None:
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Exit quietly if the node was killed.
+    for line in sys.stdin.buffer:
+        answer = ""
+        with suppress(Exception):  # The node repeats the batch to find the listing and report the reason.
+            member_id, rows, mappings = msgspec.json.decode(line, type=_Request)
+            answer = "\t".join(documents.build_documents(member_id, rows, dict(mappings)))
+        sys.stdout.buffer.write(answer.encode() + b"\n")
+        sys.stdout.buffer.flush()
+
+
+if __name__ == "__main__" and sys.argv[1] == __version__:  # The package may have been upgraded under a running node.
+    _serve()

@@ -1,0 +1,92 @@
+"""Package contents and unit prices (per kilogram, liter, meter or piece).
+
+Uses integer arithmetic only. An unknown unit has no unit price, and a title yields an amount only if a number precedes
+a known unit.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from decimal import Decimal
+from functools import lru_cache
+from typing import Any
+
+from coopnode.common.money import format_minor
+from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit, find_unit
+from coopnode.node.catalog.listing_views import PriceView
+from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
+from coopnode.protocol.decimals import Quantity, decode_decimal
+
+_TITLE_AMOUNT_PATTERN = re.compile(r"(\d\d*)(?:[.,](\d{1,3}))? ?(kg|gr?|[cm]?l|lit(?:re|er))\b")
+"""Starts with a single digit, which lets the search skip ahead."""
+
+
+@lru_cache(maxsize=4_096)  # These values repeat within a catalog.
+def get_pack_amount(unit: str, pack_milli: int) -> BaseAmount | None:
+    """Convert a package size, given in thousandths of *unit*, to its base unit. Return None for an unknown unit."""
+    definition = UNITS_BY_CODE.get(unit)
+    return None if definition is None else definition.to_base_amount(pack_milli)
+
+
+def get_listing_amount(listing: Mapping[str, Any]) -> BaseAmount | None:
+    """Return how much one package of a listing contains, such as 500 g, or None if its unit is unknown."""
+    return get_pack_amount(listing.get("unit", ""), listing.get("pack_milli", 1_000))
+
+
+def get_measure_unit(listing: Mapping[str, Any]) -> str:
+    """Return the unit of a listing or quote line that is sold by measure, such as KGM, or "" if it is counted."""
+    unit = str(listing.get("unit", ""))
+    amount = get_listing_amount(listing)
+    is_measured = amount is not None and amount[0] is not BaseUnit.PIECE and listing.get("pack_milli", 1_000) == 1_000
+    return unit if is_measured else ""
+
+
+def get_quantity_step(listing: ListingDetails) -> Quantity:
+    """Return the quantity of which buyers can order multiples.
+
+    Without a `quantity_step`, goods priced per kilogram, liter or meter are divisible, unless a barcode, a deposit or a
+    size in the title shows that they are packaged.
+    """
+    if "quantity_step" in listing:
+        return decode_decimal(listing["quantity_step"])
+    is_loose = (
+        get_measure_unit(listing)
+        and not (listing.get("gtin") or listing.get("deposit_minor"))
+        and parse_title_amount(listing["title"].casefold()) is None
+    )
+    return Decimal("0.001") if is_loose else 1
+
+
+def format_listing_price(listing: ListingRecord) -> PriceView | None:
+    """Return the price of a listing record in the form of `ListingPriceSchema`, or None if it has none."""
+    if "price_minor" not in listing:
+        return None
+    return format_price(listing["price_minor"], listing["currency"], listing.get("base_quantity", 1))
+
+
+@lru_cache(maxsize=2_048, typed=True)
+def format_price(minor: int, currency: str, base_quantity: int) -> PriceView:
+    """Return a price for *base_quantity* units with its text. The result is shared."""
+    price: PriceView = {"minor": minor, "currency": currency, "text": format_minor(minor, currency, base_quantity)}
+    return price if base_quantity == 1 else price | {"base_quantity": base_quantity}
+
+
+def to_piece_price(price_minor: int, listing: ListingDetails) -> int:
+    """Convert one of a listing's prices to that of a single unit, rounded up, for uses that know no base quantity."""
+    return -(-price_minor // int(listing.get("base_quantity", 1)))
+
+
+def parse_title_amount(title: str) -> BaseAmount | None:
+    """Return the last weight or volume in a title that is normalized for search, such as "flour 2,5 kg"."""
+    matches = _TITLE_AMOUNT_PATTERN.findall(title)
+    if not matches:
+        return None
+    integer, fraction, unit = matches[-1]
+    named_unit = find_unit(unit)
+    return None if named_unit is None else named_unit.unit.to_base_amount(int(integer + fraction.ljust(3, "0")))
+
+
+def compute_unit_price(price_minor: int, amount: BaseAmount) -> int:
+    """Return the price per unit of measure, in thousandths of the currency's minor unit."""
+    return price_minor * 1_000_000_000 // max(amount[1], 1)

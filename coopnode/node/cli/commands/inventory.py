@@ -1,0 +1,279 @@
+"""The `coopnode stock` commands for individual products, and the export."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import click
+
+from coopnode.common.errors import InvalidInputError, ParseError, parsing_input
+from coopnode.node.cli import output
+from coopnode.node.cli.command_index import add_module_commands
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation
+from coopnode.node.cli.option_types import CURRENCY
+from coopnode.node.inventory import rpc_schemas
+
+
+@click.group("stock")
+@with_examples("coopnode stock import stock.csv", "coopnode stock set RYE-1KG 12", "coopnode stock list")
+def inventory() -> None:
+    """Manage your products and stock levels."""
+
+
+@add_command(inventory, "set", "RYE-1KG 12", "CLOTH-RED 2.5", "REPAIR in")
+@click.argument("sku")
+@click.argument("quantity")
+def set_stock(state: CliContext, sku: str, quantity: str) -> None:
+    """Set a product's stock: a quantity, `in` or `out`."""
+    if quantity in ("in", "out"):
+        request = rpc_schemas.SetStock(sku, available=quantity == "in")
+        label = "in stock" if request.available else "out of stock"
+    else:
+        request, label = rpc_schemas.SetStock(sku, parse_quantity_option(quantity)), quantity
+    output.print_published(state.execute(request), f"{sku}: {label}")
+
+
+_PRODUCT_OPTIONS = (
+    click.option("--price", help="Price, such as 4.20."),
+    click.option("--currency", type=CURRENCY, help="Currency of the price. Default: the configured currency."),
+    click.option("--quantity", help="Stock quantity, such as 12 or 2.5."),
+    click.option("--unit", help="Unit of measure: piece, kg, litre, m, ... or a UN/ECE code."),
+    click.option("--per", "base_quantity", help="Number of units that the price is for, such as 100."),
+    click.option("--step", "quantity_step", help="Sell in multiples of this, such as 0.25, or 1 for whole units only."),
+    click.option(
+        "--final-weight",
+        "weight_tolerance_percent",
+        metavar="PERCENT",
+        help="Bill by final weight, which may be this much more.",
+    ),
+    click.option(
+        "--fulfillment", type=click.Choice(["physical", "digital", "service"]), help="The last two need no shipping."
+    ),
+    click.option("--deposit", help="Refundable deposit for each unit, such as 0.25."),
+    click.option("--weight", "weight_g", metavar="GRAMS", help="Shipping weight of one unit."),
+    click.option("--tax", metavar="PERCENT", help="Tax rate, such as 19 or 8.875."),
+    click.option("--net", "is_net", is_flag=True, help="The price excludes tax."),
+    click.option("--tax-class", help="Selects the rate for other destinations; see `coopnode tax`."),
+    click.option("--tax-category", type=click.Choice(["exempt", "out-of-scope"]), help="Why no tax is charged."),
+    click.option("--exemption-reason", help="The same in words, for invoices."),
+    click.option("--text", help="Description."),
+    click.option("--brand", help="Brand or manufacturer."),
+    click.option("--manufacturer", "manufacturer_contact", help="The manufacturer's name, postal address and email."),
+    click.option("--responsible-person", help="The same, of the representative of a manufacturer outside the EU."),
+    click.option("--safety", "safety_information", help="Warnings and safety information."),
+    click.option("--ingredients", help="The list of ingredients."),
+    click.option("--allergens", help="Allergens that it contains, such as 'gluten, milk'."),
+    click.option("--traces", "allergen_traces", help="Allergens that it may contain."),
+    click.option("--gtin", help="EAN, UPC or GTIN."),
+    click.option("--category", help="Category path: 'Food > Bread'."),
+    click.option("--tag", "tags", multiple=True, help="Search tag. Repeatable."),
+    click.option("--image", "images", multiple=True, type=click.File("rb"), help="Add a photo. Repeatable."),
+    click.option("--url", help="URL of the product page."),
+)
+
+
+def _product_options(command: Callable[..., None]) -> Callable[..., None]:
+    for option in reversed(_PRODUCT_OPTIONS):
+        command = option(command)
+    return command
+
+
+@add_command(
+    inventory,
+    "add",
+    "RYE-1KG 'Rye bread, 1 kg' --price 4.20 --quantity 12 --category 'Food > Bread'",
+    "MARKER --gtin 4006381333931 --price 1.80",
+    "SCREW-4 'Screw 4 x 40' --price 3.80 --per 100 --tax 19 --net",
+    "GOUDA Gouda --price 24.90 --unit kg --tax 7 --final-weight 10",
+)
+@click.argument("sku")
+@click.argument("title", default="")
+@_product_options
+@click.option("--replace", is_flag=True, help="If the product exists, drop the fields that are not given.")
+def add_product(
+    state: CliContext, /, sku: str, title: str, *, quantity: str | None, replace: bool, **options: Any
+) -> None:
+    """Add a product.
+
+    Without TITLE, the title, brand, category, size and image are copied from other members' listings with the same
+    --gtin.
+    """
+    quantity_milli = None if quantity is None else parse_quantity_option(quantity)
+    result = state.execute(rpc_schemas.AddListing(sku, _build_listing(state, title, options), quantity_milli, replace))
+    output.print_published(result, f"Saved {sku}.")
+
+
+@add_command(inventory, "edit", "RYE-1KG --price 4.50", "RYE-1KG --title 'Dark rye bread' --clear brand")
+@click.argument("sku")
+@click.option("--title", help="The product's name.")
+@_product_options
+@click.option("--clear", multiple=True, metavar="FIELD", help="Remove a field of `stock show --json`. Repeatable.")
+def edit_product(
+    state: CliContext, /, sku: str, *, title: str | None, quantity: str | None, clear: tuple[str, ...], **options: Any
+) -> None:
+    """Change some fields of a product, and keep the others."""
+    item = next(item for item in state.execute(rpc_schemas.GetProductVariants(sku)).variants if item.sku == sku)
+    saved = item.listing
+    if options["currency"] and options["price"] is None:
+        raise click.UsageError("--currency needs --price.")
+    options["currency"] = options["currency"] or saved.get("currency")
+    listing = {name: value for name, value in saved.items() if name not in clear}
+    if options["currency"] != saved.get("currency") and listing.keys() & {"price_tiers", "deposit_minor"}:
+        raise click.UsageError("Another currency would change the value of price_tiers and deposit_minor. Clear them.")
+    if options["tax"] is not None and "tax_category" in listing:
+        raise click.UsageError(f"{sku} is sold without tax. Add --clear tax_category to charge it.")
+    if unknown := set(clear) - saved.keys():
+        raise click.UsageError(f"{sku} has no field {min(unknown)}. It has: {', '.join(saved)}.")
+    listing = _build_listing(state, title or saved["title"], options, listing)
+    quantity_milli = None if quantity is None else parse_quantity_option(quantity)
+    request = rpc_schemas.SaveProduct([rpc_schemas.VariantInput(sku, listing, quantity_milli, False, None, item.sale)])
+    output.print_published(state.execute(request), f"Saved {sku}.")
+
+
+@add_command(inventory, "list", "", "--limit 100 --offset 1000 --json")
+@click.option(
+    "--limit", default=1_000, show_default=True, type=click.IntRange(1, 10_000), help="Maximum number of products."
+)
+@click.option("--offset", default=0, show_default=True, type=click.IntRange(0), help="Number of products to skip.")
+def list_stock(state: CliContext, limit: int, offset: int) -> None:
+    """List your products. Unpublished changes are marked with +."""
+    result = state.execute(rpc_schemas.ListInventory(limit, offset))
+    output.exit_if_json(result)
+    products = result.listings
+    if products:
+        output.print_table((" ", "sku", "title", ">price", ">stock"), [_format_row(product) for product in products])
+    range_note = f", showing {offset + 1} to {offset + len(products)}" if 0 < len(products) < result.total else ""
+    output.print_line(f"{output.pluralize(result.total, 'product')}{range_note}.")
+    output.print_publication_status(result.publication)
+
+
+def _print_product(item: rpc_schemas.InventoryItemDetails) -> None:
+    from coopnode.common.money import format_milli, format_minor, format_tax_rate
+    from coopnode.common.units import get_unit_symbol
+    from coopnode.node.inventory.detail_fields import DETAIL_FIELDS
+
+    listing = item.listing
+    currency, unit = listing.get("currency", ""), listing.get("unit")
+    is_gross, regular_minor = listing.get("tax_included", True), listing.get("regular_price_minor")
+    tax = "" if is_gross else "added"
+    if "tax_bp" in listing:
+        tax = f"{format_tax_rate(listing['tax_bp'])} % {tax or 'included'}"
+    output.print_fields(
+        {
+            "SKU": item.sku,
+            "Title": item.title,
+            "Status": None if item.is_published else "not for sale",
+            "Price": item.price.text if item.price else "",
+            "Regular price": None if regular_minor is None else format_minor(regular_minor, currency),
+            "Tax": tax,
+            "Unit": unit and f"{format_milli(listing.get('pack_milli', 1_000))} {get_unit_symbol(unit) or unit}",
+            "Price tiers": ", ".join(
+                f"{format_minor(minor, currency, listing.get('base_quantity', 1))} from {quantity}"
+                for quantity, minor in listing.get("price_tiers", ())
+            ),
+            **{
+                name.replace("_", " ").capitalize(): field.format_listing(listing)
+                for name, field in DETAIL_FIELDS.items()
+            },
+            "Stock": output.format_stock(item.quantity, is_available=item.available),
+            "Brand": listing.get("brand"),
+            "GTIN": listing.get("gtin"),
+            "Category": " > ".join(listing.get("category", ())),
+            "Tags": ", ".join(listing.get("tags", ())),
+            "URL": listing.get("url"),
+            "Description": listing.get("text"),
+        }
+    )
+    if item.is_pending:
+        output.print_note("This product has changes that are still to be published.")
+
+
+def _print_price(item: rpc_schemas.InventoryItem) -> None:
+    output.print_line(f"Saved {item.sku}. Its price right now: {item.price.text if item.price else 'on request'}.")
+
+
+def _format_row(item: rpc_schemas.InventoryItem) -> tuple[str, str, str, str, str]:
+    stock = output.format_stock(item.quantity, is_available=item.available)
+    if not item.is_published:
+        stock = f"{stock} (not for sale)".lstrip()
+    return "+" if item.is_pending else "", item.sku, item.title, item.price.text if item.price else "", stock
+
+
+def parse_quantity_option(text: str) -> int:
+    """Parse a quantity into thousandths. Raises InvalidInputError."""
+    from coopnode.common.money import parse_quantity
+
+    try:
+        return parse_quantity(text)
+    except ParseError as error:
+        raise InvalidInputError("{reason}. Enter a number such as 12 or 2.5.", reason=error) from error
+
+
+def _build_listing(
+    state: CliContext, title: str, options: dict[str, Any], saved: dict[str, Any] | None = None
+) -> dict[str, Any]:
+    """Apply the product options to a new or *saved* listing, using the importers' parsers."""
+    from coopnode.common import money
+    from coopnode.node.inventory import detail_fields, fields
+
+    listing = dict(saved or {}) if title else _fetch_product_data(state, options["gtin"])
+    for name, field in detail_fields.DETAIL_FIELDS.items():
+        if options.get(name) is not None:  # a default, such as "physical", is stored by leaving the field out
+            listing.pop(field.key, None)
+    title = title or listing.get("title", "")
+    listing |= {name: options[name] for name in ("text", "brand", "url") if options[name] is not None}
+    with parsing_input():
+        listing["title"] = fields.parse_title(title)
+        if options["price"] is not None:
+            currency = options["currency"] or state.load_config().currency
+            listing.update(price_minor=money.parse_price(options["price"], currency), currency=currency)
+        listing |= detail_fields.parse_detail_fields(options, listing.get("currency", ""))
+        if options["tax"] is not None:
+            listing["tax_bp"] = fields.parse_tax_bp(options["tax"])
+        if options["gtin"] is not None:
+            listing["gtin"] = fields.parse_gtin(options["gtin"])
+        if options["unit"] is not None:
+            listing["unit"] = fields.parse_unit_code(options["unit"])
+    if options["category"] is not None:
+        listing["category"] = fields.parse_category_path(options["category"])
+    if options["is_net"]:
+        listing["tax_included"] = False
+    if options["tags"]:
+        listing["tags"] = list(options["tags"])
+    if options["images"]:
+        from coopnode.common.image_processing import add_uploaded_image, read_photo
+        from coopnode.node.storage.image_store import MB, ImageStore
+
+        store = ImageStore(state.data_dir.images, max_own_bytes=state.load_config().max_own_images_mb * MB)
+        for file in options["images"]:
+            listing = add_uploaded_image(listing, store.add_own_image(read_photo(file)))
+    return listing
+
+
+def _fetch_product_data(state: CliContext, gtin: str | None) -> dict[str, Any]:
+    """Return the product data that other members list for a GTIN, and print which sellers it came from."""
+    if gtin is None:
+        raise InvalidInputError("Enter a title, or the --gtin of a product that other members sell.")
+    result = state.execute(rpc_schemas.LookUpBarcode(gtin))
+    if not result.listing:
+        raise InvalidInputError("No member sells {gtin} yet. Enter a title.", gtin=gtin)
+    output.print_note(
+        f"Product data copied from {', '.join(result.sellers[:3])}. Review it with `coopnode stock list`."
+    )
+    return result.listing
+
+
+add_module_commands(inventory)
+
+
+add_operation(inventory, rpc_schemas.RemoveListing, "Removed {sku}.", "RYE-1KG")
+add_operation(inventory, rpc_schemas.GetInventoryItem, _print_product, "RYE-1KG")
+add_operation(inventory, rpc_schemas.SetSalePrice, _print_price, "RYE-1KG 3.50 --until 2027-03-31", "RYE-1KG")
+add_operation(
+    inventory,
+    rpc_schemas.DuplicateProduct,
+    "Saved {new_sku}. Set its stock to sell it.",
+    "RYE-1KG SPELT-1KG --title 'Spelt bread'",
+)

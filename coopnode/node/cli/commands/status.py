@@ -1,0 +1,241 @@
+"""The `coopnode status`, `peers` and `notify` commands."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+
+import click
+
+from coopnode.common.errors import NodeError
+from coopnode.common.safe_text import sanitize_text
+from coopnode.node.catalog.rpc_schemas import AuthorFault, PublishResult, ReplicationStatus
+from coopnode.node.cli import output
+from coopnode.node.cli.commands.sync import print_transfers
+from coopnode.node.cli.context import CliContext, define_command
+from coopnode.node.cli.rpc_client import RpcClient
+from coopnode.node.runtime import rpc_schemas
+from coopnode.node.runtime.metric_definitions import NodeMetrics
+from coopnode.node.runtime.rpc_schemas import NodeStatus
+
+MEMBERSHIP_LABELS = {
+    None: "not admitted yet",
+    "left": "left",
+    "expelled": "expelled",
+    "dormant": "dormant member",
+    "suspended": "suspended",
+}
+REPLICA_LABELS = {"full": "all catalogs", "scoped": "some catalogs", "light": "own catalog"}
+ORDINARY_REJECTIONS = frozenset({"address", "same_node", "timed_out"})
+"""Reasons that occur on any healthy network. They appear only in the JSON output and the metrics."""
+POLL_INTERVAL_S = 2.0
+StatusRows = list[tuple[str, str]]
+
+
+@define_command("status", "coopnode status", "coopnode status --json", "coopnode status --watch")
+@click.option("--watch", "is_live", is_flag=True, help="Show a live view of the running node until Ctrl-C.")
+def status(state: CliContext, *, is_live: bool) -> None:
+    """Show the status of this node."""
+    with state.open_client() as client:
+        if is_live and not client.is_running:
+            raise NodeError("The node is not running. Start it with `coopnode run`.")
+        if is_live:
+            watch_status(client)
+            return
+        node_status = client.execute(rpc_schemas.GetStatus())
+    output.exit_if_json(node_status)
+    _print_status(node_status)
+
+
+def _print_status(node: NodeStatus) -> None:
+    for alert in node.alerts:
+        click.secho(sanitize_text(f"!!! {alert.text}"), fg="red", bold=True)
+        output.print_line()
+    runtime = node.runtime
+    run_status = "not running" if runtime is None else f"running at {runtime.url}"
+    output.print_line(f"{node.name} ({node.member}), {run_status}")
+    output.print_line(f"Data directory: {node.data_dir}")
+    if node.coop is not None:
+        output.print_line(f"Co-op: {node.coop}, {MEMBERSHIP_LABELS.get(node.membership_status, 'member')}")
+    if (version := node.published_version) is not None:
+        counts = [output.pluralize(entry.listings, "product") for entry in node.members if entry.member == node.member]
+        output.print_line("Published: " + ", ".join([*counts, f"catalog revision {version.rev}"]))
+    _print_replication(node.replication)
+    output.print_findings(node.connectivity.findings)
+    output.print_liveness(node.liveness.findings)
+    output.print_findings(node.backup.findings)
+    if runtime is not None:
+        output.print_lines((*runtime.stalled_tasks, *runtime.warnings))
+        print_transfers(runtime.transfers)
+        _print_restrictions(runtime.restrictions)
+    for fault in node.faults:
+        _print_fault(fault)
+    if rejections := describe_rejections(node.rejected_items):
+        output.print_line(rejections)
+    output.print_lines(node.warnings)
+    output.print_publication_status(node.publication)
+    if node.polls_awaiting_ballot:
+        polls = output.pluralize(node.polls_awaiting_ballot, "vote")
+        output.print_line(f"Awaiting your ballot: {polls}; see `coopnode vote list`.")
+    output.print_members(node.members)
+
+
+def describe_rejections(counts: dict[str, int]) -> str:
+    """Summarize what the node has rejected, by reason. Return "" if there were only ordinary network events."""
+    reasons = [f"{reason} {count:,}" for reason, count in counts.items() if reason not in ORDINARY_REJECTIONS]
+    if not reasons:
+        return ""
+    return (
+        "Data from other nodes that failed a check and was ignored (harmless unless it keeps growing): "
+        f"{', '.join(reasons)}."
+    )
+
+
+def _print_replication(replication: ReplicationStatus) -> None:
+    """Print which of the other members' catalogs this node stores."""
+    if replication.mode == "light":
+        output.print_line("Replica: light (stores no other member's products); it asks other nodes for them.")
+    elif replication.mode == "scoped":
+        scope = {"members": replication.members, "regions": replication.regions, "collections": replication.collections}
+        filters = [f"{label} {', '.join(values)}" for label, values in scope.items() if values]
+        if replication.max_records:
+            filters.append(f"catalogs of up to {output.pluralize(replication.max_records, 'record')}")
+        output.print_line(f"Replica: scoped: {'; '.join(filters) or 'everything'}.")
+        output.print_line(
+            f"{replication.complete_catalogs} of {output.pluralize(replication.other_members, 'other member')} fully "
+            f"replicated, {replication.records:,} of {output.pluralize(replication.signed_records, 'record')}."
+        )
+    for error in replication.errors:
+        output.print_note(f"Setting 'replica_members': {error}.")
+
+
+def _print_fault(fault: AuthorFault) -> None:
+    output.print_line(
+        f"{fault.name} ({fault.member[:12]}) has signed inconsistent data: {fault.reason}. Their "
+        "records are still shown. Only that member can fix this, by publishing again."
+    )
+
+
+def _print_restrictions(restrictions: rpc_schemas.PeerRestrictions) -> None:
+    output.print_lines(member.text for member in restrictions.throttled)
+    output.print_lines(peer.text for peer in restrictions.banned)
+
+
+@define_command("peers", "coopnode peers")
+def peers(state: CliContext) -> None:
+    """List the connected peers."""
+    result = state.execute(rpc_schemas.ListPeers())
+    output.exit_if_json(result)
+    columns = ("peer", "member", "stores", "version", ">rules", "url", "since", ">received", ">sent")
+    output.print_table(columns, [_format_peer_row(peer) for peer in result.peers])
+    output.print_line(
+        f"Connected to {output.pluralize(len(result.peers), 'peer')}; "
+        f"{output.pluralize(len(result.addresses), 'address', 'addresses')} known."
+    )
+    if result.active_rules:
+        output.print_line(
+            f"The co-op uses rules version {result.active_rules}. "
+            f"This node runs coopnode {result.software} (rules up to version {result.supported_rules})."
+        )
+    _print_restrictions(result.restrictions)
+
+
+def _format_peer_row(peer: rpc_schemas.ConnectedPeer) -> tuple[object, ...]:
+    since = output.format_time(peer.connected_at_ms) if peer.connected_at_ms else ""
+    received, sent = output.format_size(peer.bytes_in), output.format_size(peer.bytes_out)
+    stores = REPLICA_LABELS.get(peer.replica, peer.replica)
+    return peer.name, peer.member[:12], stores, peer.software, peer.supported_rules, peer.url, since, received, sent
+
+
+def _print_publish_result(result: PublishResult, message: str) -> None:
+    output.exit_if_json(result)
+    if result.publication.state == "ready":
+        output.print_line(message)
+    output.print_publication_status(result.publication)
+
+
+def watch_status(client: RpcClient) -> None:
+    """Poll and display the node's status until Ctrl-C. JSON output is one line per poll."""
+    previous, polled_at = None, 0.0
+    with suppress(KeyboardInterrupt), _open_display() as draw:
+        while True:
+            status, now = client.execute(rpc_schemas.GetStatus()), time.monotonic()
+            assert status.runtime is not None
+            draw(status, build_status_rows(status, previous, now - polled_at))
+            previous, polled_at = status.runtime.metrics, now
+            time.sleep(POLL_INTERVAL_S)
+
+
+def build_status_rows(status: NodeStatus, previous: NodeMetrics | None, elapsed_s: float) -> StatusRows:
+    """Return (label, value) rows for a running node. Rates are computed against `previous`, taken `elapsed_s` ago."""
+    assert status.runtime is not None
+    metrics = status.runtime.metrics
+    database, process = metrics.database, metrics.process
+
+    def get_rate(get_counter: Callable[[NodeMetrics], int]) -> float:
+        return 0.0 if previous is None else max(0.0, (get_counter(metrics) - get_counter(previous)) / elapsed_s)
+
+    request_rate = get_rate(lambda sample: sample.http_requests)
+    receive_rate = output.format_size(int(get_rate(lambda sample: sample.process.received_bytes)))
+    send_rate = output.format_size(int(get_rate(lambda sample: sample.process.sent_bytes)))
+    warnings = [
+        *status.runtime.stalled_tasks,
+        *status.runtime.warnings,
+        *(alert.text for alert in status.alerts),
+        *status.warnings,
+    ]
+    warnings += [str(finding.text) for finding in status.connectivity.findings if finding.severity == "error"]
+    index = f"{_format_age(process.index_lag_s)} behind" if process.index_lag_s else "up to date"
+    outbox = "all delivered"
+    if database.outbox_messages:
+        outbox = f"{database.outbox_messages:,} pending, the oldest for {_format_age(database.oldest_message_age_s)}"
+    missing = f", {output.pluralize(process.missing_records, 'record')} syncing" if process.missing_records else ""
+    votes = f", {database.polls_awaiting_ballot} awaiting your ballot" if database.polls_awaiting_ballot else ""
+    loop_lag_ms = metrics.max_loop_lag_s * 1000
+    return [
+        ("Node", f"{status.name}, {status.runtime.url}"),
+        ("Status", "ready" if process.is_ready else "NOT READY"),
+        *(("Warning", text) for text in warnings),
+        ("Requests", f"{request_rate:.1f} per second, {metrics.http_server_errors:,} failed since startup"),
+        ("Peers", f"{process.connected_peers} of {output.pluralize(max(0, database.members - 1), 'other member')}"),
+        ("Traffic", f"{receive_rate}/s in, {send_rate}/s out"),
+        ("Listings", f"{database.listings:,}{missing}; search index {index}"),
+        ("Orders", f"{database.orders_awaiting_action:,} need your action"),
+        ("Outbox", outbox),
+        ("Votes", f"{database.open_polls} open{votes}"),
+        (
+            "Disk",
+            f"{output.format_size(process.free_bytes)} free, database {output.format_size(process.database_bytes)}",
+        ),
+        ("Memory", f"{output.format_size(process.memory_bytes)}; maximum response delay {loop_lag_ms:.0f} ms"),
+    ]
+
+
+def _format_age(seconds: float) -> str:
+    return output.format_age(int(seconds))
+
+
+@contextmanager
+def _open_display() -> Iterator[Callable[[NodeStatus, StatusRows], None]]:
+    """Yield a function that renders one update: in place on a terminal, otherwise as a new line."""
+    if output.wants_json():
+        yield lambda status, _: output.print_json(status, indent=None)
+    elif not sys.stdout.isatty():
+        yield lambda _, status_rows: output.print_line("; ".join(f"{label}: {value}" for label, value in status_rows))
+    else:
+        from rich.live import Live
+        from rich.table import Table
+        from rich.text import Text
+
+        with Live(auto_refresh=False, screen=True) as live:
+
+            def draw(_: NodeStatus, status_rows: StatusRows) -> None:
+                grid = Table.grid(padding=(0, 2))
+                for label, value in status_rows:
+                    style = "bold red" if label == "Warning" or value == "NOT READY" else ""
+                    grid.add_row(Text(label, style="bold"), Text(sanitize_text(value), style=style))
+                live.update(grid, refresh=True)
+
+            yield draw

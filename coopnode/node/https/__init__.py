@@ -1,1 +1,0 @@
-"""The node's own TLS certificate, which the `https` module obtains. `web.listener` serves it."""

@@ -1,0 +1,30 @@
+"""The hooks for imports, and for products whose stock another system keeps."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.hooks import Hook
+
+
+class ReportSale(Protocol):
+    """Queues a change of stock, in whole units, for the source system. Idempotent for each *reference*."""
+
+    def __call__(self, reference: str, sku: str, location: str, quantity_change: int, now_ms: int) -> object: ...
+
+
+@Hook
+def find_stock_source(tx: Transaction, sku: str) -> ReportSale | None:
+    """Return how to tell the system that a product comes from about a sale, or None if it comes from none."""
+
+
+@Hook
+def deduct_unreported_sales(tx: Transaction, source: bytes, stock: dict[bytes, bytes | None]) -> None:
+    """Adjust encoded *stock* records by key for the sales that their `CommitImport.source` did not know of."""
+
+
+@Hook
+def advance_import(tx: Transaction, context: NodeContext) -> None:
+    """Take one short step toward completing an interrupted import, or cleaning up after a complete one."""

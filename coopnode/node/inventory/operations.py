@@ -1,0 +1,329 @@
+"""Operations on the member's products and their stock."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from itertools import chain
+from typing import cast
+
+from msgspec.structs import asdict, replace
+
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.image_processing import list_image_sources
+from coopnode.common.money import format_milli
+from coopnode.common.schemas import Json
+from coopnode.node.catalog.publication_status import get_publication_status
+from coopnode.node.catalog.schemas import ListingPriceSchema
+from coopnode.node.catalog.unit_prices import format_listing_price
+from coopnode.node.inventory import product_states
+from coopnode.node.inventory import rpc_schemas as schemas
+from coopnode.node.inventory.price_schedules import REGULAR_PRICE, get_amount, get_price, replace_price
+from coopnode.node.state import own_records
+from coopnode.node.state.catalog_history import StockMovement
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.inventory import CATEGORY_SEPARATOR, SORT_ORDERS, STOCK_CONDITIONS, InventoryFilter
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.listings import ListingRecord
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.encoding import unpack
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import STREAM_PUBLIC
+
+
+def add_listing(tx: Transaction, context: NodeContext, request: schemas.AddListing) -> schemas.ListingChanged:
+    """Create or replace a listing."""
+    key = _parse_listing_key(request.sku)
+    saved = None if request.can_drop_fields else _find_listing(tx, context, key)
+    if saved and (dropped := records.decode_listing(key, saved).keys() - request.listing.keys()):
+        raise InvalidInputError(
+            "'{sku}' exists and would lose: {fields}. Change it with `coopnode stock edit`, or add --replace.",
+            sku=request.sku,
+            fields=", ".join(sorted(dropped)),
+        )
+    rows: list[tuple[str, bytes, Json]] = [(LISTING, key, _end_repriced_sale(tx, context, key, request.listing))]
+    if request.quantity_milli is not None:
+        stock = {"updated_at_ms": context.env.now_ms(), "quantity_milli": request.quantity_milli}
+        rows.append((STOCK, records.make_stock_key(request.sku), stock))
+    own_records.publish_records(tx, context, rows)
+    return schemas.ListingChanged(get_publication_status(tx, context), request.sku)
+
+
+def remove_listing(tx: Transaction, context: NodeContext, request: schemas.RemoveListing) -> schemas.ListingChanged:
+    """Remove a listing and its stock from the catalog."""
+    require_listing(tx, context, request.sku)
+    queue_removal(tx, context, [request.sku])
+    context.publish(tx)
+    return schemas.ListingChanged(get_publication_status(tx, context), request.sku)
+
+
+def save_product(tx: Transaction, context: NodeContext, request: schemas.SaveProduct) -> schemas.ListingChanged:
+    """Save and remove the listings of a product in one transaction."""
+    queue_removal(tx, context, request.removed_skus)
+    for index, variant in enumerate(request.variants):
+        try:
+            key = _parse_listing_key(variant.sku)
+            if variant.is_new and _find_listing(tx, context, key) is not None:
+                raise InvalidInputError("You already have a product with this SKU.")
+        except InvalidInputError as error:
+            error.for_field(f"sku{index}")
+            raise
+        before = variant.sale and product_states.load_product(tx, context, key)
+        listing = cast(ListingRecord, _end_repriced_sale(tx, context, key, variant.listing))
+        queue_listing(tx, variant.sku, listing, is_published=variant.is_published)
+        if variant.sale and (state := product_states.load_product(tx, context, key)):
+            value = own_records.encode_own_record(LISTING, key, listing)
+            state = replace(state, listing=value, periods=before.periods if before else ())
+            try:
+                product_states.queue_sale(tx, context, key, state, variant.sale)
+            except InvalidInputError as error:
+                raise error.for_field(f"{error.field}{index}") from None
+        if variant.quantity_milli is not None:
+            queue_quantity(tx, context, variant.sku, variant.quantity_milli)
+    own_records.publish_records(tx, context, ())
+    return schemas.ListingChanged(get_publication_status(tx, context), request.variants[0].sku)
+
+
+def _end_repriced_sale(tx: Transaction, context: NodeContext, key: bytes, listing: Json) -> Json:
+    """Return the listing without its crossed-out price if it has a new price, which becomes the regular one."""
+    if REGULAR_PRICE not in listing:
+        return listing
+    saved = _find_listing(tx, context, key)
+    if saved and get_amount(unpack(saved)) == get_amount(listing):
+        return listing
+    return replace_price(listing, get_price(listing))
+
+
+def set_sale_price(tx: Transaction, context: NodeContext, request: schemas.SetSalePrice) -> schemas.InventoryItem:
+    """Start, change or end a product's sale."""
+    key, _value = require_listing(tx, context, request.sku)
+    if not request.price and (request.first_day or request.last_day):
+        raise InvalidInputError("Give the sale price with its dates. To end the sale, give neither.")
+    if state := product_states.load_product(tx, context, key):
+        product_states.queue_sale(
+            tx, context, key, state, schemas.SalePrice(request.price, request.first_day, request.last_day)
+        )
+    own_records.publish_records(tx, context, ())
+    return _build_item(tx, context, key, records.decode_listing(*require_listing(tx, context, request.sku)))
+
+
+def duplicate_product(
+    tx: Transaction, context: NodeContext, request: schemas.DuplicateProduct
+) -> schemas.InventoryItem:
+    """Copy a listing, without what identifies the original."""
+    original = _load_for_editing(tx, context, request.sku)
+    listing = {name: value for name, value in original.listing.items() if name not in ("gtin", "mpn", "variant_of")}
+    listing["title"] = request.title or original.title
+    save_product(
+        tx,
+        context,
+        schemas.SaveProduct([schemas.VariantInput(request.new_sku, listing, 0, True, original.is_published)]),
+    )
+    return _build_item(tx, context, request.new_sku.encode(), cast(ListingRecord, listing))
+
+
+def _load_for_editing(tx: Transaction, context: NodeContext, sku: str) -> schemas.InventoryItemDetails:
+    item = get_inventory_item(tx, context, schemas.GetInventoryItem(sku))
+    key = sku.encode()
+    state = product_states.load_product(tx, context, key) if tx.imports.get_schedules([key]) else None
+    if state is None or (sale := product_states.describe_sale(context, state.periods)) is None:
+        return item
+    regular = records.decode_listing(key, state.listing)
+    return replace(item, listing=dict(regular), price=get_listing_price(regular), sale=sale)
+
+
+def get_inventory_item(
+    tx: Transaction, context: NodeContext, request: schemas.GetInventoryItem
+) -> schemas.InventoryItemDetails:
+    """Return one of the member's listings with its stock, including unpublished changes."""
+    key, value = require_listing(tx, context, request.sku)
+    listing = records.decode_listing(key, value)
+    return schemas.InventoryItemDetails(**asdict(_build_item(tx, context, key, listing)), listing=dict(listing))
+
+
+def get_product_variants(
+    tx: Transaction, context: NodeContext, request: schemas.GetProductVariants
+) -> schemas.ProductVariants:
+    """Return the variants of the product that a listing belongs to, by title."""
+    item = _load_for_editing(tx, context, request.sku)
+    skus = tx.inventory.list_variants(item.listing.get("variant_of", ""))
+    return schemas.ProductVariants([_load_for_editing(tx, context, sku) for sku in skus] or [item])
+
+
+def list_inventory(tx: Transaction, context: NodeContext, request: schemas.ListInventory) -> schemas.InventoryPage:
+    """Return one page of the member's listings, including unpublished ones."""
+    if request.sort not in SORT_ORDERS:
+        raise InvalidInputError("Unknown sort order. Choose one of: {choices}.", choices=", ".join(SORT_ORDERS))
+    if request.stock and request.stock not in STOCK_CONDITIONS:
+        raise InvalidInputError("Unknown stock filter. Choose one of: {choices}.", choices=", ".join(STOCK_CONDITIONS))
+    inventory_filter = InventoryFilter(
+        request.text, request.is_published, request.stock, request.category, request.after_sku
+    )
+    limit, offset = max(0, request.limit), max(0, request.offset)
+    skus, total = tx.inventory.search(inventory_filter, request.sort, limit, offset)
+    items = [
+        _build_item(tx, context, key, records.decode_listing(key, value))
+        for key in map(str.encode, skus)
+        if (value := _find_listing(tx, context, key)) is not None
+    ]
+    return schemas.InventoryPage(get_publication_status(tx, context), total, request.offset, items)
+
+
+# Helpers shared with the bulk actions. The caller publishes what they queue.
+
+
+def queue_listing(tx: Transaction, sku: str, listing: ListingRecord, *, is_published: bool | None = None) -> None:
+    """Queue a listing, and publish or unpublish it unless *is_published* is None. Raises InvalidInputError."""
+    key = _parse_listing_key(sku)
+    value = own_records.encode_own_record(LISTING, key, listing)
+    if is_published is False:
+        # The stock record stays in the catalog, because open orders still change it.
+        tx.inventory.save_unpublished(key, value)
+        tx.pending_edits.add([(LISTING, key, None)])
+        return
+    if is_published:
+        tx.inventory.delete_unpublished(key)
+    tx.pending_edits.add([(LISTING, key, value)])
+
+
+def queue_quantity(tx: Transaction, context: NodeContext, sku: str, quantity_milli: int) -> None:
+    """Queue the stock quantity at the default location. Raises InvalidInputError."""
+    key, stock = records.make_stock_key(sku), {"updated_at_ms": context.env.now_ms(), "quantity_milli": quantity_milli}
+    tx.pending_edits.add([(STOCK, key, own_records.encode_own_record(STOCK, key, stock))])
+
+
+def queue_removal(tx: Transaction, context: NodeContext, skus: Collection[str]) -> None:
+    """Queue the removal of listings, published or not, and of their stock at all locations."""
+    if not skus:
+        return
+    keys = {_parse_listing_key(sku) for sku in skus}
+    published = (key for key, _ in tx.catalogs.iter_records(StreamId(context.member_id, STREAM_PUBLIC), STOCK))
+    all_stock_keys = chain(published, tx.pending_edits.get_collection_edits(STOCK))
+    stock_keys = {stock_key for stock_key in all_stock_keys if stock_key.partition(b"\0")[0] in keys}
+    for key in keys:
+        tx.inventory.delete_unpublished(key)
+    tx.imports.delete_schedules(keys)
+    tx.pending_edits.add([*((LISTING, key, None) for key in keys), *((STOCK, key, None) for key in stock_keys)])
+
+
+def get_listing_price(listing: ListingRecord) -> ListingPriceSchema | None:
+    """Return the price in a listing record, or None if it has none."""
+    price = format_listing_price(listing)
+    return None if price is None else ListingPriceSchema(**price)
+
+
+def _find_listing(tx: Transaction, context: NodeContext, key: bytes) -> bytes | None:
+    return own_records.get_own_record(tx, context, LISTING, key) or tx.inventory.get_unpublished(key)
+
+
+def require_listing(tx: Transaction, context: NodeContext, sku: str) -> tuple[bytes, bytes]:
+    """Return a listing's key and encoded value. Raises NotFoundError."""
+    key = _parse_listing_key(sku)
+    value = _find_listing(tx, context, key)
+    if value is None:
+        raise NotFoundError("Product '{sku}' is not in your inventory.", sku=sku)
+    return key, value
+
+
+def _parse_listing_key(sku: str) -> bytes:
+    try:
+        return records.make_listing_key(sku)
+    except ProtocolError as error:
+        raise InvalidInputError(
+            "'{sku}' is not a valid SKU: {detail}.", sku=sku, detail=error.detail, code=error.reason.value
+        ) from error
+
+
+def _build_item(tx: Transaction, context: NodeContext, key: bytes, listing: ListingRecord) -> schemas.InventoryItem:
+    sku = key.decode()
+    stock_key = records.make_stock_key(sku)
+    stock_value = own_records.get_own_record(tx, context, STOCK, stock_key)
+    stock = {} if stock_value is None else records.decode_record(STOCK, stock_key, stock_value)
+    quantity = stock.get("quantity_milli")
+    return schemas.InventoryItem(
+        sku=sku,
+        title=listing["title"],
+        price=get_listing_price(listing),
+        quantity=None if quantity is None else format_milli(quantity),
+        available=stock.get("available") if quantity is None else quantity > 0,
+        is_pending=tx.pending_edits.get(LISTING, key)[0] or tx.pending_edits.get(STOCK, stock_key)[0],
+        is_published=tx.inventory.get_unpublished(key) is None,
+        category=CATEGORY_SEPARATOR.join(listing.get("category", ())),
+        image=next(iter(list_image_sources(listing)), ""),
+    )
+
+
+def set_stock(tx: Transaction, context: NodeContext, request: schemas.SetStock) -> schemas.StockChanged:
+    """Set a product's stock quantity or availability."""
+    change = schemas.StockChange(request.sku, request.quantity_milli, request.available)
+    try:
+        result = change_stock(tx, context, schemas.ChangeStock([change]))
+    except NotFoundError as error:
+        raise NotFoundError(
+            "Product '{sku}' is not in your inventory. Run `coopnode stock list` to see your products, or add "
+            "it with `coopnode stock import` or `coopnode stock add`.",
+            sku=request.sku,
+        ) from error
+    return schemas.StockChanged(result.publication, request.sku, request.quantity_milli, request.available)
+
+
+def change_stock(tx: Transaction, context: NodeContext, request: schemas.ChangeStock) -> schemas.StockBatchChanged:
+    """Apply the changes in order and publish them as one catalog version."""
+    levels: dict[str, Json] = {}
+    for change in request.changes:
+        if change.sku not in levels:
+            require_listing(tx, context, change.sku)
+            key = records.make_stock_key(change.sku)
+            value = own_records.get_own_record(tx, context, STOCK, key)
+            levels[change.sku] = {} if value is None else records.decode_record(STOCK, key, value)
+        levels[change.sku] = _apply_change(levels[change.sku], change, stop_at_zero=request.stop_at_zero)
+    updated = {"updated_at_ms": context.env.now_ms()}
+    counted = {change.sku for change in request.changes if change.delta_milli is None}
+    counts = [(STOCK, records.make_stock_key(sku), levels[sku] | updated) for sku in sorted(counted)]
+    moved = {records.make_stock_key(sku): level | updated for sku, level in levels.items() if sku not in counted}
+    movements = [
+        StockMovement(records.make_stock_key(change.sku), change.delta_milli)
+        for change in request.changes
+        if change.delta_milli and change.sku not in counted
+    ]
+    with context.publish_together(tx):
+        own_records.publish_records(tx, context, counts)
+        own_records.publish_stock_movements(tx, context, moved, movements)
+    results = [schemas.StockChange(sku, **level) for sku, level in levels.items()]
+    return schemas.StockBatchChanged(get_publication_status(tx, context), results)
+
+
+def _apply_change(level: Json, change: schemas.StockChange, *, stop_at_zero: bool) -> Json:
+    if sum(value is not None for value in (change.quantity_milli, change.available, change.delta_milli)) != 1:
+        raise InvalidInputError("Give exactly one of quantity, availability and change for '{sku}'.", sku=change.sku)
+    if change.available is not None:
+        return {"available": change.available}
+    if change.delta_milli is None:
+        return {"quantity_milli": change.quantity_milli}
+    if "quantity_milli" not in level:
+        raise NodeError("The quantity of '{sku}' is not tracked. Set it first.", sku=change.sku, code="untracked_stock")
+    quantity_milli = level["quantity_milli"] + change.delta_milli
+    if quantity_milli < 0 and not stop_at_zero:
+        raise NodeError(
+            "Only {quantity} of '{sku}' in stock. Nothing was changed.",
+            quantity=format_milli(level["quantity_milli"]),
+            sku=change.sku,
+            code="insufficient_stock",
+        )
+    return {"quantity_milli": max(0, quantity_milli)}
+
+
+OPERATIONS = (
+    mutation(schemas.SetStock, set_stock),
+    mutation(schemas.ChangeStock, change_stock),
+    mutation(schemas.AddListing, add_listing),
+    mutation(schemas.RemoveListing, remove_listing),
+    query(schemas.GetInventoryItem, get_inventory_item),
+    mutation(schemas.SetSalePrice, set_sale_price),
+    mutation(schemas.DuplicateProduct, duplicate_product),
+    mutation(schemas.SaveProduct, save_product),
+    query(schemas.GetProductVariants, get_product_variants),
+    query(schemas.ListInventory, list_inventory),
+)

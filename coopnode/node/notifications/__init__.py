@@ -1,1 +1,0 @@
-"""Notifies members and guests by email and webhook."""

@@ -1,0 +1,9 @@
+"""What this package offers, and in which files."""
+
+from coopnode.common.features import Manifest
+
+MANIFEST = Manifest(
+    "coopnode.node.p2p",
+    jobs={"messaging.jobs": ["inbox", "outbox", "thread"], "sync.scheduler": ["sync"]},
+    providers={"port_mappers": {"port_mapping": "reachability.port_mapper:create_mapper"}},
+)

@@ -1,0 +1,84 @@
+"""Compares this node's clock with those of its peers, so that a wrong one is named and deletes nothing."""
+
+from __future__ import annotations
+
+import msgspec
+from msgspec import Struct
+
+from coopnode.node.p2p.cut_off import LAST_CONTACT_KEY, count_other_members
+from coopnode.node.p2p.gossip_service import GossipService
+from coopnode.node.state import grace_period
+from coopnode.node.state.host import NodeHost
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.jobs import JobStatus
+from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
+
+CHECK_INTERVAL_S = 1.0
+MIN_JUMP_MS = 60_000
+"""A change of the wall clock against the monotonic one that counts as the clock being set."""
+_COMPARISON_KEY = "clock_comparison"
+
+
+class ClockComparison(Struct, frozen=True):
+    """The peers whose clocks differ from ours by more than MAX_CLOCK_SKEW_MS."""
+
+    lead_minutes: dict[bytes, int] = {}
+    """Member ID -> how far our clock is ahead of theirs; negative if it is behind."""
+    is_outvoted: bool = False
+    """Whether they are most of the connected members."""
+
+    has_peers: bool = False
+
+    @property
+    def is_far_behind(self) -> bool:
+        """Whether our clock is outvoted, and so far behind that correcting it could make new orders expire."""
+        return self.is_outvoted and min(self.lead_minutes.values()) * 60_000 < -grace_period.MIN_SKIPPED_MS
+
+
+def get_comparison(tx: Transaction) -> ClockComparison:
+    """Return the latest comparison by the running node."""
+    data = tx.meta.get(_COMPARISON_KEY)
+    return ClockComparison() if data is None else msgspec.msgpack.decode(data, type=ClockComparison)
+
+
+class ClockMonitor:
+    """Keeps `NodeContext.peer_clock_base_ms` and the stored comparison current. Runs on the event loop."""
+
+    def __init__(self, host: NodeHost, gossip: GossipService) -> None:
+        self._host, self._context, self._gossip = host, host.context, gossip
+        env, read = host.context.env, host.context.database.read
+        self._own_base_ms = env.now_ms() - env.monotonic_ms()
+        self._saved = read(get_comparison)
+        # Until a peer answers, a long absence cannot be told from a clock that was wrong at boot.
+        if contact_ms := read(lambda tx: tx.meta.get_int(LAST_CONTACT_KEY)):
+            host.context.peer_clock_base_ms = contact_ms - env.monotonic_ms()
+
+    async def check(self) -> None:
+        """Compare the clocks, and tell the peers if ours was set. Raises StorageError."""
+        context, previous_ms = self._context, self._own_base_ms
+        own_ms = self._own_base_ms = context.env.now_ms() - context.env.monotonic_ms()
+        bases_ms = {
+            peer: connection.clock_base_ms
+            for peer, connection in self._gossip.get_connections().items()
+            if connection.clock_base_ms is not None
+        }
+        if bases_ms:  # Confirmed time never runs backward, so a peer with a slow clock holds nothing up.
+            median_ms = sorted(bases_ms.values())[len(bases_ms) // 2]
+            context.peer_clock_base_ms = max(median_ms, min(context.peer_clock_base_ms or median_ms, own_ms))
+        elif not count_other_members(context):
+            context.peer_clock_base_ms = None
+        await self._gossip.correct_sent_clocks(own_ms, MIN_JUMP_MS)
+        if own_ms <= previous_ms - MIN_JUMP_MS:  # or their next attempts would lie far in the future
+            await self._host.write(lambda tx: tx.jobs.end_backoff(status=JobStatus.PENDING))
+        leads = {
+            peer: round((own_ms - base_ms) / 60_000)
+            for peer, base_ms in bases_ms.items()
+            if abs(own_ms - base_ms) > MAX_CLOCK_SKEW_MS
+        }
+        comparison = ClockComparison(leads, 2 * len(leads) > len(bases_ms), bool(bases_ms))
+        if comparison != self._saved:
+            if comparison.is_far_behind or self._saved.is_far_behind:  # It may be corrected at any moment, or just was.
+                true_base_ms = max(own_ms, context.peer_clock_base_ms or own_ms)
+                await self._host.write(grace_period.start_grace_period, true_base_ms + context.env.monotonic_ms())
+            await self._host.write(lambda tx: tx.meta.set(_COMPARISON_KEY, msgspec.msgpack.encode(comparison)))
+            self._saved = comparison

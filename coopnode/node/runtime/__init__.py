@@ -1,0 +1,1 @@
+"""The running process: runtime, feature registry, backups, upgrades, diagnostics and hosting."""

@@ -1,0 +1,184 @@
+"""Fetches verified logs from whichever store delivers them, so that no store can hold up a restore or change it."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter, defaultdict
+from collections.abc import Callable, Coroutine, Iterable
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from coopnode.common.environment import Environment
+from coopnode.common.i18n import Message
+from coopnode.node.runtime.backups.stores import BackupStore, LogDirectory, StoredLog, StoreError, fetch_entries
+from coopnode.node.state.supervision import cancel_tasks
+from coopnode.protocol.backups import BackupEntry, check_successor
+from coopnode.protocol.crypto.identity import MemberIdentity
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+
+WINDOW_CHUNKS = 4
+MAX_WASTED_MS = 10_000
+"""Once a store's failures have cost this much time, its word no longer counts for what exists."""
+MAX_WASTED_ON_NEEDED_MS = 60_000
+"""Until then it is still asked for logs that a signed commit names, in case it was only a bad connection."""
+MAX_ATTEMPTS = 3
+"""How often a store may fail to answer for one log, within those limits."""
+MIN_PATIENCE_S = 1.0
+"""How long the quickest store has to itself, before the others are asked too."""
+PROGRESS_INTERVAL_MS = 3_000
+
+
+class LogSource:
+    """A store, and the *logs* that it claims to have.
+
+    Args:
+        identity: Whose keys must have signed them. None for the operator's own storage, where decryption must do.
+        party: Who answers for it. Stores that have not proved to be a member's share one allowance of wasted time.
+    """
+
+    def __init__(
+        self, store: BackupStore, logs: Iterable[StoredLog], identity: MemberIdentity | None, party: bytes
+    ) -> None:
+        self.store = store
+        self.logs = {stored.name: stored for stored in logs}
+        self.identity = identity
+        self.party = party
+        self.latency_ms = 0
+        self.failures = Counter[str]()
+        """By log."""
+
+
+class LogDownloader:
+    """Downloads logs into the directory *path*."""
+
+    def __init__(self, path: Path, env: Environment, report_progress: Callable[[Message], None]) -> None:
+        path.mkdir(mode=0o700, exist_ok=True)
+        self.directory = LogDirectory(path)
+        self.sources: list[LogSource] = []
+        self.problems: list[Message] = []
+        """What the operator should know about the stores."""
+        self.signers = defaultdict[str, set[bytes]](set)
+        """The keys that have signed what was downloaded, by log."""
+        self._env = env
+        self._report_progress = report_progress
+        self._last_entries: dict[str, BackupEntry] = {}
+        self._wasted_ms = Counter[bytes]()
+        self._reported: set[str] = set()
+        self._received_bytes = 0
+        self._progress_ms = env.monotonic_ms()
+
+    async def add_own_store(self, store: BackupStore, before_ms: int) -> None:
+        """Use what had reached one of the operator's own stores by *before_ms*, or everything if that is 0."""
+        try:
+            self.sources.append(LogSource(store, await store.list_logs(before_ms), None, store.label.encode()))
+        except StoreError as error:
+            self.report(store.label, error)
+
+    def report(self, place: str, reason: object) -> None:
+        """Note that a store could not be used, unless that is known."""
+        if place not in self._reported:
+            self._reported.add(place)
+            self.problems.append(Message("Could not use the backup at {place}: {reason}.", place=place, reason=reason))
+
+    def list_names(self) -> set[str]:
+        """Return the logs that any store claims to have."""
+        return {name for source in self.sources for name in source.logs}
+
+    async def has_entry(self, name: str, offset: int) -> bool:
+        """Return whether a store can show an entry at *offset*."""
+        return bool(await self._fetch(name, offset, lambda _: None, MAX_WASTED_MS))
+
+    async def download(self, name: str, needed_size: int | None = None) -> int:
+        """Fetch at least *needed_size* bytes of a log, or else all of it, and return the size that there is."""
+        size = self.directory.get_size(name)
+        allowance_ms = MAX_WASTED_MS if needed_size is None else MAX_WASTED_ON_NEEDED_MS
+        while needed_size is None or size < needed_size:
+            previous = self._last_entries.get(name) if size else None
+            entries = await self._fetch(name, size, partial(_check_chain, previous), allowance_ms)
+            if not entries:
+                break
+            with self.directory.get_path(name).open("ab") as file:
+                file.writelines(entry.to_bytes() for entry in entries)
+            self.signers[name].update(entry.signer for entry in entries)
+            self._last_entries[name] = entries[-1]
+            self._count_bytes(entries[-1].next_position.offset - size)
+            size = entries[-1].next_position.offset
+        return size
+
+    def delete(self, name: str) -> None:
+        """Free the space of a log that has been read."""
+        self.directory.get_path(name).unlink(missing_ok=True)
+        self._last_entries.pop(name, None)
+
+    async def _fetch(
+        self, name: str, offset: int, check: Callable[[list[BackupEntry]], None], allowance_ms: int
+    ) -> list[BackupEntry]:
+        """Return the first valid answer, or nothing once no store that can be believed claims to have one."""
+        while sources := [
+            source
+            for source in self.sources
+            if name in source.logs and source.logs[name].size > offset and self._wasted_ms[source.party] < allowance_ms
+        ]:
+            if entries := await self._race(sources, partial(self._ask, name=name, offset=offset, check=check)):
+                return entries
+        return []
+
+    async def _race(
+        self, sources: Iterable[LogSource], ask: Callable[[LogSource], Coroutine[Any, Any, list[BackupEntry]]]
+    ) -> list[BackupEntry]:
+        """Ask the quickest store first, and all others if it is slow or fails."""
+        waiting = sorted(sources, key=lambda source: source.latency_ms)
+        tasks: set[asyncio.Task[list[BackupEntry]]] = set()
+        count = 1
+        try:
+            while waiting or tasks:
+                patience_s = max(MIN_PATIENCE_S, waiting[0].latency_ms / 500) if waiting[count:] else None
+                tasks |= {asyncio.create_task(ask(source)) for source in waiting[:count]}
+                waiting = waiting[count:]
+                count = len(waiting)
+                done, tasks = await asyncio.wait(tasks, timeout=patience_s, return_when=asyncio.FIRST_COMPLETED)
+                if entries := max((task.result() for task in done), key=len, default=[]):
+                    return entries
+        finally:
+            await cancel_tasks(*tasks)
+        return []
+
+    async def _ask(
+        self, source: LogSource, *, name: str, offset: int, check: Callable[[list[BackupEntry]], None]
+    ) -> list[BackupEntry]:
+        """Return a store's entries from *offset*. If it has no valid ones, or keeps failing, its claim is dropped."""
+        started_ms = self._env.monotonic_ms()
+        reason: object = Message("its end is cut off")
+        may_retry = False
+        try:
+            if entries := await fetch_entries(source.store, source.logs[name], offset, source.identity, WINDOW_CHUNKS):
+                check(entries)
+                return entries
+        except StoreError as error:
+            reason = error
+            source.failures[name] += 1
+            may_retry = source.failures[name] < MAX_ATTEMPTS
+        except ProtocolError as error:
+            is_signed = error.reason is RejectionReason.NOT_SUCCESSOR
+            reason = Message("it differs from another copy") if is_signed else Message("it is damaged or forged")
+        finally:
+            source.latency_ms = self._env.monotonic_ms() - started_ms
+        self._wasted_ms[source.party] += source.latency_ms
+        if not may_retry:
+            source.logs[name] = StoredLog(name, offset, source.logs[name].created_ms)
+        if not may_retry or self._wasted_ms[source.party] >= MAX_WASTED_MS:
+            self.report(source.store.label, reason)
+        return []
+
+    def _count_bytes(self, size: int) -> None:
+        self._received_bytes += size
+        if self._env.monotonic_ms() >= self._progress_ms + PROGRESS_INTERVAL_MS:
+            self._progress_ms = self._env.monotonic_ms()
+            self._report_progress(Message("Read {size} MB so far.", size=self._received_bytes // 1_000_000))
+
+
+def _check_chain(previous: BackupEntry | None, entries: list[BackupEntry]) -> None:
+    for entry in entries:
+        check_successor(previous, entry)
+        previous = entry

@@ -1,0 +1,161 @@
+"""RPC operations on the node itself: status, publishing overrides, the member's profile and backup files."""
+
+from __future__ import annotations
+
+from itertools import chain
+
+import msgspec
+
+from coopnode.common import regions
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message, _
+from coopnode.node.catalog import publication_status
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.rpc_schemas import PublishResult
+from coopnode.node.catalog.schemas import CoverageSchema, MemberSchema, ProfileSchema
+from coopnode.node.governance.ballot_status import list_unconfirmed_ballots
+from coopnode.node.governance.operator_alerts import get_alerts, get_term_end_warning
+from coopnode.node.governance.views import GovernanceView
+from coopnode.node.runtime import rpc_schemas
+from coopnode.node.runtime.backups import holder
+from coopnode.node.runtime.backups.models import BackupInfo
+from coopnode.node.runtime.backups.status import build_shop_report
+from coopnode.node.runtime.connectivity.report import get_stored_report
+from coopnode.node.runtime.liveness import report as liveness
+from coopnode.node.runtime.liveness.findings import MAX_NAMES
+from coopnode.node.runtime.recovery.destinations import REVIEW_ADVICE, diagnose_destinations
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.hooks import list_warnings
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, decode_record
+from coopnode.protocol.governance.state import DORMANT
+
+
+def get_status(tx: Transaction, context: NodeContext, request: rpc_schemas.GetStatus) -> rpc_schemas.NodeStatus:
+    """Return the node's status as read from the database. A running node adds `runtime` and live reports."""
+    membership = context.membership
+    catalog = CatalogReader(tx, context)
+    members = msgspec.convert(catalog.list_members(include_hidden=True), list[MemberSchema])
+    head = context.publisher.get_own_head(tx)
+    entry = None if membership is None else membership.roster.members.get(context.member_id)
+    polls = [] if membership is None else GovernanceView(tx, context, catalog).list_awaiting_ballot()
+    version = (
+        None if head is None else rpc_schemas.PublishedVersion(head.version.epoch, head.version.rev, head.record_count)
+    )
+    return rpc_schemas.NodeStatus(
+        publication=publication_status.get_publication_status(tx, context),
+        name=context.config.name,
+        member=context.member_id.hex(),
+        data_dir=str(context.data_dir.path),
+        coop=None if membership is None else membership.roster.name,
+        coop_id=None if membership is None else membership.coop_id.hex(),
+        is_member=context.is_member,
+        membership_status=None if entry is None else "suspended" if entry.suspended_until_ms else entry.status,
+        block=None if membership is None else membership.roster.slot,
+        polls_awaiting_ballot=len(polls),
+        members=members,
+        coverage=None if membership is None else msgspec.convert(catalog.get_coverage(), CoverageSchema),
+        replication=publication_status.get_replication_status(context, members),
+        published_version=version,
+        frontier=tx.gossip_items.get_frontier().hex(),
+        deferred_items=context.ingest.deferred_count,
+        rejected_items=tx.meta.get_rejection_counts(),
+        equivocations=len(tx.gossip_items.list_evidence()),
+        alerts=get_alerts(tx, context),
+        warnings=[
+            *publication_status.list_quota_warnings(context, head),
+            *(f"'{ballot.title}': {ballot.text}" for ballot in list_unconfirmed_ballots(tx, context)),
+            *chain(*list_warnings.run(tx)),
+            *_list_membership_warnings(tx, context),
+            *_list_recovery_warnings(tx, context),
+        ],
+        faults=publication_status.list_author_faults(tx, catalog),
+        connectivity=get_stored_report(tx, context),
+        liveness=liveness.build_report(tx, context, connected=None),
+        backup=build_shop_report(tx, context),
+    )
+
+
+def _list_recovery_warnings(tx: Transaction, context: NodeContext) -> list[str]:
+    paused = diagnose_destinations(tx, context)
+    return [] if paused is None else [f"{paused.text.translate()} {REVIEW_ADVICE.translate()}"]
+
+
+def _list_membership_warnings(tx: Transaction, context: NodeContext) -> list[str]:
+    """Return warnings if this member is dormant (cannot vote), others are leaving or the tellers' term is ending."""
+    if context.membership is None:
+        return []
+    state, warnings = context.membership.roster, []
+    entry = state.members.get(context.member_id)
+    if context.is_member and entry is not None and entry.status == DORMANT:
+        warnings.append(
+            _("Your membership is dormant, so you cannot vote. Run `coopnode coop reactivate` to reactivate it.")
+        )
+    departures = sorted((time_ms, member_id) for member_id, time_ms in state.departures.items())
+    for time_ms, member_id in departures[:MAX_NAMES]:
+        if context.is_member and member_id != context.member_id:  # Our own notice is an alert.
+            name = context.get_trading_names(tx).get_name(member_id)
+            text = Message("{member} gives notice to leave on {time:datetime}.", member=name, time=time_ms)
+            warnings.append(text.translate())
+    if term_warning := get_term_end_warning(state, context.env.now_ms()):
+        warnings.append(term_warning)
+    return warnings
+
+
+def take_over_publishing(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.TakeOverPublishing
+) -> PublishResult:
+    """Resume publishing from this node after another node with the same keys was detected."""
+    context.require_membership()
+    context.publisher.take_over(tx)
+    context.process_pending(tx)
+    return PublishResult(publication_status.get_publication_status(tx, context))
+
+
+def get_profile(tx: Transaction, context: NodeContext, request: rpc_schemas.GetProfile) -> ProfileSchema:
+    """Return the member's profile, including unpublished changes. Without one, only the configured name is set."""
+    value = own_records.get_own_record(tx, context, PROFILE, PROFILE_KEY)
+    if value is None:
+        return ProfileSchema(name=context.config.name)
+    record = decode_record(PROFILE, PROFILE_KEY, value)
+    return msgspec.convert({**record, "logo": record.get("logo", b"").hex() or None}, ProfileSchema)
+
+
+def set_profile(tx: Transaction, context: NodeContext, request: rpc_schemas.SetProfile) -> PublishResult:
+    """Publish the member's profile. Raises InvalidInputError."""
+    context.check_name(tx, request.profile.name or "")
+    record = msgspec.to_builtins(request.profile)
+    if request.profile.opening_hours is not None:
+        from coopnode.node.catalog import opening_hours
+
+        record["opening_hours"] = opening_hours.parse_opening_hours(request.profile.opening_hours)
+    if request.profile.logo:
+        record["logo"] = bytes.fromhex(request.profile.logo)
+    if request.profile.country:
+        record["country"] = regions.parse_country(request.profile.country)
+    if request.profile.languages:
+        record["languages"] = list(dict.fromkeys(map(regions.parse_language, request.profile.languages)))
+    own_records.publish_records(tx, context, [(PROFILE, PROFILE_KEY, record)])
+    return PublishResult(publication_status.get_publication_status(tx, context))
+
+
+def copy_shop(tx: Transaction, context: NodeContext, request: rpc_schemas.CopyShop) -> BackupInfo:
+    """Write a single copy for a backup file. Its path is fixed, so that RPC callers cannot overwrite other files."""
+    from coopnode.node.runtime.backups import files
+
+    try:
+        return files.copy_shop(tx, context)
+    except OSError as error:
+        raise NodeError("Cannot write the backup: {reason}.", reason=error.strerror) from error
+
+
+OPERATIONS = (
+    query(rpc_schemas.GetStatus, get_status),
+    mutation(rpc_schemas.TakeOverPublishing, take_over_publishing),
+    query(rpc_schemas.GetProfile, get_profile),
+    mutation(rpc_schemas.SetProfile, set_profile),
+    query(rpc_schemas.CopyShop, copy_shop),
+    query(rpc_schemas.ExportHeldBackup, holder.find_held),
+)

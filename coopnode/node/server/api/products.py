@@ -1,0 +1,222 @@
+"""Product search and offer comparison API.
+
+Ranking is done by the search service, with weights voted by the members. The index selects the offers and the catalog
+supplies their current data; offers deleted since indexing are omitted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+
+import msgspec
+from aiohttp import web
+
+from coopnode.common.errors import NotFoundError
+from coopnode.common.schemas import Json
+from coopnode.common.units import BaseUnit
+from coopnode.node.catalog import models, product_api_schemas, product_details, variants
+from coopnode.node.catalog.categories.tree import LANGUAGES, parse_category_id
+from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.product_identity import ProductMatchKind
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.search_service import SearchService
+from coopnode.node.catalog.unit_prices import format_price
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.api import endpoints
+from coopnode.node.server.api.catalog import get_site_url, parse_product_id, respond_from_snapshot
+from coopnode.node.server.api.routing import bind_operation, parse_query
+from coopnode.node.server.services import listing_lookup
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.storage import Transaction
+
+MAX_SHORT_SEARCH_CHARS = 50
+_MATCH_NAMES: dict[ProductMatchKind | None, str] = {kind: kind.name.lower() for kind in ProductMatchKind}
+
+
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
+    """Return the product API routes."""
+    node = services.node
+    respond = partial(respond_from_snapshot, node, services.cache, cacheable=True)
+
+    async def search_products(request: web.Request) -> web.Response:
+        """Search for products."""
+        params = parse_query(request, product_api_schemas.ProductSearchRequest)
+        query = to_search_query(params)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            payload = format_results(catalog, services.search.search(tx, query))
+            return payload | {"note": listing_lookup.get_outage_note(node)}
+
+        is_short = len(query.text) <= MAX_SHORT_SEARCH_CHARS and not (query.cursor or query.explain)
+        return await respond(request, build, etag_suffix=_get_hourly_etag_suffix(node), is_short_search=is_short)
+
+    async def suggest_texts(request: web.Request) -> web.Response:
+        """Complete a search text."""
+        params = parse_query(request, product_api_schemas.SuggestionRequest)
+
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            return {"suggestions": services.search.suggest(tx, params.q, params.limit)}
+
+        return await respond(request, build)
+
+    async def get_product(request: web.Request) -> web.Response:
+        """Return all offers of a product."""
+        params, product_id = parse_query(request, product_api_schemas.ProductRequest), parse_product_id(request)
+        query = models.SearchQuery(**_get_offer_filters(params))
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            service, seller = services.search, bytes.fromhex(params.described_by)
+            comparison = None if product_id is None else service.compare_offers(tx, product_id, query, seller=seller)
+            origin = {"note": listing_lookup.get_outage_note(node)}
+            product = _format_comparison(service, tx, catalog, comparison)
+            return {"id": str(product_id), **product, "coverage": catalog.get_coverage(), **origin}
+
+        return await respond(request, build, etag_suffix=_get_hourly_etag_suffix(node), to_json_ld=to_json_ld)
+
+    async def list_categories(request: web.Request) -> web.Response:
+        """Return the co-op's category tree."""
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            counts = services.search.count_by_category(tx, catalog.categories)
+            categories = [
+                {
+                    "id": category.id,
+                    "labels": {language: category.get_label(language) for language in LANGUAGES},
+                    "count": counts.get(category.id, 0),
+                }
+                for category in catalog.categories
+            ]
+            return {"categories": categories}
+
+        return await respond(request, build, etag_suffix=_get_hourly_etag_suffix(node))
+
+    def to_json_ld(value: Json) -> Json:
+        from coopnode.node.server.api import json_ld
+
+        return json_ld.build_product([offer["listing"] for offer in value["offers"]], get_site_url(node))
+
+    yield from bind_operation(endpoints.PRODUCTS, search_products)
+    yield from bind_operation(endpoints.SUGGESTIONS, suggest_texts)
+    yield from bind_operation(endpoints.PRODUCT, get_product)
+    yield from bind_operation(endpoints.CATEGORIES, list_categories)
+
+
+def to_search_query(params: product_api_schemas.ProductSearchRequest) -> models.SearchQuery:
+    """Convert request parameters to a search query."""
+    return models.SearchQuery(
+        text=params.q,
+        category=parse_category_id(params.category),
+        brand=params.brand,
+        attributes=models.parse_attributes(params.attributes),
+        seller=bytes.fromhex(params.seller) if params.seller else None,
+        language=params.language,
+        currency=params.currency,
+        price_from=params.price_from,
+        price_to=params.price_to,
+        measure=BaseUnit(params.measure) if params.measure else None,
+        unit_price_from=params.unit_price_from,
+        unit_price_to=params.unit_price_to,
+        grouping=models.ProductGrouping(params.grouping),
+        group_variants=params.grouping != "none",
+        limit=params.limit,
+        cursor=params.cursor,
+        facets=bool(params.facets),
+        attribute_facet=bool(params.attribute_facet or params.attributes),
+        explain=bool(params.explain),
+        **_get_offer_filters(params),
+    )
+
+
+def format_results(catalog: CatalogReader, results: models.SearchResults) -> Json:
+    """Return one page of product search results as an API payload."""
+    return {
+        "total": results.total,
+        "exact": results.is_exact,
+        "products": [
+            _format_product(product, listing, results.currency)
+            for product in results.products
+            if (listing := catalog.get_listing(product.offer.member_id, product.offer.sku)) is not None
+        ],
+        "facets": [{"name": facet.name, "counts": facet.counts, "exact": facet.is_exact} for facet in results.facets],
+        "cursor": results.cursor,
+        "is_partial_match": results.is_partial_match,
+        "currency": results.currency,
+        "coverage": catalog.get_coverage(),
+    }
+
+
+def _get_offer_filters(params: product_api_schemas.OfferFilterRequest) -> Json:
+    """Return the search query fields that filter and sort offers."""
+    criteria = tuple(name.strip() for name in params.criteria.split(",") if name.strip())
+    return {
+        "near": _parse_buyer_location(params),
+        "criteria": criteria,
+        "in_stock": bool(params.in_stock),
+        "sort": models.SearchSort(params.sort),
+    }
+
+
+def _parse_buyer_location(params: product_api_schemas.OfferFilterRequest) -> models.SearchLocation | None:
+    if not params.near:
+        return None
+    lat_e7, lon_e7 = (parse_degrees_e7(text) for text in params.near.split(","))
+    return models.SearchLocation(lat_e7, lon_e7, params.within_m)
+
+
+def parse_degrees_e7(text: str) -> int:
+    """Parse decimal degrees into units of 1e-7 degrees without using floats."""
+    integer, _, fraction = text.partition(".")
+    return int(integer + fraction.ljust(7, "0"))
+
+
+def _format_comparison(
+    service: SearchService, tx: Transaction, catalog: CatalogReader, comparison: models.OfferComparison | None
+) -> Json:
+    """Return a product's offers, variants and similar products. Raises NotFoundError if it has no offers."""
+    offers = () if comparison is None else comparison.offers
+    rows = {offer: row for offer in offers if (row := _format_offer(catalog, offer)) is not None}
+    if comparison is None or not rows:
+        catalog.require_ranked()
+        raise NotFoundError("This product is not currently available from any seller.")
+    reference = comparison.reference if comparison.reference in rows else next(iter(rows))
+    listing = rows[reference]["listing"]
+    family = product_details.load_variants(service, tx, catalog, listing)
+    similar = (catalog.get_listing(hit.offer.member_id, hit.offer.sku) for hit in comparison.similar)
+    return {
+        "title": variants.get_product_title(listing),
+        "offers": list(rows.values()),
+        "reference": list(rows).index(reference),
+        "category": "".join(category.id for category in catalog.list_listing_categories(listing)[-1:]),
+        "options": msgspec.to_builtins(variants.build_options(listing, family)),
+        "variants": list(map(_format_related, family)),
+        "similar": list(map(_format_related, filter(None, similar))),
+    }
+
+
+def _format_related(listing: ListingView) -> Json:
+    return {"id": str(product_details.get_product_id(listing)), "listing": listing}
+
+
+def _format_offer(catalog: CatalogReader, offer: models.OfferHit) -> Json | None:
+    listing = catalog.get_listing(offer.member_id, offer.sku)
+    return None if listing is None else {"listing": listing, "distance_m": offer.distance_m}
+
+
+def _format_product(product: models.ProductHit, listing: ListingView, currency: str) -> Json:
+    minor = product.min_price_minor
+    return {
+        "listing": listing,
+        "distance_m": product.offer.distance_m,
+        "id": str(product.product_id),
+        "matched_by": _MATCH_NAMES.get(product.match_kind),
+        "offer_count": product.offer_count,
+        "variant_count": product.variant_count,
+        "lowest_price": format_price(minor, currency, 1) if minor is not None and currency else None,
+        "score_components": product.score_components,
+    }
+
+
+def _get_hourly_etag_suffix(node: NodeRuntime) -> str:
+    """Return an ETag suffix that changes hourly, because search ranking changes over time even if no data does."""
+    return f"h{node.context.env.now_ms() // 3_600_000}"

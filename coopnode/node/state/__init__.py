@@ -1,0 +1,1 @@
+"""The node's state without networking: keys, catalog publishing, validation of peer data, consensus and RPC."""

@@ -1,0 +1,158 @@
+"""Mempool: derives the next block's actions (its transactions) from the signed statements received so far.
+
+An action that is invalid now or does not fit is skipped and reconsidered for the next block, so it never blocks others.
+See protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from typing import TypeVar
+
+from coopnode.node.state.ingest.pipeline import get_object_id
+from coopnode.node.state.ingest.statement_rules import ValidationContext, list_withdrawals
+from coopnode.node.state.isolation import CONSENSUS_JOB, set_aside, try_consensus_item
+from coopnode.node.storage.database import is_storage_failure
+from coopnode.protocol.encoding import encode
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import actions, statements
+from coopnode.protocol.governance.actions import Action, procedure
+from coopnode.protocol.governance.actions.validation_inputs import BlockContext
+from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.limits import MAX_BLOCK_ACTIONS, MAX_STATEMENT_BYTES
+from coopnode.protocol.p2p.items import ItemKind
+
+T = TypeVar("T")
+MAX_ACTIONS_BYTES = MAX_STATEMENT_BYTES - 1_024
+"""Space for actions in a block; the rest is reserved for its other fields."""
+
+
+def select_actions(
+    state: CoopState,
+    candidates: Iterable[Action],
+    block_context: BlockContext,
+    on_error: Callable[[Action, Exception], None] = lambda *_: None,
+) -> list[Action]:
+    """Return the candidate actions that are valid in sequence and fit in one block.
+
+    `state` must already have the new block's number (slot) and time. `on_error` is told of each action that is
+    skipped because of an unexpected exception.
+    """
+    selected: list[Action] = []
+    remaining_bytes = MAX_ACTIONS_BYTES
+    for action in candidates:
+        size = len(encode(action))
+        if size > remaining_bytes or len(selected) == MAX_BLOCK_ACTIONS:
+            continue
+        try:
+            after = actions.apply_actions([action], state, block_context)
+        except ProtocolError:
+            continue
+        except Exception as error:
+            if is_storage_failure(error):
+                raise
+            on_error(action, error)
+            continue
+        if action["kind"] == "attest" and after.attested == state.attested:
+            continue  # Already included in a block that is not finalized yet.
+        state = after
+        selected.append(action)
+        remaining_bytes -= size
+    return selected
+
+
+def set_action_aside(ctx: ValidationContext, action: Action, error: Exception) -> None:
+    """Report a failing action under the author of the statement that it carries, if any."""
+    statement = next((action[name] for name in ("statement", "proposal", "invitation", "first") if name in action), b"")
+    statement = action.get("attestations", [statement])[0]
+    item_id = get_object_id(statement) if statement else action.get("poll", b"")
+    author = ctx.tx.gossip_items.get_member_id(item_id) or action.get("member", b"")
+    set_aside(ctx.tx, CONSENSUS_JOB, f"{action['kind']} {item_id.hex()}", error, ctx.now_ms, member_id=author)
+
+
+def for_each_poll(
+    ctx: ValidationContext, polls: Iterable[PollState], work: Callable[[PollState], Iterator[T]]
+) -> Iterator[T]:
+    """Run the generator *work* for each poll. A poll for which it raises is reported and delays no other."""
+    for poll in polls:
+        collect: Callable[[], list[T]] = partial(list, work(poll))
+        yield from try_consensus_item(ctx.tx, poll.poll_id, poll.proposal.member_id, ctx.now_ms, collect) or ()
+
+
+def iter_candidate_actions(
+    ctx: ValidationContext,
+    evidence: Iterable[tuple[SignedStatement, SignedStatement]],
+    get_count_actions: Callable[[], Iterable[Action]],
+) -> Iterator[Action]:
+    """Yield everything that the next block could include (key changes, counts, proposals, ...) in priority order."""
+    yield from _iter_key_actions(ctx)
+    for kind in (statements.RETURN, statements.REACTIVATE, statements.LEAVE, statements.READY, statements.RENAME):
+        for statement in ctx.iter_statements(kind.encode(), kind):
+            yield {"kind": kind, "statement": statement.signed.to_bytes()}
+    for first, second in evidence:
+        yield {"kind": "evidence", "first": first.signed.to_bytes(), "second": second.signed.to_bytes()}
+    yield from get_count_actions()
+    for kind in procedure.STATEMENT_HANDLERS:
+        for statement in ctx.iter_statements(kind.encode(), kind):
+            yield {"kind": kind, "statement": statement.signed.to_bytes()}
+    withdrawn = list_withdrawals(ctx.tx)
+    for proposal in ctx.iter_statements(statements.PROPOSAL.encode(), statements.PROPOSAL):
+        if (proposal.statement_id, proposal.member_id) not in withdrawn:
+            yield {"kind": "open", "proposal": proposal.signed.to_bytes(), "seconds": _get_valid_seconds(proposal, ctx)}
+    for application in ctx.iter_statements(statements.APPLICATION.encode(), statements.APPLICATION):
+        invitation = ctx.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, application.fields["invitation"])
+        if invitation is not None:
+            yield {"kind": "admit", "invitation": invitation, "application": application.signed.to_bytes()}
+    # One action per attestation, so that an expired one does not block the others.
+    for statement in ctx.iter_statements(statements.ATTESTATION.encode(), statements.ATTESTATION):
+        yield {"kind": "attest", "attestations": [statement.signed.to_bytes()]}
+
+
+def _iter_key_actions(ctx: ValidationContext) -> Iterator[Action]:
+    """Yield block actions for the members' key changes that no block records yet.
+
+    Conflicting key changes by one member are left out, because a vote must decide between them.
+    """
+    for entry in ctx.roster.members.values():
+        identity = ctx.membership.get_identity(entry.member_id)
+        if identity is None or identity.current.statement_id == entry.identity_id:
+            continue
+        log = [statement for statement in identity.log if statement.epoch > entry.epoch][:8]
+        if log and not _awaits_count(ctx, entry.member_id, log[0].statement_id):
+            yield {"kind": "key", "member": entry.member_id, "log": [statement.signed.to_bytes() for statement in log]}
+
+
+def _awaits_count(ctx: ValidationContext, member_id: bytes, key_change_id: bytes) -> bool:
+    """Return whether the member has a ballot in a poll that closed before their key changed, and is not counted yet.
+
+    Recording the key would void a ballot that they can no longer cast again, only because the count is late. But a key
+    change that voids a `rekey` never waits, or a thief could hold it back with a ballot until that poll has passed.
+    """
+    open_effects = (poll.effect for poll in ctx.roster.polls.values())
+    if any(effect["kind"] == "rekey" and effect["member"] == member_id for effect in open_effects):
+        return False
+    key_change = ctx.tx.gossip_items.get_by_id(key_change_id)
+    changed_ms = 0 if key_change is None else key_change.received_ms
+    return any(
+        ballot.member_id == member_id
+        for poll in ctx.roster.polls.values()
+        if poll.due_ms is not None and poll.closes_at_ms <= changed_ms
+        for ballot in ctx.iter_statements(poll.poll_id, statements.BALLOT)
+    )
+
+
+def _get_valid_seconds(proposal: SignedStatement, ctx: ValidationContext) -> list[bytes]:
+    """Return the endorsements (seconds) of a proposal that come from other active members.
+
+    The rest are dropped, because a single invalid endorsement would keep the poll from opening.
+    """
+    seconds = ctx.iter_statements(proposal.statement_id, statements.SECOND)
+    valid_seconds = [
+        second
+        for second in seconds
+        if second.member_id != proposal.member_id and ctx.roster.is_active(second.member_id)
+    ]
+    return [second.signed.to_bytes() for second in valid_seconds][:20]

@@ -1,0 +1,270 @@
+"""Build proofs of the co-op's state (such as members and policy) for clients that know only the co-op ID.
+
+A block is trusted if the tellers signed it, but the tellers change over time. A proof therefore starts with a series of
+steps, called a path, that leads from the founding tellers to the current ones. To keep proofs small, the shortest known
+path is stored for each period with one set of tellers (a teller epoch). See protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from itertools import pairwise
+
+from msgspec import structs
+
+from coopnode.node.state.local_coop_state import CoopMembership, membership_from_genesis
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.blocks import TellerTermRow
+from coopnode.protocol.crypto import identity
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, IdentityStatement
+from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.errors import InternalError, ProtocolError
+from coopnode.protocol.governance import block_validation, blocks, state, state_proofs, visibility
+from coopnode.protocol.governance.blocks import FinalityCertificate
+from coopnode.protocol.governance.simplex import quorum_size
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX, TELLERS_KEY, StateProofStep, StateProofVerifier
+from coopnode.protocol.limits import MAX_MESSAGE_BYTES
+
+EpochPaths = Mapping[int, TellerTermRow]
+
+
+def build_state_proof(tx: Transaction, membership: CoopMembership, keys: Sequence[bytes]) -> bytes:
+    """Return a proof of the presence or absence of `keys` in the co-op state after the latest block.
+
+    Raises InternalError for the key of a members-only entry.
+    """
+    if not all(map(visibility.is_public_key, keys)):
+        raise InternalError("a state proof must not disclose a members-only entry")
+    if membership.preview_slot:
+        membership = membership_from_genesis(membership.genesis)
+    paths, state = _load_epoch_paths(tx, membership), membership.roster
+    if state.teller_epoch not in paths:
+        raise InternalError("the current tellers cannot be derived from earlier blocks")
+    steps = _collect_steps(paths, paths[state.teller_epoch])
+    if steps and steps[-1].certificate.blocks[0].block_id == state.block_id:
+        steps[-1] = structs.replace(steps[-1], entries=(*steps[-1].entries, *state_proofs.prove_entries(state, keys)))
+    elif state.slot:
+        anchor, final_steps = _find_shortest_path(membership, paths, state, _load_certificate(tx, state), keys)
+        steps = [*_collect_steps(paths, anchor), *final_steps]
+    signers = {item.member_id for step in steps for item in (*step.certificate.finals, *step.certificate.calls)}
+    # The verifier may also need to check objects signed by the members being proved.
+    signers.update(membership.identities.keys() & {key.removeprefix(MEMBER_PREFIX) for key in keys})
+    genesis_ids = {statement.statement_id for founder in membership.genesis.founders for statement in founder.log}
+    log = {
+        statement.statement_id: statement
+        for member_id in sorted(signers)
+        for statement in _get_identity_statements(membership, member_id)
+    }
+    extra_statements = [
+        statement.signed.to_bytes() for statement_id, statement in log.items() if statement_id not in genesis_ids
+    ]
+    return state_proofs.encode_state_proof(membership.genesis.bundle, extra_statements, steps)
+
+
+def build_roster_proof(tx: Transaction, membership: CoopMembership) -> bytes:
+    """Return a proof of the entire public state after the latest block, for a node that is not a member."""
+    log = {
+        statement.statement_id: statement.signed.to_bytes()
+        for member_id in membership.roster.members
+        for statement in _get_identity_statements(membership, member_id)
+    }
+    return state_proofs.encode_roster_proof(build_state_proof(tx, membership, ()), membership.roster, log.values())
+
+
+def update_epoch_path(tx: Transaction, before: CoopState, membership: CoopMembership) -> None:
+    """Store the proof of who the current tellers are, if none is stored yet or this one is shorter.
+
+    Call after appending the latest block. `before` is the co-op state that preceded it.
+    """
+    state, data = membership.roster, tx.blocks.get_by_slot(membership.roster.slot)
+    assert data is not None
+    full_certificate = blocks.decode_certificate(data)
+    if full_certificate.calls:
+        _store_reconvened_path(tx, before, membership, full_certificate)
+        return
+    certificate = _load_certificate(tx, state)
+    if before.slot and before.teller_epoch != state.teller_epoch:
+        # These finalize votes also prove the parent block, which may give a shorter path to the parent's tellers.
+        parent = _load_certificate(tx, before).blocks[0]
+        _store_if_shorter(
+            tx, membership, before, FinalityCertificate((parent, *full_certificate.blocks), full_certificate.finals)
+        )
+    paths = _load_epoch_paths(tx, membership)
+    stored = paths.get(state.teller_epoch)
+    if stored is not None and _has_key_replaced_by_vote(before, membership):
+        # The stored path ends before this key change, without which later signatures would not verify.
+        step = _build_step(certificate, state, _replay_path(membership, paths, stored), ())
+        _store_path(tx, state, paths[stored.base_epoch], [*_decode_steps(stored.proof_steps), step])
+    else:
+        _store_if_shorter(tx, membership, state, certificate)
+
+
+def _store_reconvened_path(
+    tx: Transaction, before: CoopState, membership: CoopMembership, certificate: FinalityCertificate
+) -> None:
+    """Store the proof of the tellers that the members' calls in `certificate` appointed. Raises InternalError."""
+    state, paths = membership.roster, _load_epoch_paths(tx, membership)
+    anchor, steps = (
+        _find_shortest_path(membership, paths, before, _load_certificate(tx, before), ())
+        if before.slot
+        else (paths[0], [])
+    )
+    steps.append(
+        StateProofStep(
+            replace(_load_certificate(tx, state), calls=certificate.calls),
+            state_proofs.prove_entries(state, (TELLERS_KEY, *(MEMBER_PREFIX + teller for teller in state.tellers))),
+            visibility.redact_state(before) if before.slot else (),
+            certificate.blocks[: block_validation.find_reconvene_index(certificate)],
+        )
+    )
+    verifier = _replay_path(membership, paths, anchor)
+    try:
+        for step in steps:
+            verifier.apply_step(step)
+    except ProtocolError as error:
+        raise InternalError(f"the reconvene calls do not suffice for the last finalized roster: {error}") from error
+    _store_path(tx, state, anchor, steps)
+
+
+def _store_if_shorter(
+    tx: Transaction, membership: CoopMembership, state: CoopState, certificate: FinalityCertificate
+) -> None:
+    """Store a proof of who the tellers in `state` are, unless the stored proof is already as short."""
+    paths = _load_epoch_paths(tx, membership)
+    stored = paths.get(state.teller_epoch)
+    min_size = len(_encode_steps([StateProofStep(certificate)]))
+    if stored is not None and all(
+        path.proof_size + min_size >= stored.proof_size for path in _find_anchors(paths, certificate, state)
+    ):
+        return
+    anchor, steps = _find_shortest_path(membership, paths, state, certificate, ())
+    if stored is None or anchor.proof_size + len(_encode_steps(steps)) < stored.proof_size:
+        _store_path(tx, state, anchor, steps)
+
+
+def _find_shortest_path(
+    membership: CoopMembership,
+    paths: EpochPaths,
+    state: CoopState,
+    certificate: FinalityCertificate,
+    keys: Iterable[bytes],
+) -> tuple[TellerTermRow, list[StateProofStep]]:
+    """Find the shortest proof of `keys` in the co-op `state`.
+
+    Returns the already proven set of tellers that the proof builds on, and the one step to add to it.
+    """
+    for anchor in _find_anchors(paths, certificate, state):
+        verifier = _replay_path(membership, paths, anchor)
+        step = _build_step(certificate, state, verifier, keys)
+        try:
+            verifier.apply_step(step)
+        except ProtocolError:  # A signer's key has since been replaced by vote.
+            continue
+        return anchor, [step]
+    raise InternalError("the tellers of this block cannot be derived from earlier blocks")
+
+
+def _find_anchors(paths: EpochPaths, certificate: FinalityCertificate, state: CoopState) -> list[TellerTermRow]:
+    """Return the already proven sets of tellers of which a quorum signed `certificate`, shortest proof first."""
+    signing_epoch, signers = certificate.blocks[-1].teller_epoch, {final.member_id for final in certificate.finals}
+    anchors = []
+    for path in paths.values():
+        tellers = _split_member_ids(path.tellers)
+        is_provable = signing_epoch in (path.teller_epoch, state.teller_epoch)
+        if is_provable and len(signers & tellers) >= quorum_size(len(tellers)):
+            anchors.append(path)
+    return sorted(anchors, key=lambda candidate: (candidate.proof_size, candidate.teller_epoch))
+
+
+def _build_step(
+    certificate: FinalityCertificate, state: CoopState, verifier: StateProofVerifier, keys: Iterable[bytes]
+) -> StateProofStep:
+    """Return a proof step for `keys` in the co-op `state`. It also proves any teller changes new to `verifier`."""
+    proof_keys = [*keys]
+    if verifier.teller_epoch != state.teller_epoch:
+        proof_keys.append(TELLERS_KEY)
+    for teller in state.tellers:
+        if verifier.recorded_identities.get(teller) != state.members[teller].identity_id:
+            proof_keys.append(MEMBER_PREFIX + teller)
+    return StateProofStep(certificate, state_proofs.prove_entries(state, dict.fromkeys(proof_keys)))
+
+
+def _load_certificate(tx: Transaction, state: CoopState) -> FinalityCertificate:
+    """Return the block that produced `state`, with the later blocks and signatures that finalized it."""
+    data = tx.blocks.get_by_slot(state.slot)
+    assert data is not None
+    certificate = blocks.decode_certificate(data)
+    index = next(index for index, block in enumerate(certificate.blocks) if block.block_id == state.block_id)
+    return FinalityCertificate(certificate.blocks[index:], certificate.finals)
+
+
+def _has_key_replaced_by_vote(before: CoopState, membership: CoopMembership) -> bool:
+    """Return whether the latest block replaced a teller's key by vote rather than by a signed key rotation."""
+    for member_id in membership.roster.tellers:
+        identity_id = membership.roster.members[member_id].identity_id
+        if member_id not in before.members or before.members[member_id].identity_id == identity_id:
+            continue
+        for earlier, later in pairwise(membership.identities[member_id].log):
+            if later.statement_id == identity_id and not _is_authorized_successor(later, earlier):
+                return True
+    return False
+
+
+def _is_authorized_successor(later: IdentityStatement, earlier: IdentityStatement) -> bool:
+    try:
+        identity.get_signer_priority(later, earlier)
+    except ProtocolError:
+        return False
+    return True
+
+
+def _load_epoch_paths(tx: Transaction, membership: CoopMembership) -> dict[int, TellerTermRow]:
+    """Return the stored proof of each set of tellers that the co-op has had, by number (0 is the founding set)."""
+    tellers = state.create_genesis_state(membership.genesis).tellers
+    return {0: TellerTermRow(0, 0, 0, b"".join(tellers), _encode_steps([]))} | tx.blocks.get_terms()
+
+
+def _collect_steps(paths: EpochPaths, anchor: TellerTermRow) -> list[StateProofStep]:
+    """Return all proof steps from the co-op's founding to the set of tellers in `anchor`."""
+    steps = _decode_steps(anchor.proof_steps)
+    while anchor.base_epoch != anchor.teller_epoch:
+        anchor = paths[anchor.base_epoch]
+        steps = [*_decode_steps(anchor.proof_steps), *steps]
+    return steps
+
+
+def _replay_path(membership: CoopMembership, paths: EpochPaths, anchor: TellerTermRow) -> StateProofVerifier:
+    """Return a verifier that has checked all proof steps up to the set of tellers in `anchor`."""
+    verifier = StateProofVerifier(
+        membership.genesis,
+        {member_id: _get_identity_statements(membership, member_id) for member_id in membership.identities},
+    )
+    for step in _collect_steps(paths, anchor):
+        verifier.apply_step(step)
+    return verifier
+
+
+def _get_identity_statements(membership: CoopMembership, member_id: bytes) -> list[IdentityStatement]:
+    """Return a member's signed key changes, even overruled ones, since those keys may have signed blocks."""
+    return [*membership.identities[member_id].log, *membership.identities[member_id].branches]
+
+
+def _store_path(tx: Transaction, state: CoopState, anchor: TellerTermRow, steps: Sequence[StateProofStep]) -> None:
+    packed = _encode_steps(steps)
+    size = len(packed) + (0 if anchor.teller_epoch == state.teller_epoch else anchor.proof_size)
+    path = TellerTermRow(state.teller_epoch, anchor.teller_epoch, size, b"".join(state.tellers), packed)
+    tx.blocks.save_term(path)
+
+
+def _encode_steps(steps: Sequence[StateProofStep]) -> bytes:
+    return encode(state_proofs.steps_to_rows(steps))
+
+
+def _decode_steps(data: bytes) -> list[StateProofStep]:
+    return state_proofs.parse_steps(decode(data, MAX_MESSAGE_BYTES))
+
+
+def _split_member_ids(joined: bytes) -> frozenset[bytes]:
+    return frozenset(joined[offset : offset + MEMBER_ID_BYTES] for offset in range(0, len(joined), MEMBER_ID_BYTES))

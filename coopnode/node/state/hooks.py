@@ -1,0 +1,55 @@
+"""The hooks through which features report their state to the operator."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from coopnode.common.i18n import Message
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.hooks import Hook
+
+
+@Hook
+def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
+    """Name what others still expect of the module, such as "Open group buys: 2". It cannot be disabled until then."""
+
+
+@Hook
+def list_warnings(tx: Transaction) -> list[str]:
+    """Return what needs the operator's attention, for `coopnode status`."""
+
+
+class MemberTask(NamedTuple):
+    """A link on the dashboard, shown to users with `permission` unless `total` is 0."""
+
+    label: str
+    total: int
+    path: str
+    permission: str
+
+
+@Hook
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTask]:
+    """Yield what awaits the member, in the current language."""
+
+
+class OrderReference(NamedTuple):
+    """What the node needs to name an order in a report."""
+
+    number: str
+    """Empty until the seller has accepted it."""
+    member_id: bytes
+    """The other party."""
+    is_sale: bool
+
+
+@Hook
+def find_order(tx: Transaction, thread_id: bytes) -> OrderReference | None:
+    """Return the order that a thread of messages is about. A shop's sale to its own guest counts as a sale."""
+
+
+@Hook
+def count_sales(tx: Transaction, *, updated_since_ms: int | None = None, needs_action: bool = False) -> int:
+    """Return the number of orders in which this member is the seller, optionally only recent or waiting ones."""

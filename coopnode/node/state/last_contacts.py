@@ -1,0 +1,24 @@
+"""Each member's last contact statement, which outlasts their membership so that open orders can be finished.
+
+A former member's statements leave gossip. See protocol/spec/messaging.md, section 7.1.
+"""
+
+from __future__ import annotations
+
+from coopnode.node.storage import Transaction
+from coopnode.protocol.governance import statements
+from coopnode.protocol.p2p.items import ItemKind
+
+_PREFIX = "former_contact/"
+"""Keys in `meta`, followed by a member's hex ID."""
+
+
+def load_contact(tx: Transaction, member_id: bytes) -> bytes | None:
+    """Return the encoded contact statement of a current or former member, if this node has one."""
+    slot = statements.compute_slot(statements.CONTACT, member_id)
+    return tx.gossip_items.get_by_slot(ItemKind.STATEMENT, slot) or tx.meta.get(_PREFIX + member_id.hex())
+
+
+def keep_contact(tx: Transaction, member_id: bytes) -> None:
+    """Keep the contact statement of a member who has left. Call before their statements are pruned."""
+    tx.meta.set(_PREFIX + member_id.hex(), load_contact(tx, member_id))

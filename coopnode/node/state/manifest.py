@@ -1,0 +1,9 @@
+"""What this package offers, and in which files."""
+
+from coopnode.common.features import Manifest
+
+MANIFEST = Manifest(
+    "coopnode.node.state",
+    jobs={"jobs": ["block", "consensus", "gossip"]},
+    providers={"destinations": {"settings": "destination_settings:list_destinations"}},
+)

@@ -1,0 +1,135 @@
+"""Replace a lost recovery sheet while the node keeps its keys, its data and its sales.
+
+The key file says which recovery key the operator has asked for. From that alone, the node proposes a `rekey` of its own
+member as soon as it can, and again if a key rotation voids it. Once a block records the change, the node adopts it
+(`keystore.follow_identity`). If the proposal fails, the request ends.
+See protocol/spec/identity.md, section 1.6.
+
+Runs in a write transaction, except for the functions that only look something up.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+
+from coopnode.node.state import keystore
+from coopnode.node.state.consensus import own_ballots
+from coopnode.node.state.consensus.tally import PublishStatement
+from coopnode.node.state.ingest.statement_rules import ValidationContext, list_withdrawals
+from coopnode.node.state.keystore import MemberKeys
+from coopnode.node.storage import Transaction
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.charter import ADMISSION
+from coopnode.protocol.governance.secret_ballots import secrecy
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.governance.tally.majority import YES
+from coopnode.protocol.p2p.items import GossipItem
+
+PROPOSAL_TITLE = "Replace a lost recovery sheet"
+_STATEMENT_KEY = "sheet_change"
+"""Key in `meta`: the identity statement that this node asks for. Read workers need it, and have no key file."""
+_PROPOSED_KEY = "sheet_change_proposed"
+"""Key in `meta`: the co-op's ID and the statement, once proposed. A rejected request is not repeated unasked."""
+_REFUSED_KEY = "sheet_change_refused"
+"""Key in `meta`: the hash of a recovery key that was refused. The key file, which may be locked, still asks for it."""
+_NOTICE_KEY = "sheet_change_notice"
+"""Key in `meta`: set from that refusal until the operator has shown that they have a valid sheet, or asks again."""
+
+
+def get_own_statement(tx: Transaction) -> bytes | None:
+    """Return the identity statement of the latest request that this very node has made."""
+    return tx.meta.get(_STATEMENT_KEY)
+
+
+def find_proposal(tx: Transaction, state: CoopState) -> SignedStatement | None:
+    """Return the unfinished proposal for this node's request, whoever made it. One with a poll comes first."""
+    statement = get_own_statement(tx)
+    withdrawn = list_withdrawals(tx)
+    waiting = tx.gossip_items.list_statements(statements.PROPOSAL.encode())
+    for proposal in (*(poll.proposal for poll in state.polls.values()), *waiting):
+        if _asks_for(proposal, statement) and (proposal.statement_id, proposal.member_id) not in withdrawn:
+            return proposal
+    return None
+
+
+def _asks_for(proposal: SignedStatement, statement: bytes | None) -> bool:
+    return proposal.effect["kind"] == "rekey" and proposal.effect["statement"] == statement
+
+
+def can_propose(state: CoopState, member_id: bytes) -> bool:
+    """Return whether a current member can propose their own request. Otherwise another member has to."""
+    return state.rules_version >= 2 or state.is_active(member_id)
+
+
+def drop_refused_request(tx: Transaction, state: CoopState, keys: MemberKeys) -> MemberKeys:
+    """Return *keys* without their pending request if its proposal has failed. It may have been an intruder's."""
+    is_proposed = tx.meta.get(_PROPOSED_KEY) == state.coop_id + keystore.sign_sheet_change(keys)
+    if tx.meta.get(_REFUSED_KEY) != keys.sheet_hash:
+        if not is_proposed or find_proposal(tx, state) is not None:
+            return keys
+        tx.meta.set(_REFUSED_KEY, keys.sheet_hash)
+        tx.meta.set_int(_NOTICE_KEY, 1)
+    return keystore.cancel_sheet_request(keys)
+
+
+def was_refused(tx: Transaction) -> bool:
+    """Return whether the latest request has failed, and the operator may still lack a sheet."""
+    return bool(tx.meta.get_int(_NOTICE_KEY))
+
+
+def forget_refusal(tx: Transaction) -> None:
+    """End the notice of a failed request."""
+    tx.meta.set(_NOTICE_KEY, None)
+
+
+def pursue_request(ctx: ValidationContext, keys: MemberKeys, publish: PublishStatement) -> Iterator[GossipItem]:
+    """Sign the proposal or the ballot that a pending request still lacks. Raises ProtocolError as *publish* does."""
+    tx, state, member_id = ctx.tx, ctx.roster, keys.identity.member_id
+    statement = keystore.sign_sheet_change(keys)
+    if get_own_statement(tx) != statement:
+        yield from _withdraw_proposal(ctx, member_id, publish)
+        tx.meta.set(_STATEMENT_KEY, statement)
+        forget_refusal(tx)
+        # Recording the change voids pending ballots and invitations of earlier epochs, so leave those epochs now.
+        tx.meta.set_int("own_epoch", max(tx.meta.get_int("own_epoch"), keys.identity.current.epoch + 1))
+    if tx.meta.get(_PROPOSED_KEY) != state.coop_id + statement and can_propose(state, member_id):
+        yield publish(tx, statements.PROPOSAL, _build_proposal(state, member_id, statement))
+        tx.meta.set(_PROPOSED_KEY, state.coop_id + statement)
+    # Under rules version 1 the member is a voter, and in a small co-op their ballot is the quorum.
+    for poll in state.polls.values():
+        can_vote = member_id in poll.electorate and poll.secret is None and ctx.now_ms < poll.closes_at_ms
+        if not can_vote or not _asks_for(poll.proposal, statement):
+            continue
+        if poll.poll_id not in own_ballots.get_pending_ballots(tx, member_id):
+            version = {"version": poll.revisions.version} if poll.revisions.version else {}
+            yield publish(tx, statements.BALLOT, {"proposal": poll.poll_id, "choice": YES, **version})
+
+
+def _withdraw_proposal(ctx: ValidationContext, member_id: bytes, publish: PublishStatement) -> Iterator[GossipItem]:
+    """Spare the members a proposal for a request that is obsolete, unless it is too late to withdraw it."""
+    proposal = find_proposal(ctx.tx, ctx.roster)
+    if proposal is None or proposal.member_id != member_id:
+        return
+    poll = ctx.roster.polls.get(proposal.statement_id)
+    if poll is None or ctx.now_ms < poll.opens_at_ms:
+        with suppress(ProtocolError):
+            yield publish(ctx.tx, statements.WITHDRAWAL, {"proposal": proposal.statement_id})
+
+
+def _build_proposal(state: CoopState, member_id: bytes, statement: bytes) -> dict[str, object]:
+    is_secrecy_required = secrecy.is_secrecy_expected(state, ADMISSION, requested=False)
+    return {
+        "title": PROPOSAL_TITLE,
+        "text": "",
+        "method": "yes_no",
+        "options": [],
+        "seats": 1,
+        "window_ms": 0,
+        "hidden": False,
+        "review_ms": 0,
+        "effect": {"kind": "rekey", "member": member_id, "statement": statement},
+        **({} if is_secrecy_required else {"secret": False}),
+    }

@@ -1,0 +1,49 @@
+"""Towns and postal codes that the operator has imported, for locating buyers."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from typing import NamedTuple
+
+from coopnode.node.storage.table import Table
+
+MAX_RESULTS = 5_000
+
+
+class PlaceRow(NamedTuple):
+    """A postal code area under one of its search keys. Coordinates are degrees times 10^7."""
+
+    search_key: str
+    country: str
+    postcode: str
+    name: str
+    region: str
+    """The code of the state or province, as the source file has it."""
+    lat_e7: int
+    lon_e7: int
+
+
+class PlaceTable(Table):
+    """Access to the `places` table."""
+
+    def add(self, rows: Iterable[PlaceRow]) -> None:
+        """Store places. Of rows that differ only in their coordinates, the first is kept."""
+        self._execute_many("INSERT INTO places VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING", rows)
+
+    def delete_country(self, country: str) -> None:
+        """Delete all places of a country."""
+        self._execute("DELETE FROM places WHERE country = ?", (country,))
+
+    def find(self, search_keys: Collection[str]) -> list[PlaceRow]:
+        """Return up to `MAX_RESULTS` places for each of the keys."""
+        sql = "SELECT * FROM places WHERE search_key = ? ORDER BY country, postcode, name, region LIMIT ?"
+        return [PlaceRow(*row) for key in search_keys for row in self._execute(sql, (key, MAX_RESULTS))]
+
+    def is_empty(self) -> bool:
+        """Return whether no places have been imported."""
+        return not self._exists("SELECT 1 FROM places LIMIT 1")
+
+    def count_postcodes(self) -> dict[str, int]:
+        """Return the number of postal codes by country."""
+        sql = "SELECT country, count(DISTINCT postcode) FROM places GROUP BY country ORDER BY country"
+        return dict(self._execute(sql).fetchall())

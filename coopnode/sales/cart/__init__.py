@@ -1,1 +1,0 @@
-"""Carts that span several sellers: price estimates and checkout."""

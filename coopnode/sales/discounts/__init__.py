@@ -1,1 +1,0 @@
-"""Discounts that a seller grants to other members."""

@@ -1,6 +1,0 @@
-"""Order documents: orders, confirmations, packing slips, invoices and credit notes.
-
-`builder` turns an order into one of the typed `models`, from which UBL, CII, PDF and HTML are written. Invoices and
-credit notes are checked (`requirements`), written once (`issuing`) and from then on only read back (`archive`). The
-other documents are built on demand.
-"""

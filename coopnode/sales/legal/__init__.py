@@ -1,1 +1,0 @@
-"""Legal texts of sellers and site operators, and consumers' withdrawal from an order."""

@@ -1,1 +1,0 @@
-"""The buyer's and the seller's side of an order. See protocol/spec/orders.md."""

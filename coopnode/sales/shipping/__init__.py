@@ -1,1 +1,0 @@
-"""Shipping methods and delivery days."""

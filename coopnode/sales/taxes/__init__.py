@@ -1,1 +1,0 @@
-"""Tax rates by destination, from a table that the seller maintains."""

@@ -1,0 +1,105 @@
+"""Expiry of orders that are not paid or not collected.
+
+The seller's node ends them with ordinary events, so the goods go back into stock. A payment that arrives later is
+recorded and shown as a refund due.
+"""
+
+from __future__ import annotations
+
+from datetime import UTC, date
+
+from msgspec import Struct
+
+from coopnode.node.state import grace_period
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.decimals import encode_decimal
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.orders import group_buys
+from coopnode.protocol.orders.bodies import EventBody
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
+from coopnode.protocol.orders.models import OrderEvent, OrderState
+from coopnode.protocol.orders.payments import is_collected_in_person
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.buyers.guests import limits
+from coopnode.shop.orders import automatic_texts
+from coopnode.shop.payments.status import PREPAID_KINDS, get_payment_kind, is_entered_by_seller, iter_events
+from coopnode.shop.shipping import delivery_days, schedules
+
+
+class OrderExpiry(Struct, frozen=True):
+    """When an order expires, and the message that tells both sides why."""
+
+    at_ms: int
+    message: str
+
+
+def get_expiry(tx: Transaction, context: NodeContext, order: OrderState) -> OrderExpiry | None:
+    """Return the expiry of one of this member's sales, or None if it has none. Only the seller's clock is used.
+
+    An order on which anything was paid, or whose goods have left the shop, is left to the seller.
+    """
+    expiry, now_ms = _get_regular_expiry(tx, order), context.env.now_ms()
+    if expiry is None or expiry.at_ms > now_ms:
+        return expiry
+    at_ms = grace_period.get_grace_end_ms(tx, now_ms) or expiry.at_ms
+    if grace_period.may_be_outdated(tx, context.publisher, now_ms):
+        at_ms = max(at_ms, now_ms + grace_period.COMPARISON_MS)
+    return OrderExpiry(at_ms, expiry.message)
+
+
+def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
+    if order.quote is None or order.placement is None or order.paid_minor > order.refunded_minor:
+        return None
+    is_guest, uncollected = order.buyer[-1] != 0, limits.list_uncollected(order)
+    if is_entered_by_seller(order) or group_buys.is_group_buy_share(order) or len(uncollected) < len(order.shipments):
+        return None
+    if is_guest and order.status is OrderStatus.ORDERED:
+        placed = [*iter_events(order, OrderEventKind.PLACE_ORDER)][-1].message
+        stored = tx.messages.get(placed.message_id)
+        assert stored is not None, "the order was derived from stored messages"
+        return OrderExpiry(stored.at_ms + limits.load_limits(tx).payment_days * DAY_MS, automatic_texts.NOT_ACCEPTED)
+    if (order.status is not OrderStatus.ACCEPTED and not uncollected) or any(line.received for line in order.lines):
+        return None
+    kind = get_payment_kind(order)
+    *_, latest = iter_events(order, OrderEventKind.ACCEPT, OrderEventKind.SHIPMENT)
+    if kind in PREPAID_KINDS and not uncollected and order.balance_due_minor > 0:
+        # A reported payment is the buyer's word, so it extends the period only once.
+        grace_days = limits.load_limits(tx).payment_days * (2 if order.reported_paid_minor else 1)
+        days = (order.payment_method or {}).get("due_days", 0) + grace_days
+        return OrderExpiry(latest.message.sent_at_ms + days * DAY_MS, automatic_texts.NOT_PAID)
+    is_invoiced = kind is PaymentKind.INVOICE and order.invoices  # the buyer may well have the goods
+    if is_guest and not is_invoiced and is_collected_in_person(order.quote, order.placement):
+        since_ms, (day, _hours) = latest.message.sent_at_ms, delivery_days.get_delivery_day(order)
+        if day:  # the end of the pickup day, to within the time zone's offset
+            since_ms = max(since_ms, schedules.to_timestamp_ms(date.fromisoformat(day), 0, UTC) + DAY_MS)
+        return OrderExpiry(since_ms + limits.load_limits(tx).pickup_days * DAY_MS, automatic_texts.NOT_COLLECTED)
+    return None
+
+
+def build_expiry_events(order: OrderState, message: str) -> list[EventBody]:
+    """Return the seller's events that end an expired order."""
+    if order.status is OrderStatus.ORDERED:
+        return [{"event": OrderEventKind.REJECT.value, "reason": message}]
+    bodies: list[EventBody] = []
+    if any(line.unfulfilled for line in order.lines):
+        bodies.append({"event": OrderEventKind.CANCEL.value, "reason": message})
+    unreturned = enumerate(line.fulfilled - line.returned for line in order.lines)
+    if ready := [[number, encode_decimal(quantity)] for number, quantity in unreturned if quantity]:
+        bodies.append({"event": OrderEventKind.RECEIVE_RETURN.value, "lines": ready, "text": message})
+        if message == automatic_texts.NOT_PAID:  # The goods are gone.
+            bodies[-1] = {**bodies[-1], "restock": False}
+    return bodies
+
+
+def get_shown_status(order: OrderState) -> OrderStatus:
+    """Return the status to show. Uncollected goods expire by a return, but the buyer never received them."""
+    has_expired = order.status is OrderStatus.RECEIVED and any(map(is_expiry_event, order.history))
+    return OrderStatus.CANCELED if has_expired else order.status
+
+
+def is_expiry_event(event: OrderEvent) -> bool:
+    """Return whether the seller's node ended an order with this event because it had expired."""
+    body = event.body
+    is_applied = event.side is OrderSide.SELLER and event.reason is None
+    return is_applied and str(body.get("reason", body.get("text"))) in automatic_texts.EXPIRY_MESSAGES

@@ -1,0 +1,144 @@
+"""Cart API: estimate a cart, check out, and track orders by access token.
+
+Cookies and sessions are ignored, so API clients always order as guests. Cross-origin pages may request an estimate but
+cannot check out, which would let them place orders for unsuspecting visitors.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import msgspec
+from aiohttp import web
+
+from coopnode.node.server.api import catalog
+from coopnode.node.server.api.routing import bind_operation, no_store_json_response, parse_json_body
+from coopnode.node.server.middleware.rate_limit import get_client_key
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.state.rpc import parse_member_id
+from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.shop.cart import checkout as cart_checkout
+from coopnode.shop.cart.checkout import CheckoutOrderView
+from coopnode.shop.cart.checkout_service import (
+    build_destination,
+    create_checkout_service,
+    respond_with_transfer_file,
+    to_seller_order,
+)
+from coopnode.shop.cart.endpoints import (
+    CART_ESTIMATE,
+    CHECKOUT,
+    CHECKOUT_ORDERS,
+    LEGAL_TEXTS,
+    ORDER_EVENT,
+    TRANSFER_FILE,
+)
+from coopnode.shop.cart.models import CartItem, ShoppingCart
+from coopnode.shop.legal.schemas import LegalTextsResponse
+from coopnode.shop.legal.texts import load_texts
+from coopnode.shop.payments.providers import RETURN_PATH
+from coopnode.shop.products.locations import locate_delivery, parse_location
+from coopnode.shop.schemas import (
+    BuyerOrderSchema,
+    CartEstimateRequest,
+    CheckoutRequest,
+    CheckoutResponse,
+    OrderEventRequest,
+    TransferFileRequest,
+)
+
+
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
+    """Return the cart API routes."""
+    node, checkout = services.node, services.get(create_checkout_service)
+
+    async def estimate_cart(request: web.Request) -> web.Response:
+        """Return the estimated cost of a cart."""
+        body = await parse_json_body(request, CartEstimateRequest)
+        catalog.require_coop(node)
+        items = [CartItem(bytes.fromhex(item.member), item.sku, item.quantity) for item in body.items]
+        shipping_methods = {bytes.fromhex(member): name for member, name in body.shipping_methods.items()}
+        cart = ShoppingCart(
+            country=body.country,
+            consolidate=body.consolidate,
+            region=body.region,
+            postcode=body.postcode,
+            vat_id=body.vat_id,
+        ).add_items(items, shipping_methods)
+        location = parse_location(body.near)
+
+        if body.discount_code:
+            cart = await checkout.add_discount_code(request, cart, body.discount_code)
+
+        estimate = await node.read(lambda tx: checkout.estimate_cart(tx, node.open_catalog(tx), cart, location))
+        return no_store_json_response(estimate)
+
+    async def get_legal_texts(request: web.Request) -> web.Response:
+        """Return a member's legal texts."""
+        catalog.require_coop(node)
+        member_id = parse_member_id(request.match_info["member"])
+
+        def build(tx: Transaction) -> LegalTextsResponse:
+            node.open_catalog(tx).require_shown_member(member_id)
+            return LegalTextsResponse(texts=tuple(load_texts(tx, node.context, member_id)))
+
+        return no_store_json_response(await node.read(build))
+
+    async def place_orders(request: web.Request) -> web.Response:
+        """Check out as a guest."""
+        body = await parse_json_body(request, CheckoutRequest)
+        catalog.require_coop(node)
+        access_token = body.access_token or cart_checkout.generate_access_token(node.context.env)
+        addresses = {"billing_address": body.billing_address, "shipping_address": body.shipping_address}
+        customer = msgspec.to_builtins(body.customer) | msgspec.to_builtins(addresses)
+        parse_location(body.near)  # The API takes only coordinates.
+        sellers = (bytes.fromhex(order.member) for order in body.orders)
+        location = await locate_delivery(node, sellers, body.near, body.shipping_address, get_client_key(request))
+        destination = build_destination(body.country, location)
+        destination["return_url"] = catalog.get_site_url(node) + RETURN_PATH
+        await checkout.place_orders(
+            request, access_token, [to_seller_order(order) for order in body.orders], customer, destination
+        )
+        return await respond_with_orders(access_token)
+
+    async def get_orders(request: web.Request) -> web.Response:
+        """Return the status of a checkout's orders."""
+        return await respond_with_orders(request.match_info["access_token"])
+
+    async def post_order_event(request: web.Request) -> web.Response:
+        """Add a buyer's event, such as a cancellation, to one of a checkout's orders."""
+        access_token, body = request.match_info["access_token"], await parse_json_body(request, OrderEventRequest)
+
+        def add_event(tx: Transaction) -> None:
+            return cart_checkout.submit_buyer_event(
+                tx, node.context, access_token, body.order, OrderEventKind(body.action), body.data, guests_only=True
+            )
+
+        await node.run_action(add_event)
+        return await respond_with_orders(access_token)
+
+    async def get_transfer_file(request: web.Request) -> web.Response:
+        """Return a pain.001 file for a checkout's bank transfers."""
+        body = await parse_json_body(request, TransferFileRequest)
+        return await respond_with_transfer_file(node, request.match_info["access_token"], body, guests_only=True)
+
+    async def respond_with_orders(access_token: str) -> web.Response:
+        catalog.require_coop(node)
+
+        def build(tx: Transaction) -> list[CheckoutOrderView]:
+            return cart_checkout.build_checkout_views(
+                tx, node.context, node.open_catalog(tx), access_token, guests_only=True
+            )
+
+        # Keep only the fields in the API schema; the web pages use more.
+        orders = msgspec.convert(await node.read(build), tuple[BuyerOrderSchema, ...], from_attributes=True)
+        status_url = f"{catalog.get_site_url(node)}/order/{access_token}"
+        return no_store_json_response(CheckoutResponse(access_token=access_token, status_url=status_url, orders=orders))
+
+    yield from bind_operation(CART_ESTIMATE, estimate_cart)
+    yield from bind_operation(LEGAL_TEXTS, get_legal_texts)
+    yield from bind_operation(CHECKOUT, place_orders)
+    yield from bind_operation(CHECKOUT_ORDERS, get_orders)
+    yield from bind_operation(ORDER_EVENT, post_order_event)
+    yield from bind_operation(TRANSFER_FILE, get_transfer_file)

@@ -1,0 +1,1 @@
+"""The public pages for the cart."""

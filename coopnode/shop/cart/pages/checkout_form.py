@@ -1,0 +1,265 @@
+"""The checkout form: the customer's details, and the orders that the buyer has reviewed.
+
+The form carries the items, totals and legal texts that the buyer saw. They are compared with the current ones before
+anything is ordered.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+import msgspec
+from msgspec.structs import asdict, replace
+
+from coopnode.common.email_addresses import normalize_email
+from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.i18n import Message, format_day
+from coopnode.common.money import format_money, format_number
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.shop import schemas
+from coopnode.shop.cart.models import StorefrontReferral
+from coopnode.shop.invoices import tax_ids
+from coopnode.shop.legal.schemas import LegalText
+from coopnode.shop.orders import addresses
+from coopnode.shop.orders.customers import MIN_PHONE_DIGITS
+from coopnode.shop.site.admin.forms import FormErrors
+
+CONTACT_FIELDS = ("name", "email", "phone", "vat_id", "peppol")
+INVALID_FORM = Message("The form was invalid and nothing was ordered. Open your cart and try again.")
+_MISSING_FIELD_ERRORS = {
+    "street": Message("Enter your street and house number."),
+    "postcode": Message("Enter your postal code."),
+    "city": Message("Enter your city."),
+    "country": Message("Choose your country."),
+}
+
+
+class ContractPartner(msgspec.Struct, frozen=True):
+    """A seller as the checkout names them."""
+
+    name: str
+    address: str
+    texts: Sequence[LegalText]
+    """Their legal texts in the buyer's language."""
+    absence: str
+    """A `SellerAbsence` value if they are away, and otherwise empty."""
+
+    @property
+    def legal_version(self) -> str:
+        """A value that changes with any of the texts."""
+        return ".".join(text.digest[:16] for text in self.texts)
+
+
+@dataclass(frozen=True, slots=True)
+class CheckoutReview:
+    """What the buyer would order now."""
+
+    seller_carts: Sequence[schemas.SellerCartSchema]
+    """All parts of the cart, including those of which nothing can be ordered."""
+    route: schemas.ConsolidatedDeliverySchema | None
+    """The chosen service in which one member collects all goods and delivers them together."""
+    totals: Sequence[PriceSchema]
+    partners: Mapping[str, ContractPartner]
+    """By member ID in hex."""
+    referrals: Mapping[bytes, StorefrontReferral]
+    dates: Mapping[str, str] = field(default_factory=dict)
+    """The delivery or pickup day that the buyer chose, by member ID in hex."""
+
+    @property
+    def orderable(self) -> list[schemas.SellerCartSchema]:
+        """The parts of the cart that become orders."""
+        return [part for part in self.seller_carts if part.total or part.needs_quote]
+
+    @property
+    def needs_address(self) -> bool:
+        """Whether anything is delivered to the buyer, or is taxed at their address."""
+        return any(self.is_delivered(part) or "country" in part.tax_depends_on for part in self.orderable)
+
+    @staticmethod
+    def is_delivered(part: schemas.SellerCartSchema) -> bool:
+        """Return whether one seller's part of the cart is delivered rather than picked up."""
+        methods = part.shipping_methods
+        return bool(part.collector or (methods and methods[part.selected_method].kind not in ("pickup", "none")))
+
+    @staticmethod
+    def get_fixed_days(part: schemas.SellerCartSchema) -> schemas.DeliveryDaysSchema | None:
+        """Return the days among which the buyer must choose for one seller. A carrier collects on the earliest."""
+        methods = part.shipping_methods
+        return methods[part.selected_method].delivery_days if methods and not part.collector else None
+
+    def get_date(self, part: schemas.SellerCartSchema) -> str:
+        """Return the day chosen for one seller if it is available, or else ""."""
+        days, chosen = self.get_fixed_days(part), self.dates.get(part.member, "")
+        return chosen if days is not None and chosen in days.dates else ""
+
+    def build_orders(self) -> list[schemas.SellerOrderInput]:
+        """Return one order per seller, limited to its current total, and last the one for the combined delivery."""
+        orders = [
+            _build_order(part, self.referrals.get(bytes.fromhex(part.member)), self.get_date(part))
+            for part in self.orderable
+        ]
+        if (route := self.route) is not None:
+            stops = tuple(schemas.PickupStopInput(member=stop.member, weight_g=stop.weight_g) for stop in route.stops)
+            orders.append(
+                schemas.SellerOrderInput(
+                    member=route.member,
+                    items=(schemas.OrderItemInput(sku=route.name, quantity=1),),
+                    max_total=schemas.MoneyInput(minor=route.cost.minor, currency=route.cost.currency),
+                    shipping_method=route.name,
+                    stops=stops,
+                )
+            )
+        return orders
+
+    def build_hidden_fields(self) -> dict[str, str]:
+        """Return the form fields that record what the buyer is shown."""
+        versions = {f"legal_{member}": partner.legal_version for member, partner in self.partners.items()}
+        return {"orders": msgspec.json.encode(self.build_orders()).decode(), **versions}
+
+
+def parse_orders(form: Mapping[str, str]) -> tuple[schemas.SellerOrderInput, ...]:
+    """Return the orders that the buyer saw. Raises InvalidInputError."""
+    try:
+        return msgspec.json.decode(form.get("orders", ""), type=tuple[schemas.SellerOrderInput, ...])
+    except (msgspec.DecodeError, RecursionError):
+        raise InvalidInputError(INVALID_FORM) from None
+
+
+def list_changes(
+    review: CheckoutReview, form: Mapping[str, str], methods: Mapping[bytes, str], *, compare_totals: bool
+) -> list[Message]:
+    """Return what the buyer has to review again before ordering. A lower total needs no review.
+
+    *methods* are the shipping methods that the buyer chose, by seller. Raises InvalidInputError.
+    """
+    seen, current = parse_orders(form), review.build_orders()
+    changes = list(_describe_item_changes(review, seen))
+    if not changes and [(row.member, row.items) for row in seen] != [(row.member, row.items) for row in current]:
+        changes.append(Message("Your cart has changed."))
+    seen_by_key = {_get_order_key(order): order for order in seen}
+    for order in current:
+        partner, before = review.partners[order.member], seen_by_key.get(_get_order_key(order))
+        if before is None:
+            continue
+        chosen = methods.get(bytes.fromhex(order.member), before.shipping_method)
+        if order.collector != before.collector or (
+            not (order.collector or order.stops) and order.shipping_method != chosen
+        ):
+            text = Message("{name} no longer offers your delivery method for this order.", name=partner.name)
+            changes.append(text)
+        if compare_totals and order.max_total and before.max_total and order.max_total.minor > before.max_total.minor:
+            old, new = (format_money(total.minor, total.currency) for total in (before.max_total, order.max_total))
+            text = Message("Your total with {name} is now {new} instead of {old}.", name=partner.name, old=old, new=new)
+            changes.append(text)
+        if form.get(f"legal_{order.member}", "") != partner.legal_version:
+            changes.append(Message("{name} has changed their legal texts.", name=partner.name))
+    for part in review.orderable if compare_totals else ():
+        if review.get_fixed_days(part) is not None and not review.get_date(part):
+            if day := review.dates.get(part.member):
+                text = Message(
+                    "{name} no longer offers {day}. Choose another day.",
+                    name=part.member_name,
+                    day=format_day(day[:10]),
+                )
+            else:
+                text = Message("Choose a day for your order with {name}.", name=part.member_name)
+            changes.append(text)
+    if not changes and list(seen_by_key) != list(map(_get_order_key, current)):  # such as another currency
+        changes.append(Message("Your cart has changed."))
+    return changes
+
+
+def renumber_payment_methods(review: CheckoutReview, form: Mapping[str, str]) -> dict[str, str]:
+    """Return the form's payment fields for the current orders, whose positions shift if a seller has dropped out."""
+    chosen = {
+        _get_order_key(order): form.get(f"payment_method{index}", "") for index, order in enumerate(parse_orders(form))
+    }
+    return {
+        f"payment_method{index}": chosen.get(_get_order_key(order), "")
+        for index, order in enumerate(review.build_orders())
+    }
+
+
+def parse_customer(
+    form: Mapping[str, str], errors: FormErrors, *, needs_address: bool, is_guest: bool
+) -> dict[str, Any]:
+    """Return the customer's details and addresses, and add what is wrong with them to *errors*."""
+    customer: dict[str, Any] = {name: form[name] for name in CONTACT_FIELDS if form.get(name)}
+    if "name" not in customer:
+        errors["name"] = Message("Enter your name.")
+    if "email" in customer and not normalize_email(form["email"]):
+        errors["email"] = Message("'{text}' is not a valid email address.", text=truncate_input(form["email"]))
+    for name, parse in (("vat_id", tax_ids.parse_vat_id), ("peppol", tax_ids.parse_peppol_id)):
+        with errors.catch(name):
+            if name in customer:
+                parse(form[name])
+    if needs_address or form.get("shipping_street"):
+        customer["shipping_address"] = parse_address(form, "shipping", errors)
+        if is_guest and "email" not in customer and sum(map(str.isdigit, form.get("phone", ""))) < MIN_PHONE_DIGITS:
+            errors["email"] = Message("Enter an email address or a phone number, so that the shop can reach you.")
+    if any(form.get(f"billing_{name}") for name in ("name", "street", "postcode", "city")):
+        customer["billing_address"] = parse_address(form, "billing", errors)
+    return customer
+
+
+def parse_address(form: Mapping[str, str], kind: str, errors: FormErrors) -> dict[str, str]:
+    """Return the fields of the shipping or billing address, and add what is wrong with them to *errors*."""
+    fields = {
+        name: form.get(f"{kind}_{name}", "").replace("\r\n", "\n") for name in schemas.PostalAddress.__struct_fields__
+    }
+    address = schemas.PostalAddress(**fields | {"region": fields["region"].upper()})
+    for name in addresses.list_missing_fields(address):
+        if name in _MISSING_FIELD_ERRORS:
+            errors[f"{kind}_{name}"] = _MISSING_FIELD_ERRORS[name]
+    try:
+        address = replace(address, postcode=addresses.parse_postcode(address.country, address.postcode))
+        addresses.check_region(address)
+    except InvalidInputError as error:
+        errors[f"{kind}_{error.field}"] = error.message
+    return asdict(address)
+
+
+def _describe_item_changes(review: CheckoutReview, seen: Sequence[schemas.SellerOrderInput]) -> Iterator[Message]:
+    quantities = {(order.member, item.sku): item.quantity for order in seen for item in order.items}
+    for part in review.seller_carts:
+        if part.discount_error and any(
+            order.discount_key for order in seen if _get_order_key(order) == (part.member, part.currency, False)
+        ):
+            yield Message("{reason}", reason=part.discount_error)
+        if not (part.shipping_methods or part.needs_quote) and any(
+            line.quantity and (part.member, line.sku) in quantities for line in part.lines
+        ):
+            yield Message("{name} no longer offers your delivery method for this order.", name=part.member_name)
+        for line in () if part.needs_quote else part.lines:
+            if line.quantity >= quantities.get((part.member, line.sku), 0) or not line.unavailable_reason:
+                continue
+            if line.quantity:
+                number = format_number(line.quantity)
+                yield Message("Only {number} of '{title}' can be ordered now.", number=number, title=line.title)
+            else:
+                yield Message("'{title}' is no longer available and will not be ordered.", title=line.title)
+
+
+def _get_order_key(order: schemas.SellerOrderInput) -> tuple[str, str, bool]:
+    """Identify an order within a checkout. A member may sell in several currencies and also deliver."""
+    return order.member, "" if order.max_total is None else order.max_total.currency, bool(order.stops)
+
+
+def _build_order(part: schemas.SellerCartSchema, via: StorefrontReferral | None, day: str) -> schemas.SellerOrderInput:
+    total = None if part.needs_quote else part.total
+    return schemas.SellerOrderInput(
+        member=part.member,
+        items=tuple(
+            schemas.OrderItemInput(sku=line.sku, quantity=line.quantity or line.requested_quantity)
+            for line in part.lines
+            if line.quantity or part.needs_quote
+        ),
+        max_total=None if total is None else schemas.MoneyInput(minor=total.minor, currency=total.currency),
+        shipping_method=part.shipping_methods[part.selected_method].name if part.shipping_methods else "",
+        collector=part.collector or "",
+        discount_key=part.discount_key,
+        referrer=schemas.StorefrontRefInput(member=via.member_id.hex(), storefront=via.storefront) if via else None,
+        delivery_date=day,
+    )

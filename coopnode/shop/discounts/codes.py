@@ -1,0 +1,205 @@
+"""Discount codes: their encrypted catalog records, their effect on a quote, and their usage limits.
+
+Any site that is given a code can decrypt its terms and price a cart. Only the seller counts its uses. See
+protocol/spec/orders.md, section 11.1.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Sequence
+from fractions import Fraction
+from typing import Annotated, cast
+
+import msgspec
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
+from coopnode.common.money import format_money
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.allocation import allocate_by_weight
+from coopnode.protocol.catalog.discounts import DISCOUNT_CODE
+from coopnode.protocol.crypto.discount_codes import NONCE_BYTES, decrypt_terms, encrypt_terms
+from coopnode.protocol.decimals import round_half_up
+from coopnode.protocol.limits import MAX_PRICE_MINOR
+from coopnode.protocol.orders.bodies import QuoteLine
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.totals import compute_total, list_quoted_lines
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.shop.buyers.guests import limits
+from coopnode.shop.buyers.guests.expiry import get_shown_status
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders.amendments.drafts import price_with_allowance
+from coopnode.shop.orders.tables.orders import OrderTable
+
+CODE_PATTERN = r"\A[A-Z0-9_-]{1,40}\Z"
+UNKNOWN_CODE = Message("This discount code is not valid for the shops in your cart.")
+_META_PREFIX = "discount_code/"
+_Amount = Annotated[int, Meta(ge=0, le=MAX_PRICE_MINOR)]
+_Time = Annotated[int, Meta(ge=0, le=2**53)]
+
+
+class CodeTerms(Struct, frozen=True):
+    """What anyone who knows a discount code can read. Amounts include tax."""
+
+    code: Annotated[str, Meta(pattern=CODE_PATTERN)]
+    discount_bp: Annotated[int, Meta(ge=0, le=10_000)]
+    amount_minor: _Amount
+    minimum_minor: _Amount
+    currency: str
+    from_ms: _Time
+    until_ms: _Time
+    is_used_up: bool = False
+
+
+class OwnCode(Struct, frozen=True):
+    """One of this member's discount codes."""
+
+    key: bytes
+    terms: CodeTerms
+    max_uses: int | None
+
+
+def find_terms(seller: SellerTerms, key: bytes) -> CodeTerms | None:
+    """Decrypt the terms of a seller's code, or return None if they have no such code."""
+    try:
+        data = (seller.read_record(DISCOUNT_CODE, _get_record_key(key)) or {})["encrypted"]
+        return msgspec.msgpack.decode(decrypt_terms(key, data), type=CodeTerms)
+    except (KeyError, TypeError, ValueError, RecursionError, msgspec.DecodeError):
+        return None
+
+
+def apply_code(
+    seller: SellerTerms, key: bytes, lines: Sequence[QuoteLine], currency: str
+) -> tuple[str, tuple[QuoteLine, ...]]:
+    """Return the code, and the lines with its discount as allowances. Raises InvalidInputError if it does not apply."""
+    terms = find_terms(seller, key)
+    if terms is None:
+        raise InvalidInputError(UNKNOWN_CODE)
+    priced = compute_total(list_quoted_lines(lines)).lines
+    weights = [0 if line.is_deposit or "discounts" in line.quoted else line.gross_minor for line in priced]
+    _check_terms(terms, goods_minor := sum(weights), currency, seller.now_ms)
+    if not goods_minor and any("discounts" in line for line in lines):
+        raise InvalidInputError("The code {name} cannot be combined with your own prices.", name=terms.code)
+    discount_minor = terms.amount_minor + round_half_up(Fraction(goods_minor * terms.discount_bp, 10_000))
+    parts = allocate_by_weight(min(discount_minor, goods_minor), weights) if goods_minor else weights
+    return terms.code, tuple(
+        cast("QuoteLine", line.quoted | price_with_allowance(line, part_minor) | {"allowance_reason": terms.code})
+        if part_minor
+        else line.quoted
+        for line, part_minor in zip(priced, parts, strict=True)
+    )
+
+
+def _check_terms(terms: CodeTerms, goods_minor: int, currency: str, now_ms: int) -> None:
+    if now_ms < terms.from_ms:
+        raise InvalidInputError("The code {name} is not valid yet.", name=terms.code)
+    if now_ms >= terms.until_ms:
+        raise InvalidInputError("The code {name} has expired.", name=terms.code)
+    if terms.is_used_up:
+        raise InvalidInputError("The code {name} has been used up.", name=terms.code)
+    if (terms.amount_minor or terms.minimum_minor) and terms.currency != currency:
+        raise InvalidInputError("The code {name} is for another currency.", name=terms.code)
+    if goods_minor < terms.minimum_minor:
+        raise InvalidInputError(
+            "The code {name} needs at least {amount} of this shop's goods.",
+            name=terms.code,
+            amount=format_money(terms.minimum_minor, currency),
+        )
+
+
+def _get_record_key(key: bytes) -> bytes:
+    return hashlib.sha256(key).hexdigest().encode()
+
+
+# The seller's side
+
+
+def load_code(tx: Transaction, code: str) -> OwnCode | None:
+    """Return one of this member's codes, given in normalized form, or None."""
+    stored = tx.meta.get(_META_PREFIX + code)
+    return None if stored is None else msgspec.json.decode(stored, type=OwnCode)
+
+
+def list_codes(tx: Transaction) -> list[OwnCode]:
+    """Return this member's codes, sorted."""
+    return [own for name in tx.meta.list_names(_META_PREFIX) if (own := load_code(tx, name.removeprefix(_META_PREFIX)))]
+
+
+def find_order_terms(tx: Transaction, order: OrderState) -> CodeTerms | None:
+    """Return the current terms of the code that a sale still benefits from, or None."""
+    code = (order.quote or {}).get("discount_code")
+    is_applied = code and any(line.quoted.get("allowance_reason") == code for line in order.lines)
+    return own.terms if is_applied and (own := load_code(tx, code or "")) else None
+
+
+def save_code(tx: Transaction, context: NodeContext, own: OwnCode) -> None:
+    """Store a code, and publish its terms if they have changed or it has reached its limit."""
+    code = own.terms.code
+    is_used_up = own.max_uses is not None and tx.table(OrderTable).count_discount_uses(code) >= own.max_uses
+    own = replace(own, terms=replace(own.terms, is_used_up=is_used_up))
+    if own != load_code(tx, code):
+        tx.meta.set(_META_PREFIX + code, msgspec.json.encode(own))
+        encrypted = encrypt_terms(own.key, msgspec.msgpack.encode(own.terms), context.env.random_bytes(NONCE_BYTES))
+        own_records.publish_records(tx, context, [(DISCOUNT_CODE, _get_record_key(own.key), {"encrypted": encrypted})])
+
+
+def delete_code(tx: Transaction, context: NodeContext, own: OwnCode) -> None:
+    """Withdraw a code. Orders that have been placed keep their discount."""
+    tx.meta.set(_META_PREFIX + own.terms.code, None)
+    own_records.publish_records(tx, context, [(DISCOUNT_CODE, _get_record_key(own.key), None)])
+
+
+def is_within_limit(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether one more unsecured order may hold a use of its code, if it has one.
+
+    As with stock, such orders together hold only a share of the uses that are left. One of them always may.
+    """
+    code = (order.quote or {}).get("discount_code")
+    own = load_code(tx, code) if code else None
+    if own is None or own.max_uses is None:
+        return True
+    percent = limits.get_share_percent(tx, thread_id)
+    used, unsecured = tx.table(OrderTable).count_other_discount_uses(own.terms.code, thread_id)
+    share = (own.max_uses - (used - unsecured)) * percent // 100
+    return unsecured < max(share, 1 if percent else 0)
+
+
+def is_use_missing(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether an order's quote has a code of which the order holds no use, and none is left."""
+    code = (order.quote or {}).get("discount_code")
+    if not code or tx.table(OrderTable).get_discount_use(thread_id) == code:
+        return False
+    own = load_code(tx, code)
+    return own is None or own.terms.is_used_up
+
+
+def update_use(mailbox: MessageBox, thread_id: bytes, order: OrderState, can_hold: Callable[[], bool]) -> bool:
+    """Count a placed sale toward its code's limit, or give its use back.
+
+    Returns False if it needs one and none is left. A sale that is not accepted yet gets one only if it *can_hold*
+    anything. Otherwise it keeps its price, and waits for payment or the seller.
+    """
+    if not any("discount_code" in event.body for event in order.history):
+        return True
+    tx, status = mailbox.tx, get_shown_status(order)
+    is_placed = status is OrderStatus.ORDERED or (order.number and status is not OrderStatus.CANCELED)
+    # The quote decides, since a buyer can change their request while it is on its way.
+    code = (order.quote or {}).get("discount_code", "") if is_placed else ""
+    previous = tx.table(OrderTable).get_discount_use(thread_id)
+    if code == previous:
+        return True
+    if code and not order.number:
+        if is_use_missing(tx, thread_id, order):
+            return False
+        if not can_hold():
+            code = ""
+    tx.table(OrderTable).set_discount_use(thread_id, code)
+    for changed in filter(None, (load_code(tx, code), load_code(tx, previous))):
+        save_code(tx, mailbox.context, changed)
+    return True

@@ -1,0 +1,232 @@
+"""Suggest which listing field (title, price and so on) each column of an unrecognized table holds.
+
+Suggestions come from a `layout_advisers` provider, and take effect only after the user confirms them.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from enum import StrEnum
+from itertools import islice
+
+from msgspec import Struct
+
+from coopnode.common.errors import ParseError
+from coopnode.common.features import Providers
+from coopnode.common.i18n import Message
+from coopnode.shop.imports.column_names import STOCK_NAME, PriceColumn
+from coopnode.shop.imports.formats import native_csv
+from coopnode.shop.imports.models import ReadContext
+from coopnode.shop.imports.table_sources import TableRow, TableSource
+
+IGNORED = ""
+"""The mapping target for a column that is not imported."""
+UNDECIDED = "?"
+"""Follows the field of columns that fit it equally well, as in "price?". The user has to choose one."""
+ATTRIBUTE_FIELD = "attribute"
+"""The mapping target for a column that becomes a product attribute named after the column."""
+SIZE_PRICE_FIELD = "variant_price"
+"""The mapping target for each of several columns with the prices of a variant, such as "500 g"."""
+REPEATABLE_FIELDS = (IGNORED, ATTRIBUTE_FIELD, SIZE_PRICE_FIELD)
+FIELD_LABELS: dict[str, str] = {
+    "sku": "SKU",
+    "title": "Product name",
+    "text": "Description",
+    "price": "Price",
+    SIZE_PRICE_FIELD: "Price of this size or variant",
+    "sale_price": "Sale price",
+    "discount_percent": "Discount in percent",
+    "sale_from": "First day of the sale",
+    "sale_until": "Last day of the sale",
+    "published": "For sale (yes/no)",
+    "archived": "Archived (yes/no)",
+    "variant_name": "Variant name",
+    "currency": "Currency",
+    "quantity": "Stock quantity",
+    "available": "In stock (yes/no)",
+    "location": "Location",
+    "gtin": "Barcode (GTIN, EAN)",
+    "category": "Category",
+    "brand": "Brand",
+    "mpn": "MPN",
+    "unit": "Unit",
+    "pack": "Pack size",
+    "min_quantity": "Minimum order",
+    "tax_percent": "Tax rate",
+    "tax_included": "Price includes tax (yes/no)",
+    "tax_class": "Tax class",
+    "tax_category": "Tax category",
+    "exemption_reason": "Reason for tax exemption",
+    "base_quantity": "Quantity that the price is for",
+    "quantity_step": "Quantity step",
+    "fulfillment": "Physical, digital or service",
+    "weight_tolerance_percent": "Weight tolerance in percent",
+    "deposit": "Deposit",
+    "weight_g": "Weight in grams",
+    "manufacturer_contact": "Manufacturer's name and address",
+    "responsible_person": "Responsible person in the EU",
+    "safety_information": "Warnings and safety information",
+    "ingredients": "Ingredients",
+    "allergens": "Allergens",
+    "allergen_traces": "May contain",
+    "tags": "Tags",
+    "image_urls": "Image URLs",
+    "url": "Product URL",
+    "language": "Language",
+    "variant_of": "Variant of",
+    "price_tiers": "Price tiers",
+    "attributes": "Attributes",
+    "image_hashes": "Uploaded images",
+    ATTRIBUTE_FIELD: "Attribute",
+}
+"""The fields that a column can map to, with the labels shown to sellers."""
+_SAMPLE_ROWS = 2_000
+_MAX_EXAMPLES = 3
+
+
+class MappingReason(StrEnum):
+    """Why a listing field was suggested for a column of an imported table."""
+
+    USER_CHOICE = "selected by you"
+    NAME = "the column name matches"
+    PART_OF_NAME = "a word in the column name matches"
+    BARCODES = "the values are valid barcodes"
+    IMAGES = "the values are image URLs"
+    LINKS = "the values are URLs"
+    MONEY = "the values are amounts of money"
+    COUNTS = "the values are numbers"
+    UNIQUE = "the values are unique"
+    SHORT_TEXT = "the values are short, distinct texts"
+    LONG_TEXT = "the values are long texts"
+    CURRENCIES = "the values are currency codes"
+    SIZES = "the values are pack sizes"
+    VARIANTS = "the values tell products of the same name apart"
+    AMBIGUOUS = "several columns fit: choose one"
+    NOT_FOR_BUYERS = "not a selling price or a stock level"
+    UNKNOWN = "not recognized"
+
+
+class ColumnSuggestion(Struct, frozen=True):
+    """A column's original name, its suggested field, the reason and sample values."""
+
+    name: str
+    field: str
+    reason: MappingReason
+    examples: tuple[str, ...]
+
+
+Assignments = dict[int, tuple[str, MappingReason]]
+ColumnMapping = Mapping[str, str]
+"""Lowercase column name -> field. Columns that are not listed are skipped."""
+MappingLookup = Callable[[frozenset[str]], ColumnMapping | None]
+"""A function that returns the saved column mapping for a set of column names, or None."""
+
+
+class LayoutAdviser(Struct, frozen=True):
+    """Makes sense of tables in no known format."""
+
+    number_columns: Callable[[TableSource], TableSource]
+    assign_fields: Callable[[TableSource, list[list[str]]], Assignments]
+    read_note: Callable[[str, str], PriceColumn]
+    find_doubts: Callable[[TableSource, ColumnMapping, ReadContext], Iterable[Message]]
+
+
+def load_adviser() -> LayoutAdviser:
+    """Return the installed adviser, or one that knows only our own column names."""
+    adviser = Providers[LayoutAdviser]("layout_advisers").find("rules")
+    return adviser or LayoutAdviser(lambda table: table, _assign_native_fields, lambda *_: PriceColumn(), lambda *_: ())
+
+
+def _assign_native_fields(table: TableSource, _cells: list[list[str]]) -> Assignments:
+    fields = enumerate(get_native_mapping(table).values())
+    return {index: (field, MappingReason.NAME) for index, field in fields if field}
+
+
+def sample_columns(table: TableSource) -> list[list[str]]:
+    """Return the cells of the first products, by column."""
+    rows = [row for row in islice(table.iter_rows(), _SAMPLE_ROWS) if isinstance(row, TableRow)]
+    rows = [row for row in rows if sum(map(bool, row.cells.values())) > 1] or rows  # without headings
+    rows = [row for row in rows if set(row.cells.values()) != set(table.header)]
+    no_value = re.compile(f"^{native_csv.NO_VALUE}$")
+    return [[no_value.sub("", row.get(column)) for row in rows] for column in table.columns]
+
+
+def suggest_mapping(table: TableSource, mapping: ColumnMapping | None = None) -> list[ColumnSuggestion]:
+    """Return the suggested listing field, the reason and sample values for each column of a table.
+
+    If the user has already chosen a `mapping`, its fields are returned instead of suggestions.
+    """
+    cells = sample_columns(table)
+    assignments = load_adviser().assign_fields(table, cells) if mapping is None else {}
+    if mapping is not None:
+        assignments = {
+            index: (mapping[header], MappingReason.USER_CHOICE)
+            for index, header in enumerate(table.columns)
+            if mapping.get(header)
+        }
+    columns = []
+    for index, name in enumerate(table.header):
+        field, reason = assignments.get(
+            index, (IGNORED, MappingReason.UNKNOWN if mapping is None else MappingReason.USER_CHOICE)
+        )
+        examples = tuple(list(dict.fromkeys(filter(None, cells[index])))[:_MAX_EXAMPLES])
+        columns.append(ColumnSuggestion(name, field, reason, examples))
+    return columns
+
+
+def get_native_mapping(table: TableSource) -> ColumnMapping:
+    """Return the fields of the columns that have one of our own names."""
+    prefix = native_csv.ATTRIBUTE_PREFIX
+    return {
+        name: ATTRIBUTE_FIELD if name.startswith(prefix) else native_csv.field_for_column(name)
+        for name in table.columns
+    }
+
+
+def propose_mapping(table: TableSource, ignored: Collection[str] = ()) -> ColumnMapping | None:
+    """Return the mapping to preview a table with, or None if it needs none or the seller has to choose."""
+    own, is_native = get_native_mapping(table), native_csv.matches_format(table.names)
+    is_clear = "quantity" in own or find_amount_column(table.header, dict(enumerate(own.values()))) is None
+    if is_native and is_clear and all(field or column in ignored for column, field in own.items()):
+        return None
+    mapping = {
+        column: own[column] if column in ignored else suggestion.field
+        for column, suggestion in zip(table.columns, suggest_mapping(table), strict=True)
+    }
+    if is_native and is_clear and mapping == own:
+        return None
+    with suppress(ParseError):
+        validate_mapping(mapping)
+        return (
+            mapping if is_native or not {"price", SIZE_PRICE_FIELD, "quantity"}.isdisjoint(mapping.values()) else None
+        )
+    return None
+
+
+def find_amount_column(header: Sequence[str], fields: Mapping[int, str]) -> int | None:
+    """Return the column that may be the stock or the pack size: a mere "quantity" beside a unit and a price."""
+    columns = {field: index for index, field in fields.items()}
+    if not {"quantity", "unit", "price"} <= columns.keys() or "pack" in columns:
+        return None
+    return None if STOCK_NAME.search(header[columns["quantity"]].casefold()) else columns["quantity"]
+
+
+def validate_mapping(mapping: ColumnMapping) -> None:
+    """Raise ParseError if a field is unknown or mapped twice, or the title is missing (except in stock-only tables)."""
+    fields = [field for field in mapping.values() if field not in REPEATABLE_FIELDS]
+    if SIZE_PRICE_FIELD in mapping.values():
+        fields += ["price", "sale_price"]  # One sale price cannot apply to all sizes.
+    for field in fields:
+        name = field.removesuffix(UNDECIDED)
+        if name not in FIELD_LABELS:
+            raise ParseError("'{field}' is not a known field", field=field[:40])
+        if name not in fields:
+            raise ParseError("several columns may be '{field}': choose one of them", field=Message(FIELD_LABELS[name]))
+        if name == field and fields.count(field) > 1:
+            raise ParseError(
+                "two columns are mapped to '{field}': choose one of them", field=Message(FIELD_LABELS[field])
+            )
+    if "title" not in fields and not native_csv.matches_format(frozenset(fields)):
+        raise ParseError("one column must be mapped to the product name")

@@ -1,0 +1,199 @@
+"""Listing patches: what a row says about a product. `patch_merging` applies them.
+
+In an import's draft, a listing's value is either a patch (a MessagePack array) or a whole listing record (a map).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import cast
+from zlib import crc32
+
+import msgspec
+
+from coopnode.common.i18n import Message
+from coopnode.common.schemas import Json
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.encoding import encode
+from coopnode.protocol.errors import InternalError, ProtocolError
+from coopnode.shop.imports.models import (
+    ALL_FIELDS,
+    DESCRIPTIVE_FIELDS,
+    BadRow,
+    DatedPrice,
+    ImportedListing,
+    ImportedStockLevel,
+    ReadContext,
+    RowResult,
+    WithdrawnRow,
+    describe_row_position,
+    with_key,
+)
+from coopnode.shop.imports.sku_index import CompactIndex, normalize_sku
+
+EncodedRecord = tuple[str, bytes, bytes]
+"""(collection, key, value) for an import's draft."""
+_CHECKSUMS = 2**24
+_MAX_CACHED_LEVELS = 10_000
+_ANY_TITLE = {"title": "-"}
+"""Completes a partial listing, so that it can be validated as a record."""
+
+
+class PatchPrice(msgspec.Struct, array_like=True):
+    """A `DatedPrice` as listing fields, with its bounds in ISO 8601 form or empty."""
+
+    price: Json
+    valid_from: str
+    valid_until: str
+    is_sale: bool
+
+
+class ListingPatch(msgspec.Struct, array_like=True, gc=False):
+    """An `ImportedListing` without its stock, or a withdrawal."""
+
+    fields: bytes = b"\x80"
+    """An encoded map of valid listing fields."""
+    has_title: bool = False
+    complete_fields: frozenset[str] = frozenset()
+    dated_prices: list[PatchPrice] | None = None
+    is_withdrawal: bool = False
+
+
+_encode_patch, _decode_patch = (
+    msgspec.msgpack.Encoder(order="deterministic").encode,
+    msgspec.msgpack.Decoder(ListingPatch).decode,
+)
+EMPTY_PATCH, WITHDRAWAL = _encode_patch(ListingPatch()), _encode_patch(ListingPatch(is_withdrawal=True))
+
+
+def is_patch(value: bytes) -> bool:
+    """Return whether a listing's value in a draft is a patch."""
+    return value[:1] == EMPTY_PATCH[:1]
+
+
+def decode_patch(value: bytes) -> ListingPatch:
+    """Decode a listing's value in a draft. Raises msgspec.DecodeError."""
+    return _decode_patch(value) if is_patch(value) else ListingPatch(value, has_title=True, complete_fields=ALL_FIELDS)
+
+
+def encode_rows(
+    rows: Iterable[RowResult], updated_at_ms: int, context: ReadContext | None = None
+) -> Iterator[tuple[RowResult, list[EncodedRecord]]]:
+    """Yield each row with its draft records. An invalid row or a repeated SKU becomes a `BadRow` without records.
+
+    With a `context`, similar SKUs are reported to it, and so are invalid descriptive fields, which are left out.
+    """
+    encoder = _RowEncoder(updated_at_ms, context)
+    for row in rows:
+        if not isinstance(row, (ImportedListing, WithdrawnRow)):
+            yield row, []
+            continue
+        try:
+            yield encoder.encode(row) if isinstance(row, ImportedListing) else (row, _encode_withdrawal(row))
+        except ProtocolError as error:
+            yield BadRow(row.row, Message("{detail}", detail=error.detail), row.line), []
+        except InternalError:  # caused by the input: NDJSON passes unknown fields through unchanged
+            cause = Message("contains an unsupported value, such as a fraction or a very large number")
+            yield BadRow(row.row, cause, row.line), []
+
+
+class _RowEncoder:
+    """Validates and encodes the rows of one file."""
+
+    def __init__(self, updated_at_ms: int, context: ReadContext | None) -> None:
+        self._updated_at_ms, self._context = updated_at_ms, context
+        self._rows_by_sku = CompactIndex()
+        """Normalized SKU -> its first row and a checksum of its spelling there, so that one lookup finds both."""
+        self._similar_checksum = 0
+        self._stock_values: dict[object, bytes] = {}
+
+    def encode(self, row: ImportedListing) -> tuple[RowResult, list[EncodedRecord]]:
+        is_stock_only = row.stock and not row.listing and not row.complete_fields and row.dated_prices is None
+        # Encoding a listing validates its key.
+        key = records.make_listing_key(row.sku) if is_stock_only else row.sku.encode("utf-8", "surrogatepass")
+        try:
+            encoded = [] if is_stock_only else [(LISTING, key, _encode_listing(key, row))]
+        except ProtocolError:
+            self._drop_flaws(records.make_listing_key(row.sku), row)
+            encoded = [(LISTING, key, _encode_listing(key, row))]
+        for level in row.stock:
+            stock_key = records.make_stock_key(row.sku, level.location) if level.location else key + b"\0"
+            encoded.append((STOCK, stock_key, self._encode_stock(stock_key, level)))
+        # A file of quantities may have one row per location.
+        checksum = crc32(key := encoded[0][1]) % _CHECKSUMS
+        first = self._rows_by_sku.add(normalize_sku(key), row.row * _CHECKSUMS + checksum)
+        if first is not None and first % _CHECKSUMS != checksum:
+            self._similar_checksum ^= checksum
+            if self._context:
+                self._context.doubts["sku"] = with_key(
+                    Message(
+                        "SKU '{sku}' is nearly the same as the one in {position}. They would be separate products.",
+                        sku=row.sku,
+                        position=describe_row_position(first // _CHECKSUMS, None),
+                    ),
+                    self._similar_checksum,
+                )
+            first = self._rows_by_sku.add(b"\xff" + key, row.row * _CHECKSUMS)
+        if first is None:
+            return row, encoded
+        cause = Message(
+            "SKU '{sku}' in {position} is already used in {first}",
+            sku=row.sku,
+            position=describe_row_position(row.row, row.line),
+            first=describe_row_position(first // _CHECKSUMS, None),
+        )
+        return BadRow(row.row, cause, row.line), []
+
+    def _drop_flaws(self, key: bytes, row: ImportedListing) -> None:
+        if self._context is None or row.complete_fields == ALL_FIELDS:
+            return
+        listing = cast(Json, row.listing)
+        for name in sorted(DESCRIPTIVE_FIELDS.intersection(listing)):
+            try:
+                records.encode_record(LISTING, key, {name: listing[name]} | _ANY_TITLE)
+            except ProtocolError:
+                del listing[name]
+                self._context.report_flaw(name, row.row)
+
+    def _encode_stock(self, key: bytes, level: ImportedStockLevel) -> bytes:
+        cache_key = level, type(level.quantity_milli), type(level.available)  # 1 equals 1.0 and True
+        try:
+            value = self._stock_values.get(cache_key)
+        except TypeError:  # NDJSON can have a list or a map anywhere, which the encoder reports.
+            return records.encode_record(STOCK, key, level.to_record_fields(self._updated_at_ms))
+        if value is None:
+            value = records.encode_record(STOCK, key, level.to_record_fields(self._updated_at_ms))
+            if len(self._stock_values) < _MAX_CACHED_LEVELS:
+                self._stock_values[cache_key] = value
+        return value
+
+
+def _encode_withdrawal(row: WithdrawnRow) -> list[EncodedRecord]:
+    try:
+        return [(LISTING, records.make_listing_key(row.sku), WITHDRAWAL)]
+    except ProtocolError:
+        return []  # no product can have this SKU
+
+
+def _encode_listing(key: bytes, row: ImportedListing) -> bytes:
+    has_title = "title" in row.listing
+    fields = records.encode_record(LISTING, key, row.listing if has_title else row.listing | _ANY_TITLE)
+    prices = None if row.dated_prices is None else [_to_patch_price(key, price) for price in row.dated_prices]
+    return _encode_patch(
+        ListingPatch(fields if has_title else encode(row.listing), has_title, row.complete_fields, prices)
+    )
+
+
+def _to_patch_price(key: bytes, dated: DatedPrice) -> PatchPrice:
+    fields = {
+        "price_minor": dated.price_minor,
+        "currency": dated.currency,
+        "tax_included": dated.tax_included,
+        "base_quantity": dated.base_quantity,
+        "price_tiers": [list(tier) for tier in dated.price_tiers] or None,
+    }
+    price = {name: value for name, value in fields.items() if value is not None}
+    records.encode_record(LISTING, key, price | _ANY_TITLE)
+    valid_from, valid_until = (bound.isoformat() if bound else "" for bound in (dated.valid_from, dated.valid_until))
+    return PatchPrice(price, valid_from, valid_until, dated.is_sale)

@@ -1,0 +1,306 @@
+"""Read a file, and work out what its seller must see and confirm.
+
+Questions about the layout (the mapping, unread columns, notes and skipped sheets) do not depend on understanding any
+word, and are asked once. Questions about values are asked every time. A question's `key` value identifies its subject,
+so that a feed can tell a new question from one that was answered.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from datetime import UTC, date, datetime
+from functools import partial
+from hashlib import sha256
+from itertools import islice
+from pathlib import Path
+from zlib import crc32
+
+from coopnode.common import money, units
+from coopnode.common.data_dir import DataDirectory, write_durably
+from coopnode.common.i18n import Message
+from coopnode.node.inventory.price_schedules import PRICE_FIELDS
+from coopnode.protocol.catalog.listings import ListingRecord
+from coopnode.shop.imports import column_mapping, models, pipeline, reader
+from coopnode.shop.imports.patches import encode_rows
+from coopnode.shop.imports.rpc_schemas import ImportReport, ImportSample
+from coopnode.shop.imports.table_sources import RawRow, TableSource
+from coopnode.shop.imports.unread_columns import ask_about_columns
+
+MAX_UNREAD_COLUMNS = 200
+MAX_SAVED_ANSWERS = 10_000
+_MAX_DISCOUNT_FACTOR = 10
+_LABEL_ROWS = 200
+_SAMPLE_POSITIONS = frozenset({1, 2, 3, 20, 100})
+_TAX_BASES = {
+    True: Message("including tax"),
+    False: Message("plus tax"),
+    None: Message("including tax, unless the product already has a net price"),
+}
+_DATE_OR_TIME = re.compile(r"\d{1,4}([-./])\d\d?\1\d{1,4}|\d\d?(:\d\d)+")
+
+
+class FileReading:
+    """One pass over an inventory file: first read `records`, then call `ask`."""
+
+    def __init__(
+        self,
+        data_dir: DataDirectory,
+        file: Path,
+        options: pipeline.ImportOptions,
+        country: str,
+        report: ImportReport,
+        now_ms: int,
+    ) -> None:
+        """Open the file. Every row that is read is counted in `report`. Raises UnreadableFileError."""
+        self._ignored = {name.casefold() for name in options.ignored_columns}
+        self._file = reader.open_import_file(
+            file,
+            format_name=options.format_name,
+            currency=options.currency,
+            country=country,
+            lookup_mapping=pipeline.load_column_mappings(data_dir, file),
+            propose=partial(column_mapping.propose_mapping, ignored=self._ignored),
+        )
+        self._data_dir, self._report, self._context = data_dir, report, self._file.context
+        self._table = self._file.source if isinstance(self._file.source, TableSource) else None
+        self._samples: list[models.ImportedListing] = []
+        self._answers: dict[str, bool] = {}
+        """Digest of a part of a layout -> whether it was confirmed before."""
+        with suppress(OSError, ValueError):  # missing or corrupt: the seller is asked again
+            self._answers = dict.fromkeys(data_dir.layouts.read_text().split(), True)
+        self.format_name = self._file.format_name
+        self._is_plain = self.format_name in ("plain", "quantities")
+        columns = sorted(self._table.columns if self._table else ())
+        # A program's export has as many numbered columns as its products need.
+        columns = [name for name in columns if self._is_plain or not re.search(r"\d", name)]
+        mapping = sorted(pair for pair in (self._file.mapping or {}).items() if pair[1])
+        self._header_id = _hash(self.format_name, columns)
+        self.layout_id = f"{self._header_id}:{_hash(mapping, self._context.currency, self._context.tax_included)}"
+        """Saved with the answers, but only the last one for each header."""
+        is_own_export = self.format_name == "ndjson" or "image_hashes" in columns
+        rows = self._watch(datetime.fromtimestamp(now_ms / 1_000, UTC).date(), options.allow_free or is_own_export)
+        self.records = pipeline.iter_valid_records(rows, report, now_ms, self._context)
+
+    def _watch(self, today: date, allow_free: bool) -> Iterator[models.RowResult]:
+        """Pass on the rows, keep samples, and report prices that are zero, nearly zero or have ended."""
+        position = zero_count = checksum = discount_checksum = 0
+        for row in self._file.rows:
+            if isinstance(row, models.ImportedListing):
+                if (position := position + 1) in _SAMPLE_POSITIONS:
+                    self._samples.append(row)
+                if (price := row.listing.get("price_minor")) == 0 and not allow_free:
+                    for name in PRICE_FIELDS:
+                        row.listing.pop(name, None)  # type: ignore[misc]
+                    row.complete_fields |= PRICE_FIELDS - {"tax_included"}
+                    zero_count, checksum = zero_count + 1, checksum + crc32(row.sku.encode(errors="replace"))
+                    self._context.doubts["zero"] = models.with_key(
+                        Message(
+                            "Products with a price of 0 would be listed without a price: {count:,}, such as '{sku}'.",
+                            count=zero_count,
+                            sku=row.sku[:64],
+                        ),
+                        checksum,
+                    )
+                elif price and (row.replaced_price or row.dated_prices or "price_tiers" in row.listing):
+                    if self.format_name != "ndjson" and _has_extreme_discount(row, today):  # NDJSON may have any types
+                        discount_checksum += crc32(row.sku.encode(errors="replace"))
+                        doubt = Message(
+                            "A sale or quantity price is 90 % or more below the regular price, as for '{sku}'.",
+                            sku=row.sku[:64],
+                        )
+                        self._context.doubts["discount"] = models.with_key(doubt, discount_checksum)
+                elif price is None and row.dated_prices:
+                    last_day = max((dated.valid_until or date.max).toordinal() for dated in row.dated_prices)
+                    if last_day < today.toordinal():
+                        doubt = Message(
+                            "The file has no current price for products such as '{sku}', whose price ended on {day}.",
+                            sku=row.sku[:64],
+                            day=date.fromordinal(last_day).isoformat(),
+                        )
+                        self._context.report_doubt("expired", doubt)
+            yield row
+
+    def ask(self) -> list[Message]:
+        """Complete the report, and return what the seller must confirm about the file."""
+        context, report = self._context, self._report
+        report.unread_columns = list(filter(None, context.unread))[:MAX_UNREAD_COLUMNS]
+        unread = [column for name, column in context.unread.items() if name and name.casefold() not in self._ignored]
+        questions = [] if self._is_plain else list(ask_about_columns(self._file.source, unread, context.currency))
+        if self._table:
+            self._table.report_surroundings(context)
+            questions += self._ask_about_layout(self._table, [column.name for column in unread if self._is_plain])
+            if questions and self._is_plain:
+                mapping = self._file.mapping or column_mapping.get_native_mapping(self._table)
+                for doubt in column_mapping.load_adviser().find_doubts(self._table, mapping, context):
+                    questions.append(models.with_key(Message("Check this: {doubt}", doubt=doubt), self.layout_id))
+        for remark, row, count in context.remarks.values():
+            first = models.describe_row_position(row, None)
+            counted = Message(
+                "{reason:sentence} Rows: {count:,}, starting at {first}.", reason=remark, count=count, first=first
+            )
+            report.remarks.append(counted if row else remark)
+        return [*questions, *context.doubts.values()]
+
+    def _ask_about_layout(self, table: TableSource, unread: list[str]) -> Iterator[Message]:
+        # Tables without a header cannot be told apart, so an earlier answer may have been about another one.
+        has_header = any(not name.startswith("#") for name in table.columns)
+        is_changed = any(key.startswith(self._header_id) and key != self.layout_id for key in self._answers)
+        if is_changed:
+            self._answers[self.layout_id] = False
+            yield models.with_key(
+                Message("The last file with these columns had another mapping, currency or tax basis."), self.layout_id
+            )
+        if (mapping := self._file.mapping) and (self._is_new("mapping") or is_changed or not has_header):
+            pairs = (f"{name} → {mapping[name.casefold()]}" for name in table.header if mapping.get(name.casefold()))
+            yield models.with_key(
+                Message("This layout is new. Its columns are read as: {columns}.", columns=_join(pairs)), self.layout_id
+            )
+            if "title" in mapping.values() and {"price", column_mapping.SIZE_PRICE_FIELD}.isdisjoint(mapping.values()):
+                yield models.with_key(Message("No column is read as the price."), self.layout_id)
+        parts = _identify_columns(table, [name for name in unread if _hash(self.layout_id, name) not in self._answers])
+        unconfirmed = [name for name, part in parts.items() if _hash(self.layout_id, part) not in self._answers]
+        examples = _find_examples(table, unconfirmed)
+        if names := sorted(filter(self._is_new, (parts[name] for name in examples))):
+            columns = _join(f"{name} ({example[:30]})" for name, example in examples.items())
+            yield models.with_key(
+                Message("These columns have values, but are not read: {columns}.", columns=columns), _hash(names)
+            )
+        if (applied := self._context.applied_notes) and self._is_new(wording := _DATE_OR_TIME.sub("", _join(applied))):
+            question = Message(
+                "Because of the note “{note}”, prices are read as {currency}, {basis}. The price column can "
+                "override that.",
+                note=_join(applied),
+                currency=self._context.currency,
+                basis=_TAX_BASES[self._context.tax_included],
+            )
+            yield models.with_key(question, _hash(wording))
+        notes = {_DATE_OR_TIME.sub("", note): note for note in self._context.notes}
+        if new := [note for note in notes if notes[note] not in applied and self._is_new(f"note {note}")]:
+            text = _join(f"“{notes[note]}”" for note in new)
+            yield models.with_key(
+                Message(
+                    "These notes and headings are not applied to the products: {notes}. To set a currency or net "
+                    "prices, name the price column like 'Price net CHF'.",
+                    notes=text,
+                ),
+                _hash(new),
+            )
+        for omission in self._context.omissions:
+            if self._is_new(str(omission)):
+                yield models.with_key(omission, _hash(str(omission)))
+            else:
+                self._context.report_remark(omission)
+
+    def _is_new(self, part: str) -> bool:
+        return not self._answers.setdefault(_hash(self.layout_id, part), False)
+
+    def remember_layout(self) -> None:
+        """Save that the seller has confirmed what `ask` asked about the layout."""
+        if self._table and not all(self._answers.values()):
+            if self._file.mapping:
+                pipeline.save_column_mapping(self._data_dir, self._table.columns, self._file.mapping)
+            answers = [*(key for key in self._answers if not key.startswith(self._header_id)), self.layout_id]
+            write_durably(self._data_dir.layouts, "\n".join(answers[-MAX_SAVED_ANSWERS:]).encode())
+
+    def build_samples(self) -> list[ImportSample]:
+        """Return a few products with the cells that they come from."""
+        samples = {
+            row.row: ImportSample(
+                row.sku,
+                row.listing.get("title", ""),
+                list(_describe_offer(row)),
+                models.describe_row_position(row.row, row.line),
+            )
+            for row, _ in encode_rows(self._samples, 0)
+            if isinstance(row, models.ImportedListing)
+        }
+        for source in self._table.iter_raw_rows() if self._table and samples else ():
+            if self._table and isinstance(source, RawRow) and source.number in samples:
+                cells = zip(self._table.header[:MAX_UNREAD_COLUMNS], source.cells, strict=False)
+                samples[source.number].cells = {_join([name]): _join([cell[:60]]) for name, cell in cells if cell}
+                if source.number == max(samples):
+                    break
+        return list(samples.values())
+
+
+def _has_extreme_discount(row: models.ImportedListing, today: date) -> bool:
+    listing, regular = row.listing, row.replaced_price or row.listing
+    base = listing.get("base_quantity", 1)
+    prices = [(listing["price_minor"], base), *((minor, base) for _, minor in listing.get("price_tiers", ()))]
+    for dated in row.dated_prices or ():
+        if (dated.valid_until or date.max).toordinal() >= today.toordinal():
+            prices.append((dated.price_minor, dated.base_quantity or base))
+    factor = _MAX_DISCOUNT_FACTOR * regular.get("base_quantity", 1)
+    return any(minor * factor <= regular["price_minor"] * quantity for minor, quantity in prices)
+
+
+def _format_price(listing: ListingRecord, price_minor: int) -> str:
+    return money.format_minor(price_minor, listing["currency"], listing.get("base_quantity", 1))
+
+
+def _describe_offer(row: models.ImportedListing) -> Iterator[Message]:
+    listing = row.listing
+    if "price_minor" in listing:
+        price = _format_price(listing, listing["price_minor"])
+        amount, unit = money.format_milli(listing.get("pack_milli", 1_000)), listing.get("unit", "C62")
+        symbol = units.get_unit_symbol(unit) or (Message("pc.") if unit in ("C62", "H87") else unit)
+        yield Message("{price} for {amount} {unit}", price=price, amount=amount, unit=symbol)
+        if regular := row.replaced_price:
+            yield Message("sale price, instead of {price}", price=_format_price(regular, regular["price_minor"]))
+        yield _TAX_BASES[listing.get("tax_included")]
+        for quantity, price_minor in listing.get("price_tiers", [])[:3]:
+            detail = f"≥ {quantity}: {_format_price(listing, price_minor)}"
+            yield Message("{detail}", detail=detail)
+    else:
+        yield Message("no price in the file")
+    for dated in (row.dated_prices or ())[:3]:
+        price = money.format_minor(dated.price_minor, dated.currency, dated.base_quantity or 1)
+        detail = f"{price} ({dated.valid_from or '…'} \u2013 {dated.valid_until or '…'})"
+        yield Message("sale price: {price}", price=detail) if dated.is_sale else Message("{detail}", detail=detail)
+    if "deposit_minor" in listing and "currency" in listing:
+        yield Message("deposit: {price}", price=money.format_minor(listing["deposit_minor"], listing["currency"]))
+    if "tax_bp" in listing:
+        yield Message("tax rate {percent} %", percent=money.format_tax_rate(listing["tax_bp"]))
+    if "tax_class" in listing:
+        yield Message("tax class: {name}", name=listing["tax_class"])
+    if counts := [level.quantity_milli for level in row.stock if level.quantity_milli is not None]:
+        yield Message("stock: {quantity}", quantity=" + ".join(map(money.format_milli, counts)))
+    elif row.stock:
+        yield Message("In stock") if row.stock[0].available else Message("Sold out")
+    else:
+        yield Message("no stock in the file")
+
+
+def _identify_columns(table: TableSource, names: list[str]) -> dict[str, str]:
+    """Return what is confirmed about unread columns: the name, and a word that all rows repeat, such as a currency."""
+    raw_rows = islice(table.iter_raw_rows(), _LABEL_ROWS) if names else ()
+    rows = [row.cells for row in raw_rows if isinstance(row, RawRow) and row.number > table.header_row]
+    rows = [cells for cells in rows if len(cells) - cells.count("") > 1]
+    parts = {name: name for name in names}
+    for index, name in enumerate(table.header):
+        values = {cells[index] for cells in rows if index < len(cells)} if name in parts else set()
+        if len(values) == 1 and not re.search(r"\d", word := values.pop()):
+            parts[name] += f"\0{word}"
+    return parts
+
+
+def _find_examples(table: TableSource, names: list[str]) -> dict[str, str]:
+    """Return the first value of each of the columns that has one."""
+    positions = {name: index for index, name in enumerate(table.header)}
+    pending, examples = {positions[name]: name for name in names}, {}
+    rows = table.iter_raw_rows()
+    while pending and (row := next(rows, None)):
+        if isinstance(row, RawRow) and row.number > table.header_row:
+            for index in [index for index in pending if index < len(row.cells) and row.cells[index].strip()]:
+                examples[pending.pop(index)] = row.cells[index]
+    return examples
+
+
+def _join(texts: Iterable[str]) -> str:
+    return "".join(filter(str.isprintable, ", ".join(texts)[:10_000]))
+
+
+def _hash(*parts: object) -> str:
+    return sha256(ascii(parts).encode()).hexdigest()[:24]

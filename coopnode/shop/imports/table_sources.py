@@ -1,0 +1,214 @@
+"""Streaming access to tabular files (CSV and spreadsheets).
+
+A problem with the whole file raises `UnreadableFileError`. A problem with one row yields a `BadRow`, and reading
+continues.
+"""
+
+from __future__ import annotations
+
+import re
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import islice, takewhile
+from pathlib import Path
+
+from msgspec import Struct
+
+from coopnode.common.errors import TranslatableError
+from coopnode.common.i18n import Message
+from coopnode.node.inventory.cell_escaping import unescape_formula
+from coopnode.protocol.validation import is_control
+from coopnode.shop.imports.models import BadRow, ReadContext, SourceRow
+
+UNREAD = "\0"
+"""Precedes the names of columns that hold no field, so that they cannot be mistaken for one."""
+MAX_HEADER_ROW = 30
+"""How far to search for the header. A shop name, date or address may precede it."""
+_MAX_FOOTER_ROW = 300
+_AMOUNT = re.compile(r"\D{0,4}\d[\d.,' ]{0,20}\D{0,4}")
+HeaderPredicate = Callable[[frozenset[str]], bool]
+"""Returns whether a set of column names is a recognized header."""
+
+
+class UnreadableFileError(TranslatableError):
+    """The file as a whole cannot be imported. The message tells the seller what to do."""
+
+
+class UnknownColumnsError(UnreadableFileError):
+    """The file is a table, but its columns need to be mapped."""
+
+
+@dataclass(slots=True)  # not frozen, which makes creating one for every row several times slower
+class TableRow(SourceRow):
+    """A data row: its spreadsheet row number, its first line in the file and its stripped cells."""
+
+    cells: dict[str, str]
+
+    def get(self, column: str) -> str:
+        """Return the cell in the lowercase `column`, or ""."""
+        return self.cells.get(column, "")
+
+
+@dataclass(slots=True)
+class RawRow(SourceRow):
+    """An unvalidated row: its number, first and last line, and cells."""
+
+    last_line: int
+    cells: list[str]
+
+
+class TableHeader(Struct, frozen=True):
+    """The header row. `names` are as written; `columns` are the same in lowercase."""
+
+    row: int
+    names: tuple[str, ...]
+    columns: tuple[str, ...]
+    min_cells: int | None = None
+    """How many cells a row needs, if it may omit the last columns."""
+
+
+@dataclass(frozen=True)
+class TableSource(ABC):
+    """A tabular file with a known header."""
+
+    path: Path
+    parsed_header: TableHeader
+
+    @property
+    def header_row(self) -> int:
+        """The row number of the header."""
+        return self.parsed_header.row
+
+    @property
+    def header(self) -> tuple[str, ...]:
+        """The column names as written."""
+        return self.parsed_header.names
+
+    @property
+    def columns(self) -> tuple[str, ...]:
+        """The lowercase column names, used to look up cells."""
+        return self.parsed_header.columns
+
+    @property
+    def names(self) -> frozenset[str]:
+        """The set of column names, used to detect the format."""
+        return frozenset(self.columns)
+
+    @property
+    def decimal_separator(self) -> str | None:
+        """The decimal separator, if the file type determines it."""
+        return None
+
+    @abstractmethod
+    def iter_raw_rows(self) -> Iterator[RawRow | BadRow]:
+        """Yield all rows from the start of the file."""
+
+    def report_surroundings(self, context: ReadContext) -> None:
+        """Report what the file has besides the table."""
+        for row in self.iter_raw_rows():
+            if isinstance(row, BadRow) or row.number >= self.header_row:
+                break
+            context.report_note(cell for cell in row.cells if not cell.casefold().startswith("sep="))
+
+    def find_outer_notes(self) -> list[str]:
+        """Return the text above the table, and below it if it is short. Text between products may concern only some."""
+        TableSource.report_surroundings(self, context := ReadContext(""))
+        rows = list(islice(self.iter_raw_rows(), _MAX_FOOTER_ROW))
+        for row in reversed(rows) if len(rows) < _MAX_FOOTER_ROW else ():
+            if isinstance(row, BadRow) or _count_non_empty(row.cells) > 1:
+                break
+            context.report_note(row.cells)
+        return list(context.notes)
+
+    def iter_rows(self) -> Iterator[TableRow | BadRow]:
+        """Yield the non-empty rows below the header. Each call starts from the beginning."""
+        header_row, columns = self.header_row, self.columns[::-1]  # Of two for the same field, the first wins.
+        for row in self.iter_raw_rows():
+            if isinstance(row, BadRow):
+                yield row
+            elif row.number > header_row and (text := "".join(cells := row.cells)):
+                if len(cells) != len(columns) or "\ufffd" in text or "\0" in text:
+                    cells = self._pad_cells(row)
+                    if cause := self._validate_cells(cells, row.last_line - row.line):
+                        yield row.to_bad_row(cause)
+                        continue
+                values = map(str.strip, cells[len(columns) - 1 :: -1])
+                if "'" in text or '="' in text:
+                    values = map(unescape_formula, values)
+                yield TableRow(row.number, row.line, dict(zip(columns, values, strict=True)))
+
+    def _pad_cells(self, row: RawRow) -> list[str]:
+        """Add the empty cells that a row may leave out."""
+        cells, width = row.cells, len(self.columns)
+        is_heading = len(cells) == 1 and row.line == row.last_line and width > 2 and not set(cells[0]) & set(",;\t|")
+        may_end = is_heading or len(cells) >= (self.parsed_header.min_cells or width)
+        return cells + [""] * (width - len(cells)) if may_end else cells
+
+    def _validate_cells(self, cells: list[str], line_breaks: int) -> Message | None:
+        expected, actual = len(self.columns), len(cells)
+        if actual < expected and line_breaks:
+            return Message(
+                "has {actual} columns but the header has {expected}; a closing quotation mark may be missing",
+                actual=actual,
+                expected=expected,
+            )
+        if actual < expected:
+            return Message("has {actual} columns but the header has {expected}", actual=actual, expected=expected)
+        if any(cells[expected:]):
+            return Message(
+                "has {actual} columns but the header has {expected}; a value containing the delimiter may be unquoted",
+                actual=actual,
+                expected=expected,
+            )
+        for column, cell in zip(self.columns, cells, strict=False):
+            if "\ufffd" in cell and not column.startswith((UNREAD, "text", "tags")):
+                return Message("contains an invalid character; save the file as UTF-8")
+            if "\0" in cell:
+                return Message("contains a NUL character; the file may be damaged")
+        return None
+
+    def select_first_sheet(self) -> TableSource:
+        """Return one whole sheet, if the file has sheets."""
+        return self
+
+
+def find_header(rows: Sequence[tuple[int, list[str]]], is_known_header: HeaderPredicate) -> TableHeader | None:
+    """Return the first recognized header in `rows`, or else the widest row of words above the first amounts."""
+    non_empty_rows = [(number, cells) for number, cells in rows if any(cell.strip() for cell in cells)]
+    for number, cells in non_empty_rows:
+        header = _build_header(number, cells)
+        if is_known_header(frozenset(header.columns)):
+            return header
+    if not non_empty_rows:
+        return None
+    widest = max(_count_non_empty(cells) for _, cells in non_empty_rows)
+    wide = [row for row in non_empty_rows if 2 * _count_non_empty(row[1]) > widest]
+    worded = list(takewhile(lambda row: not any(map(_AMOUNT.fullmatch, row[1])), wide))
+    candidates = worded if 0 < len(worded) < len(wide) else wide[:1]
+    return _build_header(*max(candidates, key=lambda row: _count_non_empty(row[1])))
+
+
+def _build_header(number: int, cells: list[str]) -> TableHeader:
+    trimmed = list(cells)
+    while trimmed and not trimmed[-1].strip():
+        trimmed.pop()
+    names: dict[str, str] = {}
+    for position, cell in enumerate(trimmed, 1):  # Every column needs a name of its own to be mapped or reported.
+        name = " ".join(cell.replace("\ufeff", "").split()) or f"#{position}"
+        while name.casefold() in names:
+            name += f" #{position}"
+        names[name.casefold()] = name
+    return TableHeader(number, tuple(names.values()), tuple(names))
+
+
+def _count_non_empty(cells: list[str]) -> int:
+    return sum(1 for cell in cells if cell.strip())
+
+
+def format_columns(table: TableSource) -> str:
+    """Format the first few column names, or without a header the first cells, for an error message."""
+    rows = (row.cells for row in table.iter_raw_rows() if isinstance(row, RawRow) and row.number > table.header_row)
+    header = next(rows, []) if all(name.startswith("#") for name in table.header) else table.header
+    names = ["".join(char for char in name if not is_control(char))[:30] for name in header[:12]]
+    return ", ".join(names) + (", ..." if len(table.header) > 12 else "")

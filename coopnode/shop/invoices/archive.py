@@ -1,0 +1,108 @@
+"""Store invoices and credit notes as they were issued, and keep them for their retention period.
+
+The files travel in the private part of the message that issues them. The seller's signature covers that part's hash, so
+both nodes hold the same bytes, can prove it, and can recover them from each other after restoring a backup. Nothing is
+ever rendered again. See protocol/spec/orders.md, section 2.2.
+"""
+
+from __future__ import annotations
+
+import zlib
+from datetime import UTC, datetime
+from typing import Any
+
+import msgspec
+
+from coopnode.common.errors import NotFoundError
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.orders.models import OrderInvoice, OrderState
+from coopnode.shop.invoices import files, settings
+from coopnode.shop.invoices.models import DocumentFormat, Invoice
+
+MODEL_KEY = "model"
+MAX_FILE_BYTES = 16 * 1024 * 1024
+"""Limit on a decompressed file, since it may come from another node."""
+
+
+def render_private_part(invoice: Invoice) -> dict[str, bytes]:
+    """Render an invoice in all formats, as the private part of its event."""
+    formats = [DocumentFormat.PDF] if invoice.is_receipt else list(DocumentFormat)
+    rendered = {file_format.value: files.render_file(invoice, file_format) for file_format in formats}
+    return {key: zlib.compress(data) for key, data in {**rendered, MODEL_KEY: msgspec.json.encode(invoice)}.items()}
+
+
+def load_file(mailbox: MessageBox, issued: OrderInvoice, key: str) -> bytes:
+    """Return one of the files of an invoice or credit note. Raises NotFoundError if it was erased or never sent."""
+    private = _load_private_part(mailbox, issued)
+    if key not in private and private.keys() == {MODEL_KEY, DocumentFormat.PDF}:
+        raise NotFoundError("A receipt exists only as a PDF. For an e-invoice, it must be replaced with an invoice.")
+    if not (data := unpack_file(private, key)):
+        raise _not_stored_error(issued)
+    return data
+
+
+def unpack_file(private: dict[str, Any], key: str) -> bytes:
+    """Return a file from a private part, or b"" if it is missing, damaged or too large."""
+    decompressor = zlib.decompressobj()
+    try:
+        data = decompressor.decompress(private[key], MAX_FILE_BYTES)
+    except (KeyError, TypeError, zlib.error):
+        return b""
+    return data if decompressor.eof else b""
+
+
+def load_invoice(mailbox: MessageBox, issued: OrderInvoice) -> Invoice:
+    """Return the model of an invoice or credit note as it was issued.
+
+    Raises NotFoundError if it is not stored, or if its number or total is not that of the signed event.
+    """
+    try:
+        invoice = msgspec.json.decode(load_file(mailbox, issued, MODEL_KEY), type=Invoice)
+    except (msgspec.DecodeError, RecursionError):
+        raise _not_stored_error(issued) from None
+    if (invoice.number, invoice.totals.total_minor) != (issued.number, issued.document_total_minor):
+        raise NotFoundError(
+            "Document {number} does not match the order. Ask the seller about it.", number=issued.number
+        )
+    return invoice
+
+
+def find_invoice(mailbox: MessageBox, issued: OrderInvoice) -> Invoice | None:
+    """Like `load_invoice`, but return None instead of raising."""
+    try:
+        return load_invoice(mailbox, issued)
+    except NotFoundError:
+        return None
+
+
+def list_retained(mailbox: MessageBox, order: OrderState) -> dict[bytes, int]:
+    """Return when the retention period ends, by message ID, for each invoice and credit note that is still in it.
+
+    The period starts at the end of the year of issue.
+    """
+    now_ms, years = mailbox.context.env.now_ms(), settings.load_invoice_settings(mailbox.tx).retention_years
+    retained = {}
+    for issued in (*order.invoices, *order.credit_notes):
+        year = datetime.fromtimestamp(min(issued.issued_ms, now_ms) / 1_000, mailbox.context.config.zone).year
+        until_ms = int(datetime(year + years + 1, 1, 1, tzinfo=UTC).timestamp()) * 1_000
+        if until_ms > now_ms:
+            retained[issued.message_id] = until_ms
+    return retained
+
+
+def _load_private_part(mailbox: MessageBox, issued: OrderInvoice) -> dict[str, Any]:
+    """Return the private part with a document's files. Those of a collective invoice are with its first order."""
+    collective = {} if issued.credited_invoice else issued.body.get("collective", {})
+    own, stored = map(mailbox.tx.messages.get, (issued.message_id, collective.get("document", issued.message_id)))
+    if own is None or stored is None:
+        return {}
+    event, message = messages.decode_direct_message(own.data), messages.decode_direct_message(stored.data)
+    has_same_parties = (message.author, message.recipients) == (event.author, event.recipients)
+    if not has_same_parties or message.body.get("number") != issued.number:
+        return {}
+    return messages.decode_private_part(message, stored.private)
+
+
+def _not_stored_error(issued: OrderInvoice) -> NotFoundError:
+    return NotFoundError("Document {number} is not stored here. It was erased, or never sent.", number=issued.number)

@@ -1,0 +1,128 @@
+"""IBAN and BIC validation, and payment QR codes.
+
+Only the format is checked; a valid number may still belong to someone else.
+"""
+
+from __future__ import annotations
+
+import re
+from decimal import Decimal
+from typing import TYPE_CHECKING
+
+from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.shop.invoices.models import BankAccount, DocumentKind, Invoice
+
+if TYPE_CHECKING:  # Every page imports this module, so its libraries are loaded on first use.
+    import segno
+
+_SEPA_CODES = (
+    "AD AL AT BE BG CH CY CZ DE DK EE ES FI FR GB GI GR HR HU IE IS IT LI LT LU LV MC MD ME MK MT NL NO PL PT RO RS SE"
+    " SI SK SM VA"
+)
+_SEPA_COUNTRIES = frozenset(_SEPA_CODES.split())
+_IBAN = re.compile(r"[A-Z]{2}[0-9]{2}[A-Z0-9]{11,30}")
+_MAX_EPC_AMOUNT_MINOR = 99_999_999_999
+_MAX_NAME_CHARS, _MAX_REFERENCE_CHARS = 70, 140
+
+
+def parse_iban(text: str) -> str:
+    """Normalize and validate an IBAN (ISO 13616). Raises InvalidInputError."""
+    from stdnum import iban as iban_format
+    from stdnum.exceptions import InvalidChecksum, ValidationError
+
+    iban = "".join(text.split()).upper()
+    if not _IBAN.fullmatch(iban):
+        raise InvalidInputError(
+            "'{text}' is not a valid IBAN: it must start with two letters and two digits, such as DE89.",
+            text=truncate_input(text),
+        ).for_field("iban")
+    try:
+        iban_format.validate(iban, check_country=False)
+    except InvalidChecksum:
+        raise InvalidInputError(
+            "'{text}' is not a valid IBAN: the check digits do not match. Check for typos and missing characters.",
+            text=truncate_input(text),
+        ).for_field("iban") from None
+    except ValidationError:
+        raise InvalidInputError(
+            "'{text}' is not a valid IBAN: accounts in {country} have another length or format.",
+            text=truncate_input(text),
+            country=iban[:2],
+        ).for_field("iban") from None
+    return iban
+
+
+def parse_bic(text: str) -> str:
+    """Normalize and validate a BIC. Raises InvalidInputError."""
+    from stdnum import bic as bic_format
+
+    bic = "".join(text.split()).upper()
+    if not (bic.isascii() and bic.isalnum() and bic_format.is_valid(bic)):
+        raise InvalidInputError(
+            "'{text}' is not a valid BIC: expected 8 or 11 characters, such as COBADEFF.", text=truncate_input(text)
+        ).for_field("bic")
+    return bic
+
+
+def format_iban(iban: str) -> str:
+    """Format an IBAN in groups of four."""
+    return " ".join(iban[start : start + 4] for start in range(0, len(iban), 4))
+
+
+def is_sepa(iban: str, currency: str) -> bool:
+    """Return whether a transfer in this currency to this account is a SEPA transfer."""
+    return currency == "EUR" and iban[:2] in _SEPA_COUNTRIES
+
+
+def is_creditor_reference(text: str) -> bool:
+    """Return whether *text* is a valid ISO 11649 creditor reference in electronic format."""
+    from stdnum import iso11649
+
+    return re.fullmatch("RF[0-9]{2}[A-Z0-9]{1,21}", text) is not None and iso11649.is_valid(text)
+
+
+def format_payment_reference(reference: str) -> str:
+    """Return a creditor reference in groups of four, as ISO 11649 prints it, and any other reference unchanged."""
+    return format_iban(reference) if is_creditor_reference(reference) else reference
+
+
+def make_payment_qr(invoice: Invoice) -> segno.QRCode | None:
+    """Return an invoice's payment QR code, or None if it has none."""
+    account = invoice.account
+    if invoice.kind is not DocumentKind.INVOICE or account is None:
+        return None
+    return make_transfer_qr(account, invoice.totals.payable_minor, invoice.currency)
+
+
+def render_transfer_qr(name: str, iban: str, bic: str, reference: str, amount_minor: int, currency: str) -> str:
+    """Return the QR code of a bank transfer as SVG, or "" if it has none."""
+    return render_svg(make_transfer_qr(BankAccount(name, iban, bic, reference), amount_minor, currency))
+
+
+def render_svg(qr: segno.QRCode | None) -> str:
+    """Return a QR code as inline SVG, or "" for None."""
+    return "" if qr is None else str(qr.svg_inline(scale=3, border=4, omitsize=True, light="#fff"))
+
+
+def make_transfer_qr(account: BankAccount, amount_minor: int, currency: str) -> segno.QRCode | None:
+    """Return the EPC069-12 QR code of a bank transfer.
+
+    Returns None if nothing is due, the transfer is not SEPA, or the account is invalid (it may come from another node).
+    """
+    import segno.helpers
+
+    if not is_sepa(account.iban, currency) or not 0 < amount_minor <= _MAX_EPC_AMOUNT_MINOR:
+        return None
+    is_structured = is_creditor_reference(account.reference)
+    try:
+        return segno.helpers.make_epc_qr(
+            name=account.name[:_MAX_NAME_CHARS],
+            iban=parse_iban(account.iban),
+            amount=Decimal(amount_minor).scaleb(-2),
+            text=None if is_structured else account.reference[:_MAX_REFERENCE_CHARS],
+            reference=account.reference if is_structured else None,
+            bic=parse_bic(account.bic) if account.bic else None,
+            encoding="utf-8",
+        )
+    except (InvalidInputError, ValueError):
+        return None

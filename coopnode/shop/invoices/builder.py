@@ -1,0 +1,367 @@
+"""Build the model of a document from an order's state. Pure functions; the caller supplies the parties.
+
+All amounts come from the pricing module. A document reflects the order at the time of its event, so later shipments and
+payments appear only on later documents.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from decimal import Decimal
+from fractions import Fraction
+from typing import NamedTuple
+
+from msgspec.structs import asdict, replace
+
+from coopnode.common import units
+from coopnode.common.i18n import _
+from coopnode.common.money import currency_exponent, format_tax_rate
+from coopnode.protocol.decimals import Quantity, decode_decimal, round_to_places
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShippingKind
+from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderShipment, OrderState
+from coopnode.protocol.orders.reducer import reduce_order
+from coopnode.protocol.orders.totals import (
+    OrderTotal,
+    PricedLine,
+    TaxCategory,
+    TaxedShare,
+    TaxRate,
+    compute_total,
+    is_deposit,
+)
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.shop.invoices import bank_details, tax_ids
+from coopnode.shop.invoices.models import (
+    BankAccount,
+    DocumentAdjustment,
+    DocumentKind,
+    DocumentLine,
+    DocumentParty,
+    DocumentTax,
+    DocumentTotals,
+    Invoice,
+    LineAmounts,
+    OrderDocument,
+    PaymentMeans,
+    TaxBreakdown,
+)
+from coopnode.shop.payments.status import iter_events
+from coopnode.shop.shipping.delivery_days import get_delivery_day
+
+PIECE_UNIT_CODE = "C62"
+_ONE_MILLI = 1_000
+_MEANS_WITHOUT_ACCOUNT: dict[str, PaymentMeans] = {
+    PaymentKind.PICKUP: PaymentMeans.CASH,
+    PaymentKind.LINK: PaymentMeans.ONLINE,
+    PaymentKind.STRIPE: PaymentMeans.ONLINE,
+}
+
+
+class DocumentParties(NamedTuple):
+    """Who sells, who is billed, and who receives the goods unless they are picked up."""
+
+    seller: DocumentParty
+    buyer: DocumentParty
+    deliver_to: DocumentParty | None = None
+
+
+def list_documents(order: OrderState) -> list[tuple[DocumentKind, str]]:
+    """Return the (kind, number) of each of an order's documents. The order and its confirmation have no number."""
+    documents: list[tuple[DocumentKind, str]] = []
+    if order.shipping_method is not None:  # ordered on the current quote
+        documents.append((DocumentKind.ORDER, ""))
+        if order.number or order.status is OrderStatus.REJECTED:
+            documents.append((DocumentKind.CONFIRMATION, ""))
+    documents += [(DocumentKind.PACKING_SLIP, str(shipment.number)) for shipment in order.shipments]
+    documents += [(DocumentKind.INVOICE, invoice.number) for invoice in order.invoices]
+    return documents + [(DocumentKind.CREDIT_NOTE, credit_note.number) for credit_note in order.credit_notes]
+
+
+def build_document(
+    order: OrderState, thread_id: bytes, kind: DocumentKind, number: str, parties: DocumentParties
+) -> OrderDocument:
+    """Build an order, confirmation or packing slip that `list_documents` has listed."""
+    base = _start_document(order, thread_id, kind, number, parties)
+    if kind is DocumentKind.PACKING_SLIP:
+        return _build_packing_slip(order, order.shipments[int(number) - 1], base)
+    return _build_order_document(order, base)
+
+
+def build_invoice(order: OrderState, thread_id: bytes, issued: OrderInvoice, parties: DocumentParties) -> Invoice:
+    """Build the invoice or credit note that was last added to *order*, with texts in the current locale."""
+    body, kind = issued.body, DocumentKind.CREDIT_NOTE if issued.credited_invoice else DocumentKind.INVOICE
+    base = _start_document(order, thread_id, kind, issued.number, parties)
+    base = _add_amounts(order, base, [*dict(issued.lines), *issued.reduced_lines], issued.total, issued.prepaid_minor)
+    count = len(issued.lines)
+    reductions = (_describe_reduction(order, line) for line in base.lines[count:])
+    base = replace(base, lines=(*base.lines[:count], *reductions))
+    account = None
+    if payee := body.get("account"):
+        account = BankAccount(payee["name"], payee["iban"], payee.get("bic", ""), payee.get("reference", base.number))
+    original = next((candidate for candidate in order.invoices if candidate.number == issued.credited_invoice), None)
+    shipments = [_find_shipment_event(order, shipment) for shipment in order.shipments]
+    invoice = replace(
+        Invoice(**asdict(base)),
+        issued_ms=issued.issued_ms,
+        text=body.get("text", ""),
+        due_ms=body.get("due_ms", 0),
+        shipped_ms=shipments[-1].message.sent_at_ms if shipments else 0,
+        taxes=tuple(_add_exemption(breakdown, order, issued) for breakdown in base.taxes),
+        account=account,
+        credited_invoice=issued.credited_invoice,
+        credited_invoice_ms=0 if original is None else original.issued_ms,
+    )
+    return _apply_category_rules(_add_payment_terms(order, _ensure_line(invoice, len(order.lines))))
+
+
+def _start_document(
+    order: OrderState, thread_id: bytes, kind: DocumentKind, number: str, parties: DocumentParties
+) -> OrderDocument:
+    return OrderDocument(
+        kind=kind,
+        number=number or order.number or thread_id.hex(),
+        order_id=thread_id.hex(),
+        order_number=order.number,
+        purchase_order_number=order.purchase_order_number,
+        **parties._asdict(),
+        currency=order.currency,
+        shipping_method=""
+        if order.shipping_method is None or order.shipping_method["kind"] == ShippingKind.NONE
+        else order.shipping_method["name"],
+        delivery_day=get_delivery_day(order)[0],
+    )
+
+
+def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocument:
+    is_confirmation = base.kind is DocumentKind.CONFIRMATION
+    answer = OrderEventKind.ACCEPT if order.number else OrderEventKind.REJECT
+    event_kind = answer if is_confirmation else OrderEventKind.PLACE_ORDER
+    *_earlier, entry = iter_events(order, event_kind)
+    messages = [event.message for event in order.history[: order.history.index(entry) + 1]]
+    order = reduce_order(messages)  # without later amendments
+    quantities = {index: line.accepted if is_confirmation else line.ordered for index, line in enumerate(order.lines)}
+    shipping = order.shipping_method if any(quantities.values()) else None
+    total = compute_total(((order.lines[index].quoted, quantity) for index, quantity in quantities.items()), shipping)
+    return replace(
+        _add_amounts(order, base, list(quantities), total),
+        issued_ms=entry.message.sent_at_ms,
+        text=entry.body.get("text", entry.body.get("reason", "")),
+        is_rejected=event_kind is OrderEventKind.REJECT,
+    )
+
+
+def _build_packing_slip(order: OrderState, shipment: OrderShipment, base: OrderDocument) -> OrderDocument:
+    sent_ms, lines = _find_shipment_event(order, shipment).message.sent_at_ms, []
+    for index, quantity in shipment.lines:
+        line = order.lines[index]
+        shipped = sum(dict(earlier.lines).get(index, 0) for earlier in order.shipments[: shipment.number])
+        outstanding = decode_decimal(max(0, line.accepted - line.canceled - shipped))
+        if not is_deposit(line.quoted):
+            lines.append(replace(_build_line(order, index, quantity), outstanding=Decimal(outstanding)))
+    return replace(
+        base,
+        issued_ms=sent_ms,
+        shipped_ms=sent_ms,
+        lines=tuple(lines),
+        text=shipment.details.get("text", ""),
+        carrier=shipment.details.get("carrier", ""),
+        tracking_number=shipment.details.get("tracking_number", ""),
+    )
+
+
+# Invoices
+
+
+def _describe_reduction(order: OrderState, line: DocumentLine) -> DocumentLine:
+    """Turn a credit note's line into the price reduction for its goods, which are not returned."""
+    # The same goods can also be a line of this credit note, and line numbers are unique.
+    return DocumentLine(
+        number=len(order.lines) + line.number,
+        sku="",
+        title=_("Price reduction: {title}", title=line.title),
+        quantity=line.quantity,
+        ordered=line.quantity,
+        amounts=line.amounts,
+    )
+
+
+def _add_exemption(breakdown: TaxBreakdown, order: OrderState, issued: OrderInvoice) -> TaxBreakdown:
+    """Add why no tax is charged: as the lines state it, or else as the seller's settings do."""
+    category, issuer = breakdown.tax.category, issued.body.get("seller", {})
+    if category in tax_ids.EXEMPTION_REASONS:
+        breakdown = replace(breakdown, exemption_code=tax_ids.EXEMPTION_REASONS[category].code)
+    if category not in (TaxCategory.EXEMPT, TaxCategory.OUT_OF_SCOPE):
+        return breakdown
+    quoted_lines = [line.quoted for line in order.lines]
+    reasons = [
+        quoted.get("exemption_reason", issuer.get("exemption_reason", ""))
+        for quoted in quoted_lines
+        if quoted.get("tax_category") == category
+    ]
+    return replace(
+        breakdown,
+        exemption_reason="; ".join(dict.fromkeys(filter(None, reasons))),
+        exemption_code=breakdown.exemption_code or issuer.get("exemption_code", ""),
+    )
+
+
+def _ensure_line(invoice: Invoice, last_number: int) -> Invoice:
+    """Turn the shipping charges into lines if there are no others, because an invoice needs a line (BR-16)."""
+    if invoice.lines:
+        return invoice
+    lines = tuple(
+        DocumentLine(
+            number=number,
+            sku="",
+            title=_("Shipping: {name}", name=charge.reason),
+            quantity=Decimal(1),
+            ordered=Decimal(1),
+            amounts=LineAmounts(
+                tax=charge.tax,
+                net_minor=charge.net_minor,
+                net_price_minor=Decimal(charge.net_minor),
+                tax_included=False,
+                quoted_minor=charge.net_minor,
+                quoted_price_minor=Decimal(charge.net_minor),
+            ),
+        )
+        for number, charge in enumerate(invoice.charges, last_number + 1)
+    )
+    totals = replace(invoice.totals, lines_minor=invoice.totals.charges_minor, charges_minor=0)
+    return replace(invoice, lines=lines, charges=(), totals=totals)
+
+
+def _add_payment_terms(order: OrderState, invoice: Invoice) -> Invoice:
+    method = order.payment_method or {}
+    if invoice.kind is DocumentKind.CREDIT_NOTE:
+        return replace(
+            invoice, payment_terms=_("This amount will be refunded or deducted from your outstanding balance.")
+        )
+    if order.is_centrally_billed:
+        terms = _("No separate payment is needed. This order goes on the co-op statement for the month of delivery.")
+        return replace(invoice, payment_means=PaymentMeans.CLEARING, payment_terms=terms)
+    means = _MEANS_WITHOUT_ACCOUNT.get(method.get("kind", ""), PaymentMeans.UNDEFINED)
+    if invoice.account is not None:
+        is_sepa = bank_details.is_sepa(invoice.account.iban, invoice.currency)
+        means = PaymentMeans.SEPA_TRANSFER if is_sepa else PaymentMeans.TRANSFER
+    if invoice.totals.payable_minor <= 0:
+        return replace(invoice, payment_means=means, payment_terms=_("Paid in full."), due_ms=0)
+    notes = ["" if invoice.due_ms else _("Payment due on receipt"), method.get("text", ""), method.get("url", "")]
+    # DE-R-018 reserves lines that start with "#" for cash discounts.
+    return replace(invoice, payment_means=means, payment_terms=" – ".join(filter(None, notes)).lstrip("# "))
+
+
+def _apply_category_rules(invoice: Invoice) -> Invoice:
+    """Add or leave out what EN 16931 demands for the invoice's tax categories."""
+    categories = {breakdown.tax.category for breakdown in invoice.taxes}
+    if TaxCategory.INTRA_COMMUNITY in categories:
+        # BR-IC-11, BR-IC-12: goods count as delivered on the invoice date at the latest, and collected ones go to the
+        # buyer's address.
+        buyer = invoice.buyer
+        destination = DocumentParty(
+            buyer.name, buyer.address, buyer.postcode, buyer.city, buyer.country, region=buyer.region
+        )
+        invoice = replace(
+            invoice, shipped_ms=invoice.shipped_ms or invoice.issued_ms, deliver_to=invoice.deliver_to or destination
+        )
+    if categories == {TaxCategory.OUT_OF_SCOPE}:  # BR-O-02
+        invoice = replace(invoice, seller=replace(invoice.seller, vat_id=""), buyer=replace(invoice.buyer, vat_id=""))
+    return invoice
+
+
+# Lines and totals
+
+
+def _add_amounts(
+    order: OrderState,
+    base: OrderDocument,
+    indexes: Iterable[int],
+    total: OrderTotal,
+    prepaid_minor: int = 0,
+) -> OrderDocument:
+    """Add lines and totals to a document. A line with quantity 0 was not accepted and has no amounts."""
+    lines = (
+        replace(
+            _build_line(order, index, priced.quantity),
+            amounts=_build_amounts(priced, base.currency) if priced.quantity else None,
+        )
+        for index, priced in zip(indexes, total.lines, strict=True)
+    )
+    return replace(
+        base,
+        lines=tuple(lines),
+        allowances=tuple(map(_build_adjustment, total.allowances)),
+        charges=tuple(map(_build_adjustment, total.shipping)),
+        taxes=tuple(TaxBreakdown(_build_tax(part.tax), part.net_minor, part.tax_minor) for part in total.subtotals),
+        totals=DocumentTotals(
+            lines_minor=total.lines_net_minor,
+            allowances_minor=total.allowances_net_minor,
+            charges_minor=total.shipping_net_minor,
+            net_minor=total.net_minor,
+            tax_minor=total.tax_minor,
+            gross_minor=total.gross_minor,
+            prepaid_minor=prepaid_minor,
+            rounding_minor=total.rounding_minor,
+            payable_minor=total.total_minor - prepaid_minor,
+        ),
+    )
+
+
+def _build_line(order: OrderState, index: int, quantity: Quantity) -> DocumentLine:
+    quoted = order.lines[index].quoted
+    # Use the unit of measure only if it is in the code list and one unit of sale is exactly one of it.
+    is_measured = quoted.get("unit") in units.UNIT_CODES and quoted.get("pack_milli", _ONE_MILLI) == _ONE_MILLI
+    return DocumentLine(
+        number=index + 1,
+        sku=quoted["sku"],
+        title=quoted["title"],
+        quantity=Decimal(quantity),
+        ordered=Decimal(order.lines[index].ordered),
+        gtin=quoted.get("gtin", ""),
+        unit=quoted["unit"] if is_measured else PIECE_UNIT_CODE,
+    )
+
+
+def _build_amounts(line: PricedLine, currency: str) -> LineAmounts:
+    quoted = line.quoted
+    tier = [_("{number} or more", number=quoted["tier_quantity"])] if "tier_quantity" in quoted else []
+    return LineAmounts(
+        tax=_build_tax(line.tax),
+        net_minor=line.net_minor,
+        net_price_minor=Decimal(_get_net_price(line, currency)),
+        base_quantity=line.base_quantity,
+        discount_minor=line.discount_minor,
+        discount_reason=", ".join([*tier, *quoted.get("discounts", ())]),
+        tax_included=line.tax_included,
+        quoted_minor=line.amount_minor,
+        quoted_price_minor=Decimal(line.unit_price_minor),
+        quoted_list_price_minor=Decimal(quoted.get("list_price_minor", 0)),
+    )
+
+
+def _get_net_price(line: PricedLine, currency: str) -> int | Decimal:
+    """Return the net price, with more decimals if the currency has none.
+
+    Price x quantity may differ from the line's amount by at most 0.02 (PEPPOL-EN16931-R120), even in yen.
+    """
+    if currency_exponent(currency):
+        return line.net_price_minor
+    count = Fraction(line.quantity) / line.base_quantity
+    return round_to_places((line.net_minor + line.discount_minor) / count, 2 + len(str(int(count))))
+
+
+def _build_adjustment(share: TaxedShare) -> DocumentAdjustment:
+    return DocumentAdjustment(share.reason, _build_tax(share.tax), share.net_minor, share.amount_minor)
+
+
+def _build_tax(tax: TaxRate) -> DocumentTax:
+    return DocumentTax(tax.category, Decimal(format_tax_rate(tax.rate_bp)))
+
+
+# Order history
+
+
+def _find_shipment_event(order: OrderState, shipment: OrderShipment) -> OrderEvent:
+    """Return the event that created a shipment."""
+    events = iter_events(order, OrderEventKind.SHIPMENT)
+    return next(event for event in events if event.body["shipment"] == shipment.number)

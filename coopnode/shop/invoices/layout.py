@@ -1,0 +1,276 @@
+"""Put a document into words in the current locale. The web page and the PDF both show this layout, so they agree."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from decimal import Decimal
+
+from msgspec import Struct
+
+from coopnode.common import i18n, units
+from coopnode.common.i18n import _, format_day
+from coopnode.common.money import format_base_price, format_money, format_number
+from coopnode.protocol.orders.totals import TaxCategory
+from coopnode.shop.invoices import bank_details
+from coopnode.shop.invoices.builder import PIECE_UNIT_CODE
+from coopnode.shop.invoices.models import (
+    DocumentAdjustment,
+    DocumentKind,
+    DocumentLine,
+    DocumentParty,
+    DocumentTax,
+    Invoice,
+    OrderDocument,
+    PaymentMeans,
+)
+
+LabeledText = tuple[str, str]
+
+
+class ItemRow(Struct, frozen=True):
+    """A row of the table of items."""
+
+    title: str
+    cells: tuple[str, ...]
+    """One for each column after the first."""
+    sku: str = ""
+    note: str = ""
+
+
+class TotalRow(Struct, frozen=True):
+    """A row below the table of items."""
+
+    label: str
+    amount: str
+    is_emphasized: bool = False
+
+
+class PaymentBlock(Struct, frozen=True):
+    """How and when to pay an invoice."""
+
+    heading: str
+    facts: list[LabeledText]
+    terms: str
+
+
+class DocumentLayout(Struct, frozen=True):
+    """The texts of a document, from top to bottom. Each party is a list of lines that starts with the name."""
+
+    title: str
+    seller: list[str]
+    buyer: list[str]
+    deliver_to: list[str]
+    """Empty if the goods go to the buyer's address or are picked up."""
+    facts: list[LabeledText]
+    text: str
+    columns: tuple[str, ...]
+    items: list[ItemRow]
+    totals: list[TotalRow]
+    notes: list[str]
+    payment: PaymentBlock | None
+    footer: list[str]
+
+
+def get_kind_label(kind: str) -> str:
+    """Return what a kind of document is called."""
+    return {
+        DocumentKind.ORDER: _("Order"),
+        DocumentKind.CONFIRMATION: _("Order confirmation"),
+        DocumentKind.PACKING_SLIP: _("Packing slip"),
+        DocumentKind.INVOICE: _("Invoice"),
+        DocumentKind.CREDIT_NOTE: _("Credit note"),
+    }[DocumentKind(kind)]
+
+
+def build_layout(document: OrderDocument) -> DocumentLayout:
+    """Return the texts of a document."""
+    seller, recipient, is_slip = document.seller, document.deliver_to, document.kind is DocumentKind.PACKING_SLIP
+    buyer = _format_party(recipient if is_slip and recipient else document.buyer, seller)
+    deliver_to = [] if recipient is None else _format_party(recipient, seller)
+    # If any price excludes tax, show all prices net so that the amounts add up.
+    is_net = any(line.amounts and not line.amounts.tax_included for line in document.lines)
+    if is_slip:
+        columns: tuple[str, ...] = (_("Product"), _("In this shipment"), _("Still to be shipped"))
+        items = [_format_shipped_line(line) for line in document.lines]
+    else:
+        columns = (_("Product"), _("Quantity"), _("Price excl. tax") if is_net else _("Price"), _("Tax"), _("Amount"))
+        items = [] if document.is_rejected else list(_iter_priced_rows(document, is_net))
+    has_number = document.kind is not DocumentKind.ORDER or document.order_number
+    is_receipt = document.is_receipt and document.kind is DocumentKind.INVOICE
+    return DocumentLayout(
+        title=(_("Receipt") if is_receipt else get_kind_label(document.kind))
+        + (f" {document.number}" if has_number else ""),
+        seller=_format_party(seller, document.buyer),
+        buyer=buyer,
+        deliver_to=[] if deliver_to == buyer else deliver_to,
+        facts=_drop_empty(_iter_facts(document)),
+        text=document.text,
+        columns=columns,
+        items=items,
+        totals=[] if is_slip or document.is_rejected else list(_iter_totals(document, is_net)),
+        notes=list(dict.fromkeys(filter(None, _iter_notes(document, is_net)))),
+        payment=_build_payment(document) if isinstance(document, Invoice) else None,
+        footer=_list_footer_items(seller),
+    )
+
+
+def _format_party(party: DocumentParty, other: DocumentParty) -> list[str]:
+    country = i18n.get_country_name(party.country) if party.country not in ("", other.country) else ""
+    town = f"{party.postcode} {party.city} {party.region}".strip()
+    return list(filter(None, (party.name, *party.address_lines, town, country)))
+
+
+def _iter_facts(document: OrderDocument) -> Iterator[LabeledText]:
+    yield _("Date"), _format_date(document, document.issued_ms)
+    if document.kind not in (DocumentKind.ORDER, DocumentKind.CONFIRMATION):
+        yield _("Order"), document.order_number
+    yield _("Purchase order"), document.purchase_order_number
+    if document.kind is DocumentKind.INVOICE:
+        yield _("Shipping date"), _format_date(document, document.shipped_ms)
+    if isinstance(document, Invoice) and any(document.period_ms):
+        days = dict.fromkeys(_format_date(document, time_ms) for time_ms in document.period_ms)
+        yield _("Delivery period"), " – ".join(days)
+    if isinstance(document, Invoice) and document.credited_invoice:
+        number = document.credited_invoice
+        original = _("Receipt {number}", number=number) if document.is_receipt else _("Invoice {number}", number=number)
+        yield _("Credit for"), f"{original}, {_format_date(document, document.credited_invoice_ms)}"
+    yield _("Your VAT ID"), document.buyer.vat_id
+    if not isinstance(document, Invoice):
+        yield _("Delivery day"), format_day(document.delivery_day)
+    yield _("Carrier"), document.carrier
+    yield _("Tracking number"), document.tracking_number
+    if not document.charges:
+        yield _("Delivery method"), document.shipping_method
+
+
+def _format_shipped_line(line: DocumentLine) -> ItemRow:
+    outstanding = _format_quantity(line.outstanding, line.unit) if line.outstanding else ""
+    return ItemRow(line.title, (_format_quantity(line.quantity, line.unit), outstanding), line.sku)
+
+
+def _iter_priced_rows(document: OrderDocument, is_net: bool) -> Iterator[ItemRow]:
+    def format_adjustment(title: str, share: DocumentAdjustment, sign: int) -> ItemRow:
+        amount = format_money(sign * (share.net_minor if is_net else share.quoted_minor), document.currency)
+        return ItemRow(title, ("", "", _format_rate(share.tax), amount))
+
+    yield from (_format_priced_line(line, document, is_net) for line in document.lines)
+    for share in document.allowances:
+        is_named = share.reason not in ("", _("Discount"))
+        yield format_adjustment(_("Discount: {reason}", reason=share.reason) if is_named else _("Discount"), share, -1)
+    yield from (format_adjustment(_("Shipping: {name}", name=share.reason), share, 1) for share in document.charges)
+
+
+def _format_priced_line(line: DocumentLine, document: OrderDocument, is_net: bool) -> ItemRow:
+    amounts, currency, quantity = line.amounts, document.currency, _format_quantity(line.quantity, line.unit)
+    if amounts is None:
+        return ItemRow(line.title, (quantity, "", "", _("unavailable")), line.sku)
+    if document.kind is DocumentKind.CONFIRMATION and line.quantity != line.ordered:
+        quantity += " " + _("of {number}", number=format_number(line.ordered))
+    note = ""
+    if amounts.discount_minor and is_net:
+        discount = format_money(amounts.discount_minor, currency)
+        note = _("{amount} off: {reason}", amount=discount, reason=amounts.discount_reason)
+    elif amounts.discount_minor:
+        regular = format_base_price(amounts.quoted_list_price_minor, currency, amounts.base_quantity)
+        note = _("regular price {price}: {reason}", price=regular, reason=amounts.discount_reason)
+    note = "; ".join(filter(None, (line.note, note)))
+    price_minor, amount_minor = (
+        (amounts.net_price_minor, amounts.net_minor) if is_net else (amounts.quoted_price_minor, amounts.quoted_minor)
+    )
+    price = format_base_price(price_minor, currency, amounts.base_quantity, is_exact=True)
+    return ItemRow(
+        line.title, (quantity, price, _format_rate(amounts.tax), format_money(amount_minor, currency)), line.sku, note
+    )
+
+
+def _iter_totals(document: OrderDocument, is_net: bool) -> Iterator[TotalRow]:
+    totals, currency = document.totals, document.currency
+    if is_net:
+        yield TotalRow(_("Subtotal excl. tax"), format_money(totals.net_minor, currency))
+        for part in document.taxes:
+            if part.tax.percent:
+                label = _(
+                    "{rate} tax on {amount}", rate=_format_rate(part.tax), amount=format_money(part.net_minor, currency)
+                )
+                yield TotalRow(label, format_money(part.tax_minor, currency))
+        if totals.rounding_minor:
+            yield TotalRow(_("Rounding"), format_money(totals.rounding_minor, currency))
+    yield TotalRow(_("Total"), format_money(totals.total_minor, currency), is_emphasized=True)
+    if totals.prepaid_minor:
+        yield TotalRow(_("Amount paid"), format_money(totals.prepaid_minor, currency))
+        yield TotalRow(_("Amount due"), format_money(totals.payable_minor, currency), is_emphasized=True)
+
+
+def _iter_notes(document: OrderDocument, is_net: bool) -> Iterator[str]:
+    currency = document.currency
+    if document.is_rejected:
+        yield _("This order was not accepted.")
+    if not is_net and document.totals.tax_minor:
+        parts = [
+            _(
+                "{tax} tax ({rate} on {amount})",
+                tax=format_money(part.tax_minor, currency),
+                rate=_format_rate(part.tax),
+                amount=format_money(part.net_minor, currency),
+            )
+            for part in document.taxes
+            if part.tax.category is not TaxCategory.UNKNOWN
+        ]
+        if document.totals.rounding_minor:
+            parts.append(_("{amount} rounding", amount=format_money(document.totals.rounding_minor, currency)))
+        yield _("Total includes:") + f" {', '.join(parts)}."
+    statements = {
+        TaxCategory.REVERSE_CHARGE: _("Reverse charge: the customer is liable for VAT."),
+        TaxCategory.INTRA_COMMUNITY: _(
+            "VAT-exempt intra-Community supply. The customer is liable for VAT in their own country."
+        ),
+        TaxCategory.EXPORT: _("VAT-exempt export outside the EU."),
+        TaxCategory.OUT_OF_SCOPE: _("Not subject to VAT."),
+    }
+    for part in document.taxes:
+        yield part.exemption_reason or statements.get(part.tax.category, part.exemption_code)
+
+
+def _build_payment(invoice: Invoice) -> PaymentBlock:
+    is_payable = invoice.kind is DocumentKind.INVOICE and invoice.payment_means is not PaymentMeans.CLEARING
+    if not is_payable or invoice.totals.payable_minor <= 0:
+        return PaymentBlock("", [], invoice.payment_terms)
+    facts = [(_("Amount"), format_money(invoice.totals.payable_minor, invoice.currency))]
+    if account := invoice.account:
+        facts += [
+            (_("Pay to"), account.name),
+            ("IBAN", bank_details.format_iban(account.iban)),
+            ("BIC", account.bic),
+            (_("Payment reference"), bank_details.format_payment_reference(account.reference)),
+        ]
+    heading = _("Payment due by {day}", day=_format_date(invoice, invoice.due_ms)) if invoice.due_ms else _("Payment")
+    return PaymentBlock(heading, _drop_empty(facts), invoice.payment_terms)
+
+
+def _list_footer_items(seller: DocumentParty) -> list[str]:
+    items = (
+        seller.phone,
+        seller.email,
+        seller.registration,
+        seller.vat_id and _("VAT ID: {number}", number=seller.vat_id),
+        seller.tax_number and _("Tax number: {number}", number=seller.tax_number),
+    )
+    return list(filter(None, items))
+
+
+def _format_quantity(quantity: Decimal, unit: str) -> str:
+    symbol = "" if unit == PIECE_UNIT_CODE else units.get_unit_symbol(unit)
+    return f"{format_number(quantity)}\u00a0{symbol}".strip()
+
+
+def _format_rate(tax: DocumentTax) -> str:
+    return "" if tax.category is TaxCategory.UNKNOWN else f"{format_number(tax.percent)} %"
+
+
+def _format_date(document: OrderDocument, time_ms: int) -> str:
+    """Format a date as it appears in the XML."""
+    return i18n.format_calendar_date(i18n.to_date(time_ms, document.zone)) if time_ms else ""
+
+
+def _drop_empty(facts: Iterable[LabeledText]) -> list[LabeledText]:
+    return [(label, text) for label, text in facts if text]

@@ -1,0 +1,162 @@
+"""A member's invoice settings: business details, tax options and numbering."""
+
+from __future__ import annotations
+
+import re
+
+import msgspec
+from msgspec.structs import asdict, replace
+
+from coopnode.common import regions
+from coopnode.common.email_addresses import normalize_email, parse_email
+from coopnode.common.errors import InvalidInputError, parsing_input
+from coopnode.common.money import format_tax_rate, parse_tax_rate
+from coopnode.node.state import destinations, own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.records import POLICY
+from coopnode.protocol.decimals import encode_decimal
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.orders import events
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.invoices import bank_details, tax_ids
+from coopnode.shop.invoices.rpc_schemas import InvoiceIssuer, InvoiceSettings, SetInvoiceSettings
+from coopnode.shop.orders import addresses
+from coopnode.shop.taxes.decision import VAT_POLICY_KIND, VatOptions
+from coopnode.shop.taxes.table import DEFAULT_TAX_KIND
+
+MAX_PAYMENT_DAYS = 365
+MAX_RETENTION_YEARS = 30
+STANDARD_RATES_BP = {
+    "AT": 2000, "BE": 2100, "BG": 2000, "CH": 810, "CY": 1900, "CZ": 2100, "DE": 1900, "DK": 2500, "EE": 2400,
+    "ES": 2100, "FI": 2550, "FR": 2000, "GB": 2000, "GR": 2400, "HR": 2500, "HU": 2700, "IE": 2300, "IT": 2200,
+    "LT": 2100, "LU": 1700, "LV": 2100, "MT": 1800, "NL": 2100, "NO": 2500, "PL": 2300, "PT": 2300, "RO": 2100,
+    "SE": 2500, "SI": 2200, "SK": 2300,
+}  # fmt: skip
+"""Standard VAT rates as of August 2025. They are shown as a hint, and never applied."""
+SETTINGS_KEY = "invoice_settings"
+_ISSUER_FIELDS = InvoiceIssuer.__struct_fields__
+_PREFIX_PATTERN = re.compile(r"([A-Za-z][A-Za-z0-9-]{0,11})?")
+
+
+def load_invoice_settings(tx: Transaction) -> InvoiceSettings:
+    """Return the stored settings, or the defaults."""
+    return msgspec.json.decode(tx.meta.get(SETTINGS_KEY) or b"{}", type=InvoiceSettings)
+
+
+def load_confirmed_settings(tx: Transaction) -> InvoiceSettings:
+    """Return the settings for what leaves this node: without those that are paused since a recovery."""
+    settings = load_invoice_settings(tx)
+    paused = [field for field in ("iban", "note", "email") if is_detail_paused(tx, field, getattr(settings, field))]
+    return replace(settings, **dict.fromkeys(paused, ""))
+
+
+def get_detail_key(field: str, value: str) -> destinations.DestinationKey:
+    """Return the key of a field's value in the invoice settings or a payment method, such as an "iban"."""
+    return destinations.DestinationKey(f"payment {field}", value)
+
+
+def is_detail_paused(tx: Transaction, field: str, value: str) -> bool:
+    """Return whether such a value awaits the owner's confirmation; see `shop.payments.destinations`."""
+    return destinations.is_paused(tx, get_detail_key(field, value))
+
+
+def save_invoice_settings(tx: Transaction, request: SetInvoiceSettings) -> None:
+    """Update the settings that are not None. Raises InvalidInputError."""
+    updates = {
+        name: value.strip() if isinstance(value, str) else value
+        for name, value in asdict(request).items()
+        if value is not None
+    }
+    tx.meta.set(SETTINGS_KEY, msgspec.json.encode(validate_settings(replace(load_invoice_settings(tx), **updates))))
+
+
+def publish_tax_policies(tx: Transaction, context: NodeContext) -> None:
+    """Publish the default rate and the tax options, so that a cart on any site shows the tax that will be quoted."""
+    settings = load_invoice_settings(tx)
+    choices = settings.tax_free_eu_sales, settings.tax_free_exports, settings.reverse_charge_tag
+    rate, options = settings.default_tax_rate, VatOptions(tax_ids.get_vat_country(settings.vat_id), *choices)
+    policies = {
+        DEFAULT_TAX_KIND: {"tax_bp": encode_decimal(parse_tax_rate(rate))} if rate else {},
+        VAT_POLICY_KIND: msgspec.to_builtins(options) if any(choices) else {},
+    }
+    for kind, fields in policies.items():
+        if fields or own_records.get_own_record(tx, context, POLICY, kind.encode()):
+            own_records.publish_records(
+                tx, context, [(POLICY, kind.encode(), {"kind": kind, **fields} if fields else None)]
+            )
+
+
+def get_issuer(tx: Transaction, context: NodeContext, settings: InvoiceSettings) -> InvoiceIssuer:
+    """Return this member's business details: the settings, with the profile's contact details where they have none.
+
+    The profile's address is used only if the settings have no part of one, so that two addresses are never mixed. Its
+    name is never used, since a shop's name need not be its legal name.
+    """
+    profile = SellerTerms(tx, context, context.member_id).get_profile()
+    defaults = {name: profile.get(name, "") for name in ("country", "phone")}
+    if email := normalize_email(profile.get("email", "")):  # a profile may hold "-" or several addresses
+        defaults["email"] = email
+    if not (settings.address or settings.city):
+        defaults["address"] = profile.get("address", "")
+    return InvoiceIssuer(**{name: getattr(settings, name) or defaults.get(name, "") for name in _ISSUER_FIELDS})
+
+
+def suggest_settings(tx: Transaction, context: NodeContext, member_id: bytes = b"") -> dict[str, str]:
+    """Return settings for the seller to confirm, taken from their profile."""
+    profile = SellerTerms(tx, context, member_id or context.member_id).get_profile()
+    suggested = {name: profile.get(name, "") for name in ("name", "address", "country", "phone")}
+    if parts := re.fullmatch(r"(?s)(.+)[\n,]\s*(\d[\d -]{2,7}\d(?: ?[A-Z]{2})?) +([^\n,]+)", suggested["address"]):
+        suggested |= zip(("address", "postcode", "city"), parts.groups(), strict=True)
+    return suggested | {"email": normalize_email(profile.get("email", ""))}
+
+
+def validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
+    """Validate and normalize the settings. Raises InvalidInputError."""
+    country = settings.country and regions.parse_country(settings.country)
+    settings = replace(
+        settings,
+        country=country,
+        email=parse_email(settings.email),
+        vat_id=tax_ids.parse_vat_id(settings.vat_id) if settings.vat_id else "",
+        tax_number=tax_ids.parse_tax_number(settings.tax_number, country),
+        registration=tax_ids.parse_registration(settings.registration, country),
+        exemption_code=tax_ids.parse_exemption_code(settings.exemption_code) if settings.exemption_code else "",
+        peppol=tax_ids.parse_peppol_id(settings.peppol) if settings.peppol else "",
+        iban=bank_details.parse_iban(settings.iban) if settings.iban else "",
+        bic=bank_details.parse_bic(settings.bic) if settings.bic else "",
+    )
+    if settings.default_tax_rate:
+        with parsing_input("default_tax_rate"):
+            settings = replace(settings, default_tax_rate=format_tax_rate(parse_tax_rate(settings.default_tax_rate)))
+        if settings.exemption_reason:
+            raise InvalidInputError("Enter either a default tax rate or a tax exemption note.").for_field(
+                "default_tax_rate"
+            )
+    addresses.parse_postcode(settings.country, settings.postcode)
+    if not 1 <= settings.retention_years <= MAX_RETENTION_YEARS:
+        raise InvalidInputError("The retention period must be between 1 and {limit} years.", limit=MAX_RETENTION_YEARS)
+    if settings.tax_free_eu_sales not in ("", "goods", "services"):
+        raise InvalidInputError("Tax-free sales to EU businesses must be 'goods', 'services' or empty.")
+    if (settings.tax_free_eu_sales or settings.reverse_charge_tag or settings.tax_free_exports) and (
+        settings.exemption_reason or not tax_ids.get_vat_country(settings.vat_id)
+    ):
+        raise InvalidInputError(
+            "Tax-free sales require an EU VAT ID and cannot be combined with a general tax exemption."
+        )
+    if not 0 <= settings.payment_days <= MAX_PAYMENT_DAYS:
+        raise InvalidInputError("Payment terms must be between 0 and {limit} days.", limit=MAX_PAYMENT_DAYS)
+    if settings.prefix.upper().rstrip("-") == "COM":
+        raise InvalidInputError("The prefix COM is reserved for commission invoices.")
+    if not _PREFIX_PATTERN.fullmatch(settings.prefix):
+        raise InvalidInputError(
+            "The invoice prefix must start with a letter and can have up to 12 letters, digits and hyphens."
+        )
+    issuer = {name: getattr(settings, name) for name in _ISSUER_FIELDS if getattr(settings, name)}
+    probe = {"event": OrderEventKind.INVOICE.value, "number": "-", "issued_ms": 0, "seller": {"name": "-"} | issuer}
+    try:
+        events.parse_event_kind(probe | ({"text": settings.note} if settings.note else {}))
+    except ProtocolError as error:
+        raise InvalidInputError("Invalid invoice settings: {detail}.", detail=error.detail) from error
+    return settings

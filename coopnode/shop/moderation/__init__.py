@@ -1,0 +1,17 @@
+"""Moderation: buyers' reports, an operator's decisions to hide listings and members, and co-op-wide holds.
+
+`catalog.visibility` applies the decisions.
+"""
+
+from coopnode.common.features import Command, Manifest
+
+MANIFEST = Manifest(
+    __name__,
+    operations={"decisions": ["moderation"], "reports": ["moderation"]},
+    commands={
+        "moderation": Command("cli:moderation", "Governance", "Handle buyers' reports, and hide listings or members.")
+    },
+    routes={"pages": ["/report"]},
+    admin_routes={"admin": ["/admin/moderation"]},
+    tasks={"report expiry": "tasks:expire_reports"},
+)

@@ -1,0 +1,80 @@
+"""The pages behind the links in emails to guests: confirm an address, or unsubscribe.
+
+Both act only on POST, because mail scanners follow links. The code in the URL is the credential, so the origin is not
+checked; mail providers unsubscribe from their own servers (RFC 8058).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.common.errors import NotFoundError
+from coopnode.node.server.headers import mark_no_store
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.guests import email_consent
+from coopnode.shop.buyers.guests.email_consent import EmailLinkPurpose, EmailSubscription
+from coopnode.shop.moderation import reports
+from coopnode.shop.moderation.tables import ListingReportTable
+from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
+from coopnode.shop.orders import notifications as order_notifications
+from coopnode.shop.site.hooks import find_subscription_page
+from coopnode.shop.site.redirects import see_other
+from coopnode.shop.site.rendering import render_page
+
+
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
+    """Return the routes of the links in emails."""
+    node = services.node
+
+    def read_link(request: web.Request) -> tuple[EmailLinkPurpose, EmailSubscription]:
+        purpose = EmailLinkPurpose(request.match_info["purpose"])
+        return purpose, email_consent.verify_link_code(node.context, purpose, request.match_info["code"])
+
+    async def render(request: web.Request, step: str) -> web.Response:
+        values = {"step": step, "page_path": request.path}
+        return mark_no_store(await render_page(node, request, "shop/email_link.html", values))
+
+    async def show_link(request: web.Request) -> web.Response:
+        """Ask whether to confirm or unsubscribe."""
+        purpose, subscription = read_link(request)
+        if purpose is EmailLinkPurpose.CONFIRM:
+            path = await node.read(_get_private_path, node.context, subscription)
+            return await render(request, "confirm_order" if path.startswith("/order/") else purpose)
+        return await render(request, purpose)
+
+    async def follow_link(request: web.Request) -> web.Response:
+        """Unsubscribe, or confirm the address and redirect to the order, room or report."""
+        purpose, subscription = read_link(request)
+        if purpose is EmailLinkPurpose.CONFIRM:
+            return mark_no_store(see_other(await node.write(_confirm, node.context, subscription)))
+        await node.write(email_consent.unsubscribe, node.context, subscription, request.match_info["code"])
+        return await render(request, "unsubscribed")
+
+    yield web.get("/email/{purpose:confirm|unsubscribe}/{code}", show_link)
+    yield web.post("/email/{purpose:confirm|unsubscribe}/{code}", follow_link)
+
+
+def _confirm(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> str:
+    path = _get_private_path(tx, context, subscription)
+    if tx.table(EmailSubscriptionTable).get_consent(subscription.subscription_id) is EmailConsent.PENDING:
+        order_notifications.queue_missed_confirmations(tx, context, subscription.subscription_id)
+    email_consent.confirm_subscription(tx, subscription)
+    order_notifications.review_confirmed_checkout(tx, subscription.subscription_id)
+    return path
+
+
+def _get_private_path(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> str:
+    """Return the path of the order, room or report that a subscription is about. Raises NotFoundError."""
+    subscription_id = subscription.subscription_id
+    if tx.table(EmailSubscriptionTable).has_address(*subscription):  # The shop may have corrected a mistyped one.
+        if token := order_notifications.get_access_token(tx, context, subscription_id):
+            return f"/order/{token}"
+        if path := next(filter(None, find_subscription_page.run_with_disabled(tx, context, subscription_id)), None):
+            return path
+        if tx.table(ListingReportTable).get(subscription_id) is not None:
+            return f"/report/{reports.make_token(context, subscription_id)}"
+    raise NotFoundError("This link is invalid or has expired.")

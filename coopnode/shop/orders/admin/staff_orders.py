@@ -1,0 +1,133 @@
+"""Admin pages to enter a phone or counter order, correct a customer's details, and list customers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import count, takewhile
+
+import msgspec
+from aiohttp import web
+
+from coopnode.common.email_addresses import parse_email
+from coopnode.common.money import parse_quantity_input
+from coopnode.common.schemas import Json
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.inventory.operations import list_inventory
+from coopnode.node.inventory.rpc_schemas import ListInventory
+from coopnode.node.storage import Transaction
+from coopnode.shop.cart.pages.checkout_form import parse_address
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders.rpc_schemas import (
+    REMOVABLE_DETAILS,
+    CloseOrder,
+    CorrectCustomer,
+    CreateOrder,
+    CustomerDetails,
+    GetOrder,
+    ListCustomers,
+)
+from coopnode.shop.payments.methods import list_staff_methods
+from coopnode.shop.schemas import OrderItemInput, PostalAddress
+from coopnode.shop.shipping.delivery_days import load_schedules
+from coopnode.shop.site.admin import lists
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import FormErrors, InvalidFormError, parse_form
+from coopnode.shop.site.admin.pages import AdminPage, PageValues, operation_route
+from coopnode.shop.site.flash import ORDER_UPDATED, flash
+from coopnode.shop.site.redirects import see_other
+
+PATH = "/admin/orders"
+MAX_LISTED_PRODUCTS = 300
+"""A shop with more products enters SKUs instead of choosing from a list."""
+MAX_ROWS, ROWS_PER_STEP = 99, 3
+_ORDER_CREATED = flash("order_created", "Order created.")
+_ADDRESS_KINDS = ("shipping", "billing")
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes. They must come before those that take any segment for an order's ID."""
+    context = admin.node.context
+
+    async def load_new_order(_request: web.Request, form: Form) -> PageValues:
+        """Show the form for a new order."""
+
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            terms = SellerTerms(tx, context, context.member_id)
+            defaults = {f"{kind}_country": terms.get_profile().get("country", "") for kind in _ADDRESS_KINDS}
+            return {
+                "form": form or defaults | {"idempotency_key": context.env.random_bytes(16).hex()},
+                "row_count": min(
+                    len(_list_rows(form)) + (ROWS_PER_STEP if "more" in form or not form else 0), MAX_ROWS
+                ),
+                "inventory": list_inventory(
+                    tx, context, ListInventory(MAX_LISTED_PRODUCTS, is_published=True, sort="title")
+                ),
+                "shipping_methods": [method.name for method in terms.list_shipping_methods()],
+                "payment_methods": list_staff_methods(tx),
+                "has_days": bool(load_schedules(terms)),
+                "has_codes": terms.has_discount_codes,
+            }
+
+        return build
+
+    async def create_order(request: web.Request, form: Form) -> web.StreamResponse:
+        """Create the order or, with `more`, add rows to the form."""
+        if "more" in form:
+            return await new_page.render(request, form)
+        errors, items = FormErrors(), []
+        for row in _list_rows(form):
+            with errors.catch(f"quantity{row}"):
+                if sku := form[f"sku{row}"].strip():
+                    items.append(OrderItemInput(sku=sku, quantity=parse_quantity_input(form.get(f"quantity{row}", ""))))
+        order = await admin.execute(
+            request, parse_form(CreateOrder, form, items=items, customer=_parse_customer(form, errors))
+        )
+        return see_other(f"{PATH}/{order.id}", side="seller", done=_ORDER_CREATED)
+
+    async def load_customer(request: web.Request, form: Form) -> PageValues:
+        """Show the form for correcting an order's customer details."""
+        order = await admin.execute(request, GetOrder(request.match_info["order"], "seller"))
+        saved = msgspec.to_builtins(order.customer)
+        saved |= {
+            f"{kind}_{name}": text for kind in _ADDRESS_KINDS for name, text in saved.get(f"{kind}_address", {}).items()
+        }
+        return {"order": order, "form": form or saved}
+
+    async def load_customers(request: web.Request, _form: Form) -> PageValues:
+        """List the customers. Query parameters: `q` and `page`."""
+        page, text = lists.parse_page(request), request.query.get("q", "")
+        result = await admin.execute(request, ListCustomers(text, lists.PAGE_SIZE, (page - 1) * lists.PAGE_SIZE))
+        return {"result": result, "form": {"q": text}, "page": page, "page_size": lists.PAGE_SIZE}
+
+    new_page = AdminPage(admin, f"{PATH}/new", "admin/new_order.html", load_new_order)
+    yield new_page.route(CreateOrder)
+    yield new_page.form("", create_order, CreateOrder)
+    yield AdminPage(admin, f"{PATH}/customers", "admin/customer_list.html", load_customers).route(ListCustomers)
+    page = AdminPage(admin, PATH + "/{order}/customer", "admin/order_customer.html", load_customer)
+    yield operation_route(admin, PATH + "/{order}/close", CloseOrder, PATH + "/{order}?side=seller", ORDER_UPDATED)
+    yield page.route(CorrectCustomer)
+    yield page.action("", CorrectCustomer, ORDER_UPDATED, _parse_correction, to=PATH + "/{order}?side=seller")
+
+
+def _list_rows(form: Form) -> list[int]:
+    return list(takewhile(lambda row: f"sku{row}" in form, count()))
+
+
+def _parse_correction(form: Form) -> CorrectCustomer:
+    customer = _parse_customer(form, FormErrors())
+    shown = (name for name in REMOVABLE_DETAILS if name.replace("_address", "_street") in form)
+    return CorrectCustomer(form["order"], customer, tuple(name for name in shown if not getattr(customer, name)))
+
+
+def _parse_customer(form: Form, errors: FormErrors) -> CustomerDetails:
+    """Return the customer's details. Raises InvalidFormError with their errors and those already in *errors*."""
+    form = {name: text.strip() for name, text in form.items()}
+    customer = CustomerDetails(form.get("name", ""), form.get("email", ""), form.get("phone", ""))
+    with errors.catch("email"):
+        parse_email(customer.email)
+    for kind in _ADDRESS_KINDS:
+        if any(form.get(f"{kind}_{name}") for name in ("method", "name", "street", "postcode", "city")):
+            setattr(customer, f"{kind}_address", PostalAddress(**parse_address(form, kind, errors)))
+    if errors:
+        raise InvalidFormError(errors)
+    return customer

@@ -1,0 +1,141 @@
+"""RPC operations that change an accepted order."""
+
+from __future__ import annotations
+
+from fractions import Fraction
+from typing import cast
+
+from msgspec.structs import replace
+
+from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.money import format_money
+from coopnode.node.catalog.unit_prices import get_quantity_step
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.listings import ListingDetails
+from coopnode.protocol.decimals import Quantity, decode_decimal, round_half_up
+from coopnode.protocol.orders import amendments, reducer, transitions
+from coopnode.protocol.orders.bodies import EventBody, QuotedShipping
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.group_buys import is_group_buy_share
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.totals import BP_SCALE, is_deposit
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders import reservations, seller_automation, sending
+from coopnode.shop.orders.amendments import drafts, repricing, views
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
+from coopnode.shop.orders.offers import check_quantity
+from coopnode.shop.orders.rpc_schemas import OrderView
+from coopnode.shop.payments import recording
+from coopnode.shop.payments.status import is_entered_by_seller
+from coopnode.shop.schemas import AmendmentSchema
+
+
+def preview_amendment(tx: Transaction, context: NodeContext, request: PreviewAmendment) -> AmendmentSchema:
+    """Return what `amend_order` would change. Raises InvalidInputError."""
+    mailbox = MessageBox(tx, context)
+    thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    order = recording.load_sale(mailbox, thread_id)
+    view = views.build_amendment_view(order, _draft_event(mailbox, thread_id, order, request.changes))
+    return replace(view, needs_consent=False) if is_entered_by_seller(order) else view
+
+
+def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> OrderView:
+    """Send an amendment, which replaces any pending one. Raises InvalidInputError."""
+    mailbox = MessageBox(tx, context)
+    thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    order = recording.load_sale(mailbox, thread_id)
+    order_operations.check_version(order, request.expected_version)
+    seller_automation.require_recovered(mailbox, thread_id)
+    recording.send_seller_event(mailbox, order, _draft_event(mailbox, thread_id, order, request.changes))
+    if is_entered_by_seller(order) and (pending := recording.load_sale(mailbox, thread_id).pending_amendment):
+        # The customer has agreed as they ordered: by phone or in person.
+        consent = {"amendment": pending.message_id.hex()}
+        order_operations.send_order_event(mailbox, thread_id, OrderSide.BUYER, OrderEventKind.ACCEPT_AMENDMENT, consent)
+    return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, changes: OrderChanges) -> EventBody:
+    with sending.checking_event():
+        transitions.get_next_status(OrderSide.SELLER, OrderEventKind.AMEND, order.status)
+        draft = _change_quantities(mailbox, thread_id, order, changes)
+        if changes.remove_discounts:
+            draft = drafts.remove_discounts(draft)
+        if changes.shipping_fee_minor is not None:
+            if changes.shipping_fee_minor < 0:
+                raise InvalidInputError("The shipping fee cannot be negative.")
+            method: QuotedShipping = {**(draft.shipping_method or {}), "fee_minor": changes.shipping_fee_minor}
+            draft = drafts.set_shipping_fee(draft, method)
+        body = drafts.build_event(order, _add_discount(draft, changes), changes.reason.strip())
+        if body is None:
+            raise InvalidInputError("This would not change the order. Enter a quantity, a discount or a shipping fee.")
+        reducer.validate_event(order, OrderSide.SELLER, body)
+    return body
+
+
+def _change_quantities(mailbox: MessageBox, thread_id: bytes, order: OrderState, changes: OrderChanges) -> OrderState:
+    current = repricing.get_quantities(order)
+    if len(dict(changes.quantities)) < len(changes.quantities):
+        raise InvalidInputError("Enter each product only once.")
+    for _, quantity in changes.quantities:
+        check_quantity(quantity, allow_zero=True)
+    quantities = {sku: decode_decimal(quantity) for sku, quantity in changes.quantities if quantity != current.get(sku)}
+    if not quantities:
+        return order
+    is_shared = not repricing.has_catalog_prices(order)
+    if "stops" in (order.request or {}) or (is_shared and quantities.keys() - current.keys()):
+        raise InvalidInputError("Products cannot be added to a group buy's order, nor changed on a pickup route.")
+    for sku, quantity in quantities.items():
+        _check_quantity(mailbox, thread_id, order, sku, quantity)
+    return repricing.change_quantities(mailbox, order, quantities, reprice=not (changes.keep_prices or is_shared))
+
+
+def _check_quantity(mailbox: MessageBox, thread_id: bytes, order: OrderState, sku: str, quantity: Quantity) -> None:
+    """Raise InvalidInputError unless the seller can supply this quantity."""
+    terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
+    line = next((line for line in order.lines if line.quoted["sku"] == sku and not is_deposit(line.quoted)), None)
+    listing = None if is_group_buy_share(order) else terms.get_listing(sku)  # a share has the supplier's SKUs
+    fields = (listing or {}) if line is None else line.quoted
+    if not fields:
+        raise InvalidInputError("You have no product with the SKU '{sku}'.", sku=truncate_input(sku))
+    title, step = fields["title"], get_quantity_step(listing or cast(ListingDetails, fields))
+    if line is not None and quantity < line.fulfilled:
+        raise InvalidInputError(
+            "{number} of '{title}' have already shipped. Receive a return instead.", number=line.fulfilled, title=title
+        )
+    if "weight_tolerance_bp" not in fields and step == int(step) and quantity != int(quantity):
+        raise InvalidInputError("'{title}' is sold in whole units.", title=title)
+    if line is not None and (is_group_buy_share(order) or quantity <= amendments.get_max_quantity(line)):
+        return  # goods on the scales exist, whatever the stock count says
+    available = reservations.get_available_quantity(mailbox.tx, mailbox.context, terms, sku, thread_id)
+    if available is not None and quantity > reservations.get_committed_quantity(order, sku) + available:
+        raise InvalidInputError(
+            "Only {available} more of '{title}' are in stock. Enter a lower quantity or update your stock first.",
+            available=available,
+            title=title,
+        )
+
+
+def _add_discount(draft: OrderState, changes: OrderChanges) -> OrderState:
+    sku, amount_minor = changes.discount_sku, changes.discount_minor
+    if not (amount_minor or changes.discount_bp):
+        return draft
+    if sku and sku not in repricing.get_quantities(draft):
+        raise InvalidInputError("'{sku}' is not in this order.", sku=truncate_input(sku))
+    if changes.discount_bp:
+        if amount_minor or not (0 < changes.discount_bp <= BP_SCALE):
+            raise InvalidInputError("Enter the discount either as an amount or as a percentage of up to 100.")
+        amount_minor = round_half_up(Fraction(drafts.get_goods_minor(draft, sku) * changes.discount_bp, BP_SCALE))
+    limit_minor = drafts.get_max_discount_minor(draft, sku)
+    if not 0 < amount_minor <= limit_minor:
+        raise InvalidInputError(
+            "Enter an amount above zero and up to {limit}.", limit=format_money(limit_minor, draft.currency)
+        )
+    return drafts.add_discount(draft, amount_minor, changes.reason.strip(), sku)
+
+
+OPERATIONS = (query(PreviewAmendment, preview_amendment), mutation(AmendOrder, amend_order))

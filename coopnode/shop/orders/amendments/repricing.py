@@ -1,0 +1,254 @@
+"""Evaluate quantity prices, shipping rates and minimums again when an order's quantities change.
+
+The old and the new quantities are both quoted under the seller's current terms, and only a difference between the two
+changes the order. A price that the seller has merely edited since the order was placed therefore stays as agreed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import replace
+from decimal import Decimal
+from itertools import zip_longest
+from typing import cast
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
+from coopnode.node.catalog.shipping_terms import ShippingTerms
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.catalog.listings import ListingRecord
+from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.orders import amendments, reducer
+from coopnode.protocol.orders.bodies import EventBody, LineChange, QuotedShipping, QuoteLine, RequestBody, select_fields
+from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
+from coopnode.protocol.orders.models import OrderState, get_price, sum_by_sku
+from coopnode.protocol.orders.totals import BP_SCALE, is_deposit, is_tax_included
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.discounts import codes
+from coopnode.shop.orders import automatic_texts, pricing
+from coopnode.shop.orders.amendments import drafts
+from coopnode.shop.orders.quotes import QuoteDraft, list_shipping_methods
+from coopnode.shop.orders.tax_exemptions import SHARED_ORDER_FIELDS
+
+Quantities = Mapping[str, Quantity]
+"""The quantity to supply, by SKU."""
+_CANCELING_EVENTS = (OrderEventKind.CANCEL, OrderEventKind.WITHDRAW)
+
+
+class _AmendmentTerms(SellerTerms):
+    """The seller's terms without minimums and quantity steps. Delisted goods keep the price that the order has."""
+
+    def __init__(self, mailbox: MessageBox, order: OrderState) -> None:
+        super().__init__(mailbox.tx, mailbox.context, mailbox.context.member_id)
+        self._ordered = {
+            line.quoted["sku"]: {
+                **line.quoted,
+                "price_minor": round(decode_decimal(line.quoted["unit_price_minor"])),
+                "currency": order.currency,
+            }
+            for line in order.lines
+            if not is_deposit(line.quoted)
+        }
+
+    def get_listing(self, sku: str) -> ListingRecord | None:
+        listing = super().get_listing(sku)
+        if listing is None or "price_minor" not in listing:
+            listing = cast("ListingRecord | None", self._ordered.get(sku))
+        return listing and listing | {"min_quantity": 0, "quantity_step": "0.001"}
+
+    def list_shipping_methods(self) -> tuple[ShippingTerms, ...]:
+        return tuple(
+            replace(method, minimum_minor=0, max_weight_g=None, postcodes=())
+            for method in super().list_shipping_methods()
+        )
+
+
+def get_quantities(order: OrderState) -> dict[str, Quantity]:
+    """Return the quantity that has been or will be shipped, for each SKU in the order."""
+    return sum_by_sku((line.quoted["sku"], line.supplied) for line in order.lines if not is_deposit(line.quoted))
+
+
+def has_catalog_prices(order: OrderState) -> bool:
+    """Return whether an order was priced from listings, unlike a group buy or a pickup route."""
+    return not SHARED_ORDER_FIELDS & (order.request or {}).keys()
+
+
+def change_quantities(mailbox: MessageBox, order: OrderState, quantities: Quantities, *, reprice: bool) -> OrderState:
+    """Return a draft of the order with other quantities; new SKUs are added at the buyer's current price.
+
+    Raises InvalidInputError if a SKU cannot be added, and ProtocolError if its goods have already shipped.
+    """
+    before = get_quantities(order)
+    numbers = {line.quoted["sku"]: n for n, line in enumerate(order.lines) if not is_deposit(line.quoted)}
+    quote = _quote(mailbox, order, before | dict(quantities))
+    additions = [line for line in quote.lines if line["sku"] not in numbers]
+    for sku in quantities.keys() - numbers.keys():
+        if not any(line["sku"] == sku for line in additions) or quote.currency != order.currency:
+            raise InvalidInputError(
+                "'{sku}' cannot be added: it needs a quantity above zero and a listing with a price in {currency}.",
+                sku=sku,
+                currency=order.currency,
+            )
+    if additions and bool(quote.exemptions) != bool(order.exemption_category):
+        raise InvalidInputError("The added items would be taxed differently from this order. Sell them in a new order.")
+    changes: list[LineChange] = [
+        {"line": numbers[sku], "quantity": encode_decimal(value)} for sku, value in quantities.items() if sku in numbers
+    ]
+    draft = amendments.preview_amendment(order, {"changes": changes, "additions": additions})
+    is_reweighed = not additions and all(_is_within_tolerance(order, numbers[sku], q) for sku, q in quantities.items())
+    if not is_reweighed:
+        draft = _extend_percentage(
+            codes.find_order_terms(mailbox.tx, order), order, _keep_discount_amounts(order, draft)
+        )
+    # The buyer cannot choose the final weight, so it never costs them a quantity price or free shipping.
+    return _reprice(mailbox, draft, before, can_raise=not is_reweighed) if reprice else draft
+
+
+def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> EventBody | None:
+    """Return the amendment that answers a buyer's partial cancellation, or None if there is nothing to answer."""
+    if order.status is OrderStatus.CANCELED or not has_catalog_prices(order) or not _has_new_cancellation(order):
+        return None
+    before, state = get_quantities(order), OrderState(order.buyer, order.seller)
+    canceled: list[tuple[str, Quantity]] = []
+    for event in order.history:
+        previous, state = state, reducer.apply_message(state, event.message)
+        if event.reason is not None or event.is_proposal:
+            continue
+        if event.kind in (OrderEventKind.AMEND, OrderEventKind.ACCEPT_AMENDMENT):
+            canceled.clear()  # the prices already reflect these
+        elif event.kind in _CANCELING_EVENTS and event.side is OrderSide.BUYER:
+            rest = get_quantities(state)
+            canceled += [(sku, quantity - rest[sku]) for sku, quantity in get_quantities(previous).items()]
+    draft = _reprice(mailbox, order, sum_by_sku([*before.items(), *canceled]), can_raise=True)
+    if code := _find_unearned_code(mailbox, draft):
+        draft = drafts.remove_discounts(draft, code)
+    with suppress(ProtocolError):  # the seller can still change the order by hand
+        if (body := drafts.build_event(order, draft, automatic_texts.REPRICED)) is not None:
+            reducer.validate_event(order, OrderSide.SELLER, body)
+        return body
+    return None
+
+
+def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]:
+    """Return the seller's minimums that an unshipped order has fallen below. The seller decides whether to ship it."""
+    is_reduced = any(line.supplied < line.ordered for line in order.lines)
+    if order.status is not OrderStatus.ACCEPTED or not is_reduced or not has_catalog_prices(order):
+        return []
+    terms, quantities = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id), get_quantities(order)
+    messages = []
+    if code := _find_unearned_code(mailbox, order):
+        messages.append(Message("This order is now below the minimum of its discount code {name}.", name=code))
+    for number, line in enumerate(order.lines):
+        minimum = (terms.get_listing(line.quoted["sku"]) or {}).get("min_quantity", 0)
+        is_weighed = _is_within_tolerance(order, number, line.supplied)
+        if 0 < line.supplied < min(minimum, line.ordered) and not (is_deposit(line.quoted) or is_weighed):
+            text = Message(
+                "'{title}' is now below its minimum quantity of {number}.", title=line.quoted["title"], number=minimum
+            )
+            messages.append(text)
+    quote = _quote(mailbox, order, quantities)
+    offered = list_shipping_methods(terms, order.request or {}, list(quote.lines), order.currency)
+    if _find_method(order, quote) and not _find_method(order, replace(quote, shipping_methods=tuple(offered))):
+        name = (order.shipping_method or {})["name"]
+        messages.append(
+            Message("This order no longer meets the conditions of the shipping method '{name}'.", name=name)
+        )
+    return messages
+
+
+def _find_unearned_code(mailbox: MessageBox, order: OrderState) -> str:
+    """Return the order's discount code if its goods have fallen below that code's minimum, or else ""."""
+    terms = codes.find_order_terms(mailbox.tx, order)
+    goods_minor = sum(line.gross_minor for line in order.total.lines if not line.is_deposit)
+    return terms.code if terms and goods_minor < terms.minimum_minor else ""
+
+
+def _extend_percentage(terms: codes.CodeTerms | None, order: OrderState, draft: OrderState) -> OrderState:
+    """Give the goods that a draft adds the percentage of the order's discount code."""
+    if terms is None or not terms.discount_bp:
+        return draft
+    prices = {}
+    for number, (line, before) in enumerate(zip_longest(draft.total.lines, order.total.lines)):
+        added_minor = line.gross_minor - (before.gross_minor if before else 0)
+        if added_minor > 0 and not line.is_deposit and "discounts" not in line.quoted:
+            allowance_minor = line.allowance_minor + added_minor * terms.discount_bp // BP_SCALE
+            prices[number] = drafts.price_with_allowance(line, allowance_minor) | {"allowance_reason": terms.code}
+    return drafts.set_prices(draft, prices)
+
+
+def _has_new_cancellation(order: OrderState) -> bool:
+    for event in reversed(order.history):
+        if event.side is OrderSide.SELLER:
+            break
+        if event.kind in _CANCELING_EVENTS and event.reason is None:
+            return True
+    return False
+
+
+def _is_within_tolerance(order: OrderState, number: int, quantity: Quantity) -> bool:
+    line = order.lines[number]
+    agreed = line.ordered - line.canceled
+    tolerance_bp = line.quoted.get("weight_tolerance_bp")
+    return tolerance_bp is not None and abs(Decimal(quantity - agreed)) * BP_SCALE <= agreed * int(tolerance_bp)
+
+
+def _keep_discount_amounts(order: OrderState, draft: OrderState) -> OrderState:
+    """Keep an earlier discount from growing with its line's quantity."""
+    prices = {
+        number: drafts.price_with_allowance(after, before.allowance_minor)
+        for number, (before, after) in enumerate(zip(order.total.lines, draft.total.lines, strict=False))
+        if after.allowance_minor > before.allowance_minor
+    }
+    return drafts.set_prices(draft, prices)
+
+
+def _reprice(mailbox: MessageBox, draft: OrderState, before: Quantities, *, can_raise: bool) -> OrderState:
+    """Return the draft with the prices and the shipping fee that differ between its quantities and *before*."""
+    after = get_quantities(draft)
+    old_quote, new_quote = (_quote(mailbox, draft, quantities) for quantities in (before, after))
+    if new_quote.currency != draft.currency:
+        return draft
+    old_lines, new_lines = (
+        {line["sku"]: line for line in quote.lines if not is_deposit(line)} for quote in (old_quote, new_quote)
+    )
+    prices = {}
+    for number, line in enumerate(draft.lines):
+        sku = line.quoted["sku"]
+        old, new = old_lines.get(sku, {}), new_lines.get(sku)
+        if new is None or is_deposit(line.quoted) or old.get("unit_price_minor") == new["unit_price_minor"]:
+            continue
+        is_higher = decode_decimal(new["unit_price_minor"]) > decode_decimal(line.quoted["unit_price_minor"])
+        has_grown = 0 < before.get(sku, 0) < after[sku]
+        if _get_price_basis(new) == _get_price_basis(line.quoted) and not (is_higher and (has_grown or not can_raise)):
+            allowance = select_fields(get_price(line.quoted), "allowance_minor", "allowance_reason")
+            prices[number] = get_price(new) | allowance
+    draft = drafts.set_prices(draft, prices)
+    old_method, new_method = _find_method(draft, old_quote), _find_method(draft, new_quote)
+    if old_method is None or new_method is None or old_method["fee_minor"] == new_method["fee_minor"]:
+        return draft
+    repriced = drafts.set_shipping_fee(draft, new_method)
+    # A fee that the seller has waived does not come back just because the rate falls.
+    may_rise = can_raise and new_method["fee_minor"] > old_method["fee_minor"]
+    return repriced if may_rise or repriced.total.total_minor <= draft.total.total_minor else draft
+
+
+def _quote(mailbox: MessageBox, order: OrderState, quantities: Quantities) -> QuoteDraft:
+    items = [[sku, encode_decimal(quantity)] for sku, quantity in quantities.items() if quantity]
+    request: RequestBody = {**(order.request or {}), "items": items}
+    if (order.shipping_method or {})["kind"] != ShippingKind.SHIP:
+        request["requires_shipping"] = False
+    terms = _AmendmentTerms(mailbox, order)
+    return pricing.price_request(mailbox, terms, replace(order, request=request), lambda _: None)
+
+
+def _find_method(order: OrderState, quote: QuoteDraft) -> QuotedShipping | None:
+    chosen = order.shipping_method or {}
+    return next((m for m in quote.shipping_methods if (m["name"], m["kind"]) == (chosen["name"], chosen["kind"])), None)
+
+
+def _get_price_basis(line: QuoteLine) -> tuple[object, ...]:
+    """Return what two lines must share for their unit prices to be comparable."""
+    return is_tax_included(line), line.get("base_quantity", 1)

@@ -1,0 +1,318 @@
+"""Automatic buyer-side order handling: request quotes and order within the buyer's price limit.
+
+The buyer confirms once, even if the seller's node is offline for a while. A quote that is over the limit or incomplete
+waits for the buyer. Guest orders work the same way.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, cast
+
+import msgspec
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import Quantity, encode_decimal
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import MAX_PRICE_MINOR
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import DirectMessage
+from coopnode.protocol.orders import events, group_buys
+from coopnode.protocol.orders.bodies import EventBody, QuoteBody, RequestBody
+from coopnode.protocol.orders.customers import sign_company_proof
+from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
+from coopnode.protocol.orders.group_buys import GROUP_BUY
+from coopnode.protocol.orders.models import OrderState, compute_quote_total, quote_matches_request
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.legal import texts as legal_texts
+from coopnode.shop.orders import catalog_versions, customers, sending
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shop.orders.tables.orders import OrderTable, PriceLimitRow
+from coopnode.shop.payments import methods as payment_methods
+from coopnode.shop.payments.status import iter_events
+from coopnode.shop.shipping import delivery_days
+
+PRICE_LIMIT_DAYS = 30
+"""How long a price limit stays valid. It outlasts a holiday; after that the buyer may have bought elsewhere."""
+MEMBER_SEAT, GUEST_SEAT = 0, 1
+"""Sender numbers that distinguish whether the node is buying for its own member or for a guest."""
+
+
+@dataclass(frozen=True, slots=True)
+class PriceLimit:
+    """The maximum total and shipping method that a buyer accepts in advance, so that ordering is automatic."""
+
+    max_total_minor: int
+    """For one seller's goods and shipping; -1 if the buyer must confirm any quote."""
+    currency: str
+    shipping_method: str = ""
+    """Empty for the cheapest shipping method, or pickup if the seller does not ship."""
+    collector_id: bytes | None = None
+    """The member that collects the goods on a pickup route, if any."""
+    min_payment_days: int = 0
+
+
+def request_quote(
+    mailbox: MessageBox,
+    seller: bytes,
+    items: Sequence[tuple[str, Quantity]],
+    request_fields: Mapping[str, Any],
+    private: Mapping[str, Any],
+    checkout_id: bytes,
+    *,
+    seat: int = MEMBER_SEAT,
+    price_limit: PriceLimit | None = None,
+    payment_method: str = "",
+    company_seed: bytes | None = None,
+    thread_subject: bytes = b"",
+) -> bytes:
+    """Request a quote for (SKU, quantity) items from one seller and return the new order's ID.
+
+    *request_fields* are the event's other fields. *private* is the customer data, which is stored until the order is
+    placed. With *company_seed*, the request proves that it is a company's. With *thread_subject*, the ID is not
+    random, and an order that already has it is added to the checkout instead. Raises InvalidInputError.
+    """
+    buyer = messages.make_party_id(mailbox.context.member_id, seat)
+    if buyer == messages.make_party_id(seller):
+        raise InvalidInputError("You cannot buy from yourself.")
+    if "vat_id" in request_fields:  # move it to the erasable private part
+        request_fields = dict(request_fields)
+        private = {"vat_id": request_fields.pop("vat_id"), **private}
+    customer = customers.prepare_customer(mailbox, private, is_guest=seat != MEMBER_SEAT)
+    private, address = msgspec.to_builtins(customer), customer.shipping_address
+    terms = SellerTerms(mailbox.tx, mailbox.context, seller)
+    has_own_shipping = bool({GROUP_BUY, group_buys.FOR_GROUP_BUY, "offer"} & request_fields.keys())
+    if price_limit is not None and price_limit.collector_id is None and not has_own_shipping:
+        customers.check_destination(terms, address, price_limit.shipping_method)
+    if address is not None and address.country:  # shipping rates and tax depend on where the goods really go
+        vague = {name: value for name, value in request_fields.items() if name not in ("postcode", "region")}
+        is_pickup = price_limit is not None and price_limit.shipping_method == PICKUP_METHOD_NAME
+        request_fields = vague | customers.build_tax_destination(terms, address, is_pickup=is_pickup)
+    body = {
+        "event": OrderEventKind.REQUEST_QUOTE.value,
+        "items": [[sku, encode_decimal(quantity)] for sku, quantity in items],
+        **request_fields,
+    }
+    language = str(request_fields.get("language", ""))
+    body |= legal_texts.build_event_fields(
+        legal_texts.archive_current_texts(mailbox.tx, mailbox.context, seller, language)
+    )
+    body |= catalog_versions.build_event_fields(mailbox, seller)
+    if seat == GUEST_SEAT:
+        body["guest"] = True
+    if price_limit is not None and (price_limit.shipping_method or price_limit.collector_id):
+        body["requires_shipping"] = not price_limit.collector_id and price_limit.shipping_method != PICKUP_METHOD_NAME
+    try:
+        events.parse_event_kind(body)
+        events.validate_private_fields(private)
+    except ProtocolError as error:
+        raise InvalidInputError(
+            "Cannot place this order: {detail}.", detail=error.detail, code=error.reason.value
+        ) from error
+    thread_id = mailbox.create_thread_id(events.ORDER_MESSAGE_KIND, seller)
+    if thread_subject:
+        thread_id = messages.make_thread_id(
+            events.ORDER_MESSAGE_KIND, mailbox.context.member_id, seller, thread_subject
+        )
+    earlier = mailbox.tx.messages.list_thread(thread_id) if thread_subject else []
+    if thread_subject and not earlier and mailbox.tx.messages.is_thread_deleted(thread_id):
+        thread_id = mailbox.create_thread_id(events.ORDER_MESSAGE_KIND, seller)
+    if earlier and all(messages.decode_direct_message(data).body.get("items") != body["items"] for data in earlier):
+        raise NodeError(
+            "An order with other items was already placed under this reference. Start a new order.", status=409
+        )
+    if company_seed is not None:
+        home_id, coop_id = mailbox.context.member_id, mailbox.context.require_membership().origin_id
+        body["company"] = sign_company_proof(company_seed, coop_id, seller, home_id, thread_id)
+    save_authorization(mailbox, thread_id, checkout_id, private, price_limit or PriceLimit(-1, ""), payment_method)
+    if earlier:
+        mailbox.dispatch(events.ORDER_MESSAGE_KIND, thread_id)
+        return thread_id
+    # The VAT ID may affect the quoted tax, and a person who quotes needs to know for whom and where. All other private
+    # data is sent with the order.
+    early_fields = ("vat_id", "name", "shipping_address") if "rfq" in body else ("vat_id",)
+    tax_details = {name: value for name, value in private.items() if name in early_fields and value}
+    mailbox.send(
+        events.ORDER_MESSAGE_KIND,
+        body,
+        thread_id=thread_id,
+        to=[messages.make_party_id(seller)],
+        seat=seat,
+        private=tax_details or None,
+    )
+    return thread_id
+
+
+def save_authorization(
+    mailbox: MessageBox,
+    thread_id: bytes,
+    checkout_id: bytes,
+    private: Mapping[str, Any],
+    price_limit: PriceLimit,
+    payment_method: str = "",
+) -> PriceLimitRow:
+    """Store the buyer's price limit, payment method and the customer data to send with the order."""
+    private_json = json.dumps(dict(private), ensure_ascii=False)
+    max_total_minor = min(price_limit.max_total_minor, MAX_PRICE_MINOR)  # no order total can be higher
+    authorization = PriceLimitRow(
+        thread_id,
+        checkout_id,
+        max_total_minor,
+        price_limit.currency,
+        price_limit.shipping_method,
+        private_json,
+        price_limit.collector_id,
+        payment_method,
+        price_limit.min_payment_days,
+    )
+    mailbox.tx.table(OrderTable).save_price_limit(authorization)
+    return authorization
+
+
+def advance_buyer_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Take any automatic buyer-side action that the order's state requires."""
+    authorization = mailbox.tx.table(OrderTable).get_price_limit(thread_id)
+    if authorization is None:
+        return
+    if order.number or order.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
+        mailbox.tx.table(OrderTable).delete_price_limit(thread_id)
+    if (method_index := find_authorized_method(order, authorization)) is None:
+        return
+    is_share = GROUP_BUY in (order.request or {})  # a group buy share is binding until the group buy ends
+    is_route = "stops" in (order.request or {})  # its module orders it once the stops have responded
+    if is_share or (not is_route and is_request_recent(order, mailbox.context.env.now_ms())):
+        place_order(mailbox, thread_id, order, method_index)
+
+
+def is_request_recent(order: OrderState, now_ms: int) -> bool:
+    """Return whether the quote request is recent enough to order automatically, without asking the buyer again."""
+    request = next(event.message for event in reversed(order.history) if event.kind is OrderEventKind.REQUEST_QUOTE)
+    return now_ms - request.sent_at_ms <= PRICE_LIMIT_DAYS * DAY_MS
+
+
+def has_limit_lapsed(order: OrderState, authorization: PriceLimitRow | None, now_ms: int) -> bool:
+    """Return whether a quote awaits the buyer only because their request is too old to order automatically."""
+    if authorization is None or find_authorized_method(order, authorization) is None:
+        return False
+    return GROUP_BUY not in (order.request or {}) and not is_request_recent(order, now_ms)
+
+
+def describe_lapsed_limit(seller_name: str) -> Message:
+    """Tell the buyer why an order for which `has_limit_lapsed` holds was not placed."""
+    return Message(
+        "{name} answered too late for your order to be placed automatically, so confirm it if you still want it.",
+        name=seller_name,
+    )
+
+
+def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> int | None:
+    """Return the index of the shipping method to order with automatically, or None if the buyer must decide.
+
+    The quote must match the request and its legal texts, offer the chosen payment method and day, and keep the limit.
+    """
+    if order.status is not OrderStatus.QUOTED or order.quote is None or order.request is None:
+        return None
+    if GROUP_BUY in order.request:
+        # A change that reached the organizer after closing leaves an earlier request in force.
+        is_authorized = order.currency == authorization.currency and any(
+            group_buys.is_quote_within_limit(cast("RequestBody", event.body), order.quote)
+            for event in iter_events(order, OrderEventKind.REQUEST_QUOTE)
+        )
+        return 0 if is_authorized else None
+    if order.quote.get("unavailable") or not quote_matches_request(order.quote, order.request):
+        return None
+    if order.quote.get("legal") != order.request.get("legal"):
+        return None
+    method_index = find_shipping_method(
+        order, authorization.shipping_method, can_ship=_has_shipping_address(authorization)
+    )
+    if method_index is None or order.currency != authorization.currency:
+        return None
+    try:
+        choice = _choose_payment_method(order.quote, {"shipping_method": method_index}, authorization)
+        delivery_days.choose_date(order, method_index)
+    except InvalidInputError:
+        return None
+    days = order.quote["payment_methods"][choice["payment_method"]].get("due_days", 0) if choice else 0
+    is_within_limit = compute_quote_total(order.quote, method_index).total_minor <= authorization.max_total_minor
+    return method_index if is_within_limit and days >= authorization.min_payment_days else None
+
+
+def _choose_payment_method(quote: QuoteBody, placement: EventBody, authorization: PriceLimitRow | None) -> EventBody:
+    """Return the `payment_method` field for placing an order. Raises InvalidInputError."""
+    if authorization is not None and authorization.collector_id is not None:
+        placement = {**placement, "collector": authorization.collector_id}
+    return payment_methods.choose_payment_method(
+        quote, placement, authorization.payment_method if authorization else ""
+    )
+
+
+def is_waiting_for_stops(order: OrderState, authorization: PriceLimitRow) -> bool:
+    """Return whether an order for a pickup route only awaits the responses of the sellers along the route."""
+    return "stops" in (order.request or {}) and find_authorized_method(order, authorization) is not None
+
+
+def place_order(
+    mailbox: MessageBox,
+    thread_id: bytes,
+    order: OrderState,
+    method_index: int,
+    extra_fields: Mapping[str, Any] | None = None,
+) -> DirectMessage:
+    """Place the quoted order with one of its shipping methods and the stored customer data.
+
+    Raises InvalidInputError for an unusable method, or ProtocolError if *extra_fields* is malformed.
+    """
+    methods = [] if order.quote is None else order.quote["shipping_methods"]
+    if order.quote is None or type(method_index) is not int or not 0 <= method_index < len(methods):
+        raise InvalidInputError("This shipping method is not part of the quote.")
+    authorization, method = mailbox.tx.table(OrderTable).get_price_limit(thread_id), methods[method_index]
+    if method["kind"] not in events.KINDS_WITHOUT_ADDRESS and not _has_shipping_address(authorization):
+        raise InvalidInputError(
+            "The shop has no shipping address for you. Choose pickup, or place a new order with an address."
+        )
+    assert order.quote_id is not None, "a quote always has a message ID"
+    body: EventBody = {
+        "quote": order.quote_id,
+        "total_minor": compute_quote_total(order.quote, method_index).total_minor,
+        **cast("EventBody", extra_fields or {}),  # validated below
+        "shipping_method": method_index,
+        "event": OrderEventKind.PLACE_ORDER.value,
+    }
+    if number := (order.request or {}).get("purchase_order_number"):
+        body.setdefault("purchase_order_number", number)
+    events.parse_event_kind(body)
+    if authorization is not None and authorization.collector_id is not None:
+        body["collector"] = authorization.collector_id
+    body |= _choose_payment_method(order.quote, body, authorization)
+    if day := delivery_days.choose_date(order, method_index, str(body.pop("delivery_date", ""))):
+        body["delivery_date"] = day
+    private = {} if authorization is None else json.loads(authorization.private)
+    if method["kind"] == ShippingKind.PICKUP:
+        private.pop("shipping_address", None)
+    elif method["kind"] == ShippingKind.NONE and "shipping_address" in private:  # it may decide the tax
+        private.setdefault("billing_address", private.pop("shipping_address"))
+    return sending.send_event(mailbox, order, OrderSide.BUYER, body, private or None)
+
+
+def find_shipping_method(order: OrderState, name: str, *, can_ship: bool = True) -> int | None:
+    """Return the index of the quote's shipping method called *name*, or None if there is none.
+
+    Without a name, choose the cheapest delivery method, or else pickup. Without *can_ship*, only pickup is considered.
+    """
+    assert order.quote is not None, "shipping methods come from the quote"
+    methods = order.quote["shipping_methods"]
+    usable = [n for n, method in enumerate(methods) if can_ship or method["kind"] in events.KINDS_WITHOUT_ADDRESS]
+    if name:
+        return next((n for n in usable if methods[n]["name"] == name), None)
+    return min(usable, key=lambda n: (methods[n]["kind"] == ShippingKind.PICKUP, methods[n]["fee_minor"]), default=None)
+
+
+def _has_shipping_address(authorization: PriceLimitRow | None) -> bool:
+    return authorization is not None and "shipping_address" in json.loads(authorization.private)

@@ -1,0 +1,436 @@
+"""The `coopnode order` commands for viewing, placing and amending orders, and `coopnode outbox`.
+
+Other commands that add events to an existing order are in `order_actions`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from datetime import datetime
+from pathlib import Path
+
+import click
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
+from coopnode.common.money import parse_discount_input, parse_price_input
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, define_command
+from coopnode.node.cli.operations import add_operation
+from coopnode.node.cli.option_types import CURRENCY
+from coopnode.protocol.decimals import Quantity
+from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument
+from coopnode.shop.orders import rpc_schemas
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
+from coopnode.shop.orders.cli.order_actions import (
+    BUYER,
+    SELLER,
+    SHORT_ID_LENGTH,
+    address_options,
+    order,
+    parse_address_options,
+    parse_sku_quantity,
+    print_action_result,
+    print_amendment,
+    print_order,
+)
+from coopnode.shop.orders.rpc_schemas import GetOrder, SubmitOrderAction
+from coopnode.shop.schemas import AmendmentSchema, OrderItemInput, PostalAddress
+
+ORDER_FILTERS = ("all", "placed", "open", "closed", "quotes", "unpaid", "partly_paid", "overdue", "paid", "refund_due")
+
+
+# Viewing
+
+
+@add_command(order, "list", "--needs-action", "--purchases --search mill")
+@click.option("--purchases", is_flag=True, help="Show purchases instead of sales.")
+@click.option("--needs-action", is_flag=True, help="Only orders that need your action.")
+@click.option("--status", type=click.Choice(ORDER_FILTERS), help="Default: placed sales, or all purchases.")
+@click.option("--search", "query", default="", help="Search by order number, name or product.")
+@click.option("--customer", default="", help="Only the orders of this ID from `coopnode order customers`.")
+@click.option("--limit", type=click.IntRange(1, 1_000), default=50, show_default=True, help="Maximum number of orders.")
+def list_orders(
+    state: CliContext, *, purchases: bool, needs_action: bool, status: str | None, query: str, customer: str, limit: int
+) -> None:
+    """List orders, starting with those that need your action."""
+    side = "buyer" if purchases else "seller"
+    # Most quotes of a seller are abandoned carts, whereas a buyer is waiting for each of theirs.
+    status = status or ("all" if purchases else "placed")
+    response = state.execute(rpc_schemas.ListOrders(side, needs_action, status, query, limit, customer=customer))
+    output.exit_if_json(response)
+    if not response.orders:
+        hint = "" if purchases else " For what you have bought, add --purchases."
+        output.print_line(("No orders need your action." if needs_action else "No orders found.") + hint)
+        return
+    from coopnode.shop.orders import descriptions as order_descriptions
+
+    rows = [
+        (
+            entry.number or entry.id[:SHORT_ID_LENGTH],
+            order_descriptions.get_status_label(entry.display_status),
+            entry.payment_status.replace("_", " "),
+            order_descriptions.get_next_action_label(entry.next_action),
+            entry.customer_name
+            or (f"guest of {entry.member_name}" if entry.for_guest and not purchases else entry.member_name),
+            "" if entry.total is None else entry.total.text,
+            output.format_time(entry.updated_at_ms)[:16],
+        )
+        for entry in response.orders
+    ]
+    output.print_table(
+        ("order", "status", "payment", "next action", "seller" if purchases else "buyer", ">total", "updated"), rows
+    )
+    if response.total > len(rows):
+        output.print_note(f"{response.total - len(rows):,} more. Raise --limit to see them.")
+
+
+@add_command(order, "pick-list")
+@click.option("--date", type=click.DateTime(["%Y-%m-%d"]), help="Only orders for this delivery or pickup day.")
+def show_pick_list(state: CliContext, *, date: datetime | None) -> None:
+    """Show the pick list for all accepted orders."""
+    response = state.execute(rpc_schemas.GetPickList("" if date is None else str(date.date())))
+    output.exit_if_json(response)
+
+    def describe(demand: rpc_schemas.PickListOrder) -> str:
+        text = f"{demand.quantity} for {demand.number} {demand.delivery_date}".rstrip()
+        return f"{text} (awaiting payment)" if demand.is_awaiting_payment else text
+
+    rows = [(item.quantity, item.sku, item.title, ", ".join(map(describe, item.orders))) for item in response.items]
+    output.print_table((">quantity", "sku", "product", "orders"), rows, empty="Nothing to pick.")
+
+
+@add_command(order, "export", "orders.csv --status closed")
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False, writable=True))
+@click.option("--purchases", is_flag=True, help="Export purchases instead of sales.")
+@click.option(
+    "--status", type=click.Choice(ORDER_FILTERS), default="placed", show_default=True, help="Filter by status."
+)
+@click.option("--search", "query", default="", help="Search by order number, name or product.")
+def export_orders(state: CliContext, file: Path, *, purchases: bool, status: str, query: str) -> None:
+    """Export orders to FILE as CSV, one row per order line. For accounting, use `coopnode books export`."""
+    side = "buyer" if purchases else "seller"
+    written = 0
+    with state.open_client() as client, file.open("w", encoding="utf-8", newline="") as stream:
+        while True:
+            batch = client.execute(rpc_schemas.ExportOrders(side, status, query, offset=written))
+            stream.write(batch.csv)
+            written += batch.order_count
+            if not batch.order_count:
+                break
+    output.exit_if_json({"file": str(file), "orders": written})
+    output.print_line(f"Exported {output.pluralize(written, 'order')} to {file}.")
+
+
+@add_command(order, "document", "2027-00012 invoice --file invoice.pdf", "2027-00012 packing-slip --number 2")
+@click.argument("name", metavar="ORDER")
+@click.argument("kind", type=click.Choice(["order", "confirmation", "packing-slip", "invoice", "credit-note"]))
+@click.option("--number", default="", help="Number of the shipment, invoice or credit note. Default: the latest.")
+@click.option("--file", type=click.Path(path_type=Path, dir_okay=False, writable=True), help="Output file.")
+@click.option(
+    "--format",
+    "file_format",
+    type=click.Choice(["pdf", "peppol", "ubl", "cii"]),
+    help="Default: pdf for a .pdf file, else peppol.",
+)
+def save_document(
+    state: CliContext, name: str, kind: str, *, number: str, file: Path | None, file_format: str | None
+) -> None:
+    """Save an order document as PDF or XML.
+
+    The PDF of an invoice or credit note is a Factur-X (ZUGFeRD) e-invoice. The format peppol is UBL that follows
+    Peppol BIS Billing 3. Consumers have no Peppol address, so choose pdf, ubl or cii for their invoices.
+    """
+    suffix = "" if file is None else file.suffix.lower()
+    file_format = file_format or ("pdf" if suffix == ".pdf" else "peppol")
+    if suffix == (".xml" if file_format == "pdf" else ".pdf"):
+        raise InvalidInputError(
+            "A {suffix} file cannot hold {name}. Change --file or --format.", suffix=suffix, name=file_format.upper()
+        )
+    response = state.execute(ExportOrderDocument(name, kind, number, format=file_format))
+    path = file or Path(response.filename)
+    path.write_bytes(response.content)
+    output.exit_if_json({"file": str(path), "number": response.number})
+    output.print_line(f"Written to {path}.")
+
+
+@define_command("outbox", "coopnode outbox")
+def show_outbox(state: CliContext) -> None:
+    """Show undelivered messages, which are being retried."""
+    response = state.execute(rpc_schemas.ListOutbox())
+    output.exit_if_json(response)
+    for entry in response.messages:
+        output.print_line(str(entry.description))
+    if response.total > len(response.messages):
+        output.print_note(f"And {response.total - len(response.messages):,} more.")
+    if not response.messages:
+        output.print_line("All messages have been delivered.")
+    if response.relays:
+        names = ", ".join(entry.member_name for entry in response.relays)
+        output.print_note(f"If this node goes offline, incoming messages will wait for it at: {names}.")
+    else:
+        output.print_note("If this node goes offline, no other member is available to hold its incoming messages.")
+
+
+# For customers
+
+
+def _customer_options(command: Callable[..., None]) -> Callable[..., None]:
+    command = click.option("--phone", default="", help="Contact phone number.")(command)
+    command = click.option("--email", default="", help="Contact email address.")(command)
+    return address_options("", "Shipping address")(address_options("billing-", "Billing address")(command))
+
+
+def _parse_customer(details: Mapping[str, str]) -> rpc_schemas.CustomerDetails:
+    shipping_address = parse_address_options(details, "")
+    return rpc_schemas.CustomerDetails(
+        details["name"],
+        details["email"],
+        details["phone"],
+        billing_address=parse_address_options(details, "billing_"),
+        shipping_address=shipping_address if shipping_address != PostalAddress(name=details["name"]) else None,
+    )
+
+
+@add_command(order, "create", "rye=2 --paid --handed-over", "rye=2 salt --name 'Corner Cafe' --phone '0761 12345'")
+@click.argument("items", nargs=-1, required=True)
+@_customer_options
+@click.option("--shipping", default="", help="Shipping method. Default: pickup.")
+@click.option("--payment", default="", help="Payment method. Default: in person at pickup, or else your first.")
+@click.option("--date", default="", help="Delivery or pickup day as YYYY-MM-DD. Default: the earliest.")
+@click.option("--code", default="", help="Discount code.")
+@click.option("--paid", is_flag=True, help="The customer has paid.")
+@click.option("--handed-over", is_flag=True, help="The customer has the goods.")
+def create_order(
+    state: CliContext, /, items: tuple[str, ...], *, paid: bool, handed_over: bool, **details: str
+) -> None:
+    """Enter a phone or counter order for ITEMS (SKU or SKU=QUANTITY)."""
+    lines = [
+        OrderItemInput(sku=sku, quantity=1 if count is None else count) for sku, count in map(parse_sku_quantity, items)
+    ]
+    choices = details["shipping"], details["payment"], details["date"], details["code"]
+    view = state.execute(rpc_schemas.CreateOrder(lines, _parse_customer(details), *choices, paid, handed_over))
+    output.exit_if_json(view)
+    print_order(view)
+
+
+@add_command(order, "correct", "2027-00012 --address 'Lake Street 11'", "2027-00012 --email cafe@example.org")
+@click.argument("reference", metavar="ORDER")
+@_customer_options
+@click.option("--remove", type=click.Choice(rpc_schemas.REMOVABLE_DETAILS), multiple=True, help="Delete this detail.")
+def correct_customer(
+    state: CliContext, /, reference: str, remove: tuple[rpc_schemas.RemovableDetail, ...], **details: str
+) -> None:
+    """Correct some of a customer's details on an order, and keep the others."""
+    view = state.execute_and_broadcast(rpc_schemas.CorrectCustomer(reference, _parse_customer(details), remove))
+    output.exit_if_json(view)
+    print_order(view)
+
+
+def _print_customers(page: rpc_schemas.CustomerPage) -> None:
+    rows = (
+        (row.name, row.id, row.order_count, row.total.text, output.format_time(row.last_order_ms)[:10])
+        for row in page.customers
+    )
+    output.print_table(("customer", "id", ">orders", ">total", "last order"), rows, empty="No customers found.")
+
+
+# Buying
+
+
+@add_command(
+    order,
+    "buy",
+    "'Harbour Mill' flour-1kg=6 salt --max-total 25",
+    "coopnode order buy 4fe1a2 flour-1kg=6 --shipping parcel --address 'Lake Street 1' --postcode 6300 "
+    "--city Zug --country CH",
+)
+@click.argument("member")
+@click.argument("items", nargs=-1, required=True)
+@click.option("--max-total", help="Order immediately if the total, including shipping, is at most this amount.")
+@click.option("--currency", type=CURRENCY, help="Currency of --max-total. Default: the configured currency.")
+@click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: the cheapest.")
+@click.option("--date", default="", help="Delivery or pickup day as YYYY-MM-DD. Default: the earliest.")
+@_customer_options
+@click.option("--payment", "payment_method", default="", help="Payment method. Default: the seller's first.")
+def buy_items(
+    state: CliContext,
+    /,
+    member: str,
+    items: tuple[str, ...],
+    *,
+    max_total: str | None,
+    currency: str | None,
+    shipping_method: str,
+    payment_method: str,
+    **details: str,
+) -> None:
+    """Buy ITEMS (SKU or SKU=QUANTITY) from MEMBER.
+
+    MEMBER is a name or ID prefix. Without --max-total you get a quote first, which you accept with
+    `coopnode order place`. Both addresses default to the one in your invoice settings.
+    """
+    customer, price_limit = _parse_customer(details), None
+    if max_total is not None:
+        currency = currency or state.load_config().currency
+        price_limit = rpc_schemas.OrderPriceLimit(
+            parse_price_input(max_total, currency, is_signed=True), currency, shipping_method
+        )
+    response = state.execute_and_broadcast(
+        rpc_schemas.BuyItems(
+            member,
+            [(sku, 1 if quantity is None else quantity) for sku, quantity in map(parse_sku_quantity, items)],
+            {"delivery_date": details["date"]} if details["date"] else {},
+            customer,
+            price_limit,
+            payment_method,
+        )
+    )
+    output.exit_if_json(response)
+    if any(message.is_cut_off for message in response.pending_messages):
+        outcome = f"This node is cut off from the co-op, so the request to {response.member_name} is queued."
+    else:
+        outcome = f"Request sent to {response.member_name}."
+    output.print_line(f"{outcome} Follow it with `coopnode order show {response.id[:SHORT_ID_LENGTH]}`.")
+
+
+@add_command(order, "place", "7c1f --shipping parcel")
+@click.argument("name", metavar="ORDER")
+@click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: the first one offered.")
+@click.option("--payment", "payment_method", default="", help="Payment method. Default: the first one offered.")
+@click.option(
+    "--date", default="", help="Delivery or pickup day as YYYY-MM-DD. Default: as requested, or the earliest."
+)
+@click.option("--purchase-order", help="Your own order number, which the invoice will state.")
+def place_order(
+    state: CliContext, name: str, *, shipping_method: str, payment_method: str, date: str, purchase_order: str | None
+) -> None:
+    """Accept a seller's quote and place the order."""
+    quote = state.execute(rpc_schemas.GetOrder(name, "buyer")).quote
+    methods = [] if quote is None else [method.name for method in quote.shipping_methods]
+    if shipping_method and shipping_method not in methods:
+        raise InvalidInputError(
+            "'{name}' is not an available shipping method: {choices}.",
+            name=shipping_method,
+            choices=", ".join(methods) or Message("there is no quote yet"),
+        )
+    data: dict[str, object] = {"shipping_method": methods.index(shipping_method) if shipping_method else 0}
+    if payment_method:
+        names = [] if quote is None else [method.name for method in quote.payment_methods]
+        if payment_method not in names:
+            raise InvalidInputError(
+                "The payment method '{name}' is not available for this order. Choose one of: {choices}.",
+                name=payment_method,
+                choices=", ".join(names) or "-",
+            )
+        data["payment_method"] = names.index(payment_method)
+    if date:
+        data["delivery_date"] = date
+    if purchase_order:
+        data["purchase_order_number"] = purchase_order
+    view = state.execute_and_broadcast(rpc_schemas.SubmitOrderAction(name, "place_order", data, "buyer"))
+    print_action_result(view, "place_order")
+
+
+@add_command(
+    order,
+    "amend",
+    "2027-00012 --line cheese=0.372",
+    "2027-00012 --line flour-1kg=0 --line rye-1kg=4 --reason 'Wheat is sold out.'",
+    "2027-00012 --discount 10% --dry-run",
+)
+@click.argument("name", metavar="ORDER")
+@click.option(
+    "--line",
+    "lines",
+    multiple=True,
+    metavar="SKU=QUANTITY",
+    help="New quantity or final weight. A new SKU adds the product, and 0 removes one. Repeatable.",
+)
+@click.option("--keep-prices", is_flag=True, help="Do not evaluate quantity prices and shipping rates again.")
+@click.option("--shipping-fee", metavar="AMOUNT", help="New shipping fee.")
+@click.option("--discount", default="", metavar="AMOUNT|PERCENT%", help="Take this off the price, including tax.")
+@click.option("--discount-on", default="", metavar="SKU", help="Limit the discount to this product.")
+@click.option("--remove-discounts", is_flag=True, help="Withdraw earlier discounts.")
+@click.option("--reason", default="", help="Reason shown to the buyer, and next to a discount on the invoice.")
+@click.option("--dry-run", is_flag=True, help="Show the result without changing the order.")
+def amend_order(
+    state: CliContext,
+    /,
+    name: str,
+    *,
+    lines: tuple[str, ...],
+    keep_prices: bool,
+    remove_discounts: bool,
+    dry_run: bool,
+    **options: str,
+) -> None:
+    """Add, substitute, reweigh or discount items of an accepted order.
+
+    New items, higher prices and quantities beyond the weight tolerance wait for the buyer's consent.
+    """
+    view, fee = state.execute(GetOrder(name, SELLER)), options["shipping_fee"]
+    discount_minor, discount_bp = parse_discount_input(options["discount"], view.currency)
+    changes = OrderChanges(
+        quantities=[_parse_line(line) for line in lines],
+        keep_prices=keep_prices,
+        shipping_fee_minor=None if fee is None else parse_price_input(fee, view.currency, is_signed=True),
+        discount_minor=discount_minor,
+        discount_bp=discount_bp,
+        discount_sku=options["discount_on"],
+        remove_discounts=remove_discounts,
+        reason=options["reason"],
+    )
+    preview = state.execute(PreviewAmendment(name, changes))
+    if not output.wants_json():
+        print_amendment(preview)
+        if preview.needs_consent:
+            output.print_line("This change takes effect only when the buyer accepts it.")
+    if not dry_run:
+        view = state.execute_and_broadcast(AmendOrder(name, changes, view.version))
+        print_action_result(view, "amend")
+    elif output.wants_json():
+        output.print_json(preview)
+
+
+@add_command(order, "accept-amendment", "2027-00012")
+@click.argument("name", metavar="ORDER")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+def accept_amendment(state: CliContext, name: str, *, yes: bool) -> None:
+    """Accept the change that the seller has proposed."""
+    amendment = _get_pending(state, name, BUYER)
+    if not output.wants_json():
+        print_amendment(amendment)
+    if not yes:
+        click.confirm(f"Accept the new total of {amendment.total.after.text}?", abort=True, err=True)
+    view = state.execute_and_broadcast(SubmitOrderAction(name, "accept_amendment", {"amendment": amendment.id}, BUYER))
+    print_action_result(view, "accept_amendment")
+
+
+@add_command(order, "reject-amendment", "2027-00012")
+@click.argument("name", metavar="ORDER")
+@click.option("--text", help="Message to the other party.")
+def reject_amendment(state: CliContext, name: str, *, text: str | None) -> None:
+    """Decline a proposed change, or withdraw your own. The order stays as it is."""
+    data = {"amendment": _get_pending(state, name, "").id} | ({"text": text} if text else {})
+    view = state.execute_and_broadcast(SubmitOrderAction(name, "reject_amendment", data))
+    print_action_result(view, "reject_amendment")
+
+
+def _get_pending(state: CliContext, name: str, side: str) -> AmendmentSchema:
+    amendment = state.execute(GetOrder(name, side)).pending_amendment
+    if amendment is None:
+        raise InvalidInputError("No change to this order is waiting for an answer.")
+    return amendment
+
+
+def _parse_line(text: str) -> tuple[str, Quantity]:
+    sku, quantity = parse_sku_quantity(text)
+    if quantity is None:
+        raise InvalidInputError("Enter '{text}' with its new quantity, as in cheese=0.372.", text=text)
+    return sku, quantity
+
+
+add_operation(order, rpc_schemas.GetOrder, print_order, "2027-00012")
+add_operation(order, rpc_schemas.ListCustomers, _print_customers, "--search cafe")
+add_operation(order, rpc_schemas.CloseOrder, print_order, "2027-00012 --not-collected", broadcast=True)

@@ -1,0 +1,142 @@
+"""Export orders as a pick list, or as CSV with one row for each order line and one for shipping at each tax rate."""
+
+from __future__ import annotations
+
+import csv
+import io
+from collections.abc import Iterator
+from datetime import datetime, tzinfo
+from fractions import Fraction
+
+from msgspec import convert
+
+from coopnode.common.money import format_amount, format_tax_rate
+from coopnode.common.text import escape_csv_formula
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import query
+from coopnode.node.storage import Transaction
+from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, round_to_places
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.totals import TaxCategory, TaxRate, is_deposit, is_tax_included
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.orders import rpc_schemas as schemas
+from coopnode.shop.orders.loading import reduce_thread
+from coopnode.shop.orders.operations import MAX_ORDER_ROWS, build_order_filter, load_order
+from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
+from coopnode.shop.payments.status import is_awaiting_payment, mark_overdue
+from coopnode.shop.shipping.delivery_days import get_delivery_day
+
+UTF8_BOM = "\ufeff"
+"""Without it, Excel decodes the file with the legacy system encoding."""
+EXPORT_COLUMNS = (
+    *("order", "ordered", "status", "buyer", "member", "sku", "title", "quantity", "unit_price", "amount", "currency"),
+    *("tax_percent", "tax_included", "shipped", "received", "returned", "invoices", "purchase_order_number"),
+    "payment_status",
+)
+_UNSOLD_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
+"""Orders in these statuses are exported with quantity 0."""
+SHIPPING_SKU, DISCOUNT_SKU = "shipping", "discount"
+"""Placeholder SKUs for the rows that are not goods."""
+
+
+def export_orders(tx: Transaction, context: NodeContext, request: schemas.ExportOrders) -> schemas.OrderCsvBatch:
+    """Export one batch of orders as CSV, oldest first."""
+    mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
+    filters = convert(request, schemas.ListOrders, from_attributes=True)
+    order_filter = build_order_filter(tx, catalog, filters, context.env.now_ms())
+    limit = max(0, min(request.limit, MAX_ORDER_ROWS))
+    order_rows = tx.table(OrderTable).search(order_filter, limit, max(0, request.offset), sort="date")
+    output = io.StringIO()
+    writer = csv.writer(output, lineterminator="\r\n")
+    if not request.offset:
+        output.write(UTF8_BOM)
+        writer.writerow(EXPORT_COLUMNS)
+    for order_row in order_rows:
+        order = load_order(mailbox, order_row.thread_id)
+        numbers = escape_csv_formula(" ".join(issued.number for issued in (*order.invoices, *order.credit_notes)))
+        purchase_order = escape_csv_formula(order.purchase_order_number)
+        payment = mark_overdue(order_row.payment_status, order_row.payment_due_ms, context.env.now_ms())
+        writer.writerows(
+            (*cells, numbers, purchase_order, payment)
+            for cells in _iter_csv_rows(order_row, order, catalog, context.config.zone)
+        )
+    return schemas.OrderCsvBatch(len(order_rows), output.getvalue())
+
+
+def _iter_csv_rows(
+    order_row: OrderRow, order: OrderState, catalog: CatalogReader, zone: tzinfo
+) -> Iterator[tuple[str, ...]]:
+    date = datetime.fromtimestamp(order_row.created_at_ms / 1_000, zone).strftime("%Y-%m-%d")
+    member = catalog.get_member_name(order_row.member_id)
+    names = map(escape_csv_formula, (order_row.customer or member, member))
+    order_cells = (order_row.number, date, order_row.display_status, *names)
+
+    is_sold, total = order.status not in _UNSOLD_STATUSES, order.total
+    for line, priced in zip(order.lines, total.lines, strict=True):
+        unit_price_minor = round_to_places(Fraction(priced.unit_price_minor) / priced.base_quantity, PRICE_PLACES)
+        yield (
+            *order_cells,
+            escape_csv_formula(line.quoted["sku"]),
+            escape_csv_formula(line.quoted["title"]),
+            str(priced.quantity if is_sold else 0),
+            format_amount(unit_price_minor, order.currency),
+            format_amount(priced.amount_minor if is_sold else 0, order.currency),
+            order.currency,
+            *_format_tax(priced.tax, priced.tax_included),
+            *(str(line.fulfilled), str(line.received), str(line.returned)),
+        )
+    for share in total.allowances:
+        amount, reason = format_amount(-share.amount_minor, order.currency), escape_csv_formula(share.reason)
+        tax_cells = _format_tax(share.tax, tax_included=True)
+        yield *order_cells, DISCOUNT_SKU, reason, "1", amount, amount, order.currency, *tax_cells, "", "", ""
+    method = order.shipping_method
+    if method is not None and order.has_shipping_fee and is_sold:
+        parts = [(share.amount_minor, share.tax) for share in total.shipping] or [(0, TaxRate(TaxCategory.UNKNOWN))]
+        for fee_minor, tax in parts:
+            fee, name = format_amount(fee_minor, order.currency), escape_csv_formula(method["name"])
+            tax_cells = _format_tax(tax, is_tax_included(method))
+            yield *order_cells, SHIPPING_SKU, name, "1", fee, fee, order.currency, *tax_cells, "", "", ""
+
+
+def _format_tax(tax: TaxRate, tax_included: bool) -> tuple[str, str]:
+    if tax.category is TaxCategory.UNKNOWN:
+        return "", ""
+    return format_tax_rate(tax.rate_bp), "yes" if tax_included else "no"
+
+
+# The pick list: what a seller has to take from the shelves for all accepted orders.
+
+
+def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPickList) -> schemas.PickList:
+    """Return the quantity of each product still to be shipped, with the orders that need it, oldest first."""
+    mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
+    order_filter = OrderFilter(OrderSide.SELLER, statuses=(OrderStatus.ACCEPTED.value,))
+    rows = tx.table(OrderTable).search(order_filter, MAX_ORDER_ROWS, sort="date")
+    items: dict[str, schemas.PickListItem] = {}
+    order_count, dates = 0, set()
+    for row in rows:
+        order = reduce_thread(mailbox.load_thread(row.thread_id))
+        if order is None or "stops" in (order.request or {}):
+            continue
+        day, _hours = get_delivery_day(order)
+        dates.add(day)
+        if request.date not in ("", day):
+            continue
+        order_count += 1
+        buyer, is_unpaid = row.customer or catalog.get_member_name(row.member_id), is_awaiting_payment(order)
+        for line in order.lines:
+            if line.unfulfilled > 0 and not is_deposit(line.quoted):
+                sku = line.quoted["sku"]
+                item = items.setdefault(sku, schemas.PickListItem(sku, line.quoted["title"], 0, []))
+                item.quantity = decode_decimal(item.quantity + line.unfulfilled)
+                item.orders.append(
+                    schemas.PickListOrder(row.thread_id.hex(), row.number, buyer, line.unfulfilled, day, is_unpaid)
+                )
+    return schemas.PickList(
+        order_count, sorted(items.values(), key=lambda item: (item.title.casefold(), item.sku)), sorted(dates - {""})
+    )
+
+
+OPERATIONS = (query(schemas.ExportOrders, export_orders), query(schemas.GetPickList, get_pick_list))

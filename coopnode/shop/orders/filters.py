@@ -1,0 +1,202 @@
+"""Template filters for carts and orders, in the buyer's terms.
+
+Protocol statuses are translated into what has happened and who needs to act next.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+from markupsafe import Markup
+from msgspec import Struct
+
+from coopnode.common import i18n, units
+from coopnode.common.money import format_number
+from coopnode.protocol.decimals import Quantity
+from coopnode.shop.cart.checkout import CheckoutOrderView
+from coopnode.shop.invoices import bank_details
+from coopnode.shop.orders import quotes
+from coopnode.shop.orders.buyer_automation import describe_lapsed_limit
+from coopnode.shop.orders.descriptions import get_status_label
+from coopnode.shop.orders.rpc_schemas import OrderView
+from coopnode.shop.payments import views as payment_views
+from coopnode.shop.payments.schemas import OrderPaymentSchema, PaymentOptionSchema
+from coopnode.shop.schemas import ShipmentSchema
+
+_ = i18n._
+ngettext = i18n.ngettext
+
+
+class OrderMilestone(Struct, frozen=True):
+    """A step in an order's timeline."""
+
+    label: str
+    at_ms: int | None
+    """None if it is still to come."""
+
+
+def format_unavailable_reason(reason: str, available: Quantity) -> str:
+    """Explain why a cart line cannot be supplied as requested."""
+    quantity = format_number(available)
+    labels = {
+        quotes.UNKNOWN_SKU: _("No longer available"),
+        quotes.SELLER_AWAY: _("Cannot be ordered at the moment"),
+        quotes.NO_PRICE: _("Price on request: contact the seller"),
+        quotes.SOLD_OUT: _("Sold out"),
+        quotes.LIMITED_STOCK: _("Only {number} left", number=quantity),
+        quotes.MINIMUM_QUANTITY: _("Minimum order: {number}", number=quantity),
+        quotes.QUANTITY_STEP: _("Rounded up to {number}", number=quantity),
+        quotes.OTHER_CURRENCY: _("Sold in a different currency: order it separately"),
+    }
+    return labels.get(reason, reason)
+
+
+def explain_status(order: CheckoutOrderView) -> str:
+    """Tell the buyer what their order's status means for them."""
+    if any(message.has_left and message.attempts for message in order.pending_messages):
+        return _("{name} has left the co-op and may never get this. Contact them directly.", name=order.member_name)
+    undelivered = order.pending_messages if order.status in ("requested", "ordered") else ()
+    if any(message.is_cut_off for message in undelivered):
+        return _(
+            "This site is cut off from the other shops. Your order is queued and will be delivered automatically "
+            "when the connection is back."
+        )
+    if any(message.attempts for message in undelivered):
+        return _(
+            "The seller is currently offline. Your order will be delivered to them automatically when they are back."
+        )
+    if order.pending_amendment is not None:
+        return _("The seller has proposed a change. Please review it.")
+    if order.has_limit_lapsed:
+        return describe_lapsed_limit(order.member_name).translate()
+    if order.is_waiting_for_stops:
+        return _("This order will be placed automatically once all other sellers have confirmed.")
+    is_pickup = order.shipping_method is not None and order.shipping_method.kind == "pickup"
+    texts = {
+        "requested": _("The shop is confirming price and availability. This takes a moment."),
+        "awaiting_approval": _("The order has changed since you saw it. Review and confirm it."),
+        "ordered": _("The seller has received your order and will confirm or decline it."),
+        "awaiting_payment": _(
+            "The seller has confirmed your order, and will fulfill it once your payment has arrived."
+        ),
+        "ready": "" if order.collector else _("Your order is ready for pickup."),
+        "shipped": _("All items are on their way to you."),
+        "delivered": _("The seller has fulfilled your order."),
+        "received": _("You have received all items."),
+        "completed": _("This order is complete."),
+        "rejected": _("{name} cannot fulfill this order.", name=order.member_name),
+        **dict.fromkeys(("canceled", "expired"), _("Nothing will be shipped and there is nothing to pay.")),
+    }
+    return texts.get(order.display_status) or _describe_next_step(order, is_pickup=is_pickup)
+
+
+def is_unshipped(order: CheckoutOrderView, shipment: ShipmentSchema | None = None) -> bool:
+    """Return whether an order, or one of its shipments, has only services and digital goods."""
+    if shipment is None:
+        return order.shipping_method is not None and order.shipping_method.kind == "none"
+    return all(order.lines[number].fulfillment for number, _quantity in shipment.lines)
+
+
+def _describe_next_step(order: CheckoutOrderView, *, is_pickup: bool) -> str:
+    """Describe what happens next with an accepted order."""
+    if order.collector == order.member:
+        return _("{name} will deliver it to you.", name=order.member_name)
+    if order.collector:
+        return _("{name} will pick it up and deliver it to you.", name=order.collector_name)
+    if order.pickups:
+        return _("Your items will be collected from all sellers and delivered together.")
+    if is_unshipped(order):
+        return _("The seller will post your link or further details on this page.")
+    if is_pickup:
+        return _("Your order is being prepared. This page will show when it is ready for pickup.")
+    return _("Your order is being prepared for shipping.")
+
+
+def list_milestones(order: CheckoutOrderView) -> list[OrderMilestone]:
+    """Return the steps that an order has reached, in their order, and then those that remain."""
+    times_ms = {event.action: event.sent_at_ms for event in order.history if event.rejection_reason is None}
+    is_pickup = order.shipping_method is not None and order.shipping_method.kind == "pickup" and not order.collector
+    is_finished = order.status in ("received", "completed")
+    first_shipment_ms = next((event.sent_at_ms for event in order.history if event.action == "shipment"), None)
+    shipped_label = _("Ready for pickup") if is_pickup else _("Shipped")
+    if order.status == "accepted" and order.shipments:
+        shipped_label = _("Partly ready for pickup") if is_pickup else _("Partly shipped")
+    if is_unshipped(order):
+        shipped_label = _("Delivered")
+    steps = [
+        OrderMilestone(_("Order placed"), times_ms.get("place_order")),
+        OrderMilestone(_("Confirmed by the seller"), times_ms.get("accept")),
+        OrderMilestone(shipped_label, first_shipment_ms if order.shipments else None),
+        OrderMilestone(
+            _("Picked up") if is_pickup else _("Received"),
+            times_ms.get("receive", times_ms.get("shipment")) if is_finished else None,
+        ),
+    ]
+    reached = [step for step in steps if step.at_ms is not None]
+    # The buyer's and the seller's clocks may differ, so only the payment is placed by its time.
+    if order.payment.status == "paid" and (paid_ms := times_ms.get("confirm_payment")):
+        reached.insert(sum((step.at_ms or 0) <= paid_ms for step in reached), OrderMilestone(_("Paid"), paid_ms))
+    if order.status in ("rejected", "canceled"):
+        ended_ms = max(times_ms.get(action, 0) for action in ("request_quote", "reject", "cancel", "withdraw"))
+        return [*reached, OrderMilestone(get_status_label(order.display_status).capitalize(), ended_ms)]
+    return reached + [step for step in steps if step.at_ms is None and not is_finished]
+
+
+# Payment
+
+
+def format_payment_method(method: PaymentOptionSchema) -> str:
+    """Return a payment method's name and terms."""
+    return payment_views.describe_payment_method(method.name, method.kind, method.due_days)
+
+
+def render_transfer_qr(payment: OrderPaymentSchema) -> Markup:
+    """Return the QR code for transferring the amount due, or nothing if it is not a SEPA transfer."""
+    account, amount = payment.account, payment.amount_due
+    if account is None or amount is None:
+        return Markup()
+    svg = bank_details.render_transfer_qr(
+        account.name, account.iban, account.bic, payment.reference, amount.minor, amount.currency
+    )
+    return Markup(svg)  # noqa: S704 - consists of the library's path data only
+
+
+# Add-to-cart forms
+
+
+def get_reorder_cart_fields(orders: Sequence[OrderView]) -> list[tuple[str, str]]:
+    """Return the form fields that add these orders' products to the cart.
+
+    Deposits, delivery services and quoted items from outside the catalog are left out.
+    """
+    items: list[tuple[str, Quantity, str]] = []
+    for order in orders:
+        if not order.pickups and not (isinstance(order, CheckoutOrderView) and order.is_waiting_for_stops):
+            items += [(order.member, item.quantity, item.sku) for item in order.requested_items if item.sku]
+    return get_cart_fields(items)
+
+
+def get_cart_fields(items: Iterable[tuple[str, Quantity, str]]) -> list[tuple[str, str]]:
+    """Return the form fields that add (seller, quantity, SKU) to the cart, except items from outside the catalog."""
+    return [
+        ("add", f"{seller}:{quantity}:{sku}") for seller, quantity, sku in items if not re.fullmatch("#[0-9]+", sku)
+    ]
+
+
+FILTERS: dict[str, Callable[..., Any]] = {
+    "reorder_cart_fields": get_reorder_cart_fields,
+    "is_unshipped": is_unshipped,
+    "milestones": list_milestones,
+    "availability_note": format_unavailable_reason,
+    "status_explanation": explain_status,
+    "iban": bank_details.format_iban,
+    "payment_kind": payment_views.get_kind_label,
+    "payment_method": format_payment_method,
+    "payment_reference": bank_details.format_payment_reference,
+    "payment_status": payment_views.get_payment_status_label,
+    "payment_verification": payment_views.describe_verification,
+    "transfer_qr": render_transfer_qr,
+    "unit_symbol": units.get_unit_symbol,
+}

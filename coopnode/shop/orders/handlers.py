@@ -1,0 +1,323 @@
+"""Message handler for orders: update the order index and trigger automatic actions.
+
+When a guest on this node buys from the node's own member, both sides are local and each is handled separately.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator
+
+from coopnode.common import features
+from coopnode.common.money import format_amount
+from coopnode.common.unicode import normalize_unicode
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.storage import Transaction
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import versions
+from coopnode.protocol.messaging import messages as messages_module
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.orders import events, invoices
+from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.protocol.treasury import sales
+from coopnode.shop.buyers.guests import expiry, limits
+from coopnode.shop.cart import guest_retention
+from coopnode.shop.legal import texts as legal_texts
+from coopnode.shop.orders import (
+    automatic_texts,
+    buyer_automation,
+    catalog_versions,
+    hooks,
+    integration_events,
+    loading,
+    notifications,
+    numbering,
+    reservations,
+    seller_automation,
+    treasury_reporting,
+)
+from coopnode.shop.orders.hooks import LocalOrder
+from coopnode.shop.orders.loading import load_customer as load_customer
+from coopnode.shop.orders.loading import reduce_thread as reduce_thread  # re-exported
+from coopnode.shop.orders.rpc_schemas import CustomerDetails
+from coopnode.shop.orders.tables.offers import OfferTable
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, STAFF_CONTACT, OrderRow, OrderTable
+from coopnode.shop.payments import status as payment_status
+from coopnode.shop.shipping import delivery_days
+
+log = logging.getLogger(__name__)
+MAX_TITLE_CHARS = 80
+_DIAERESIS = "\N{COMBINING DIAERESIS}"
+GAP_TIMEOUT_MS = 10 * 60 * 1000
+"""A message still missing this long after its successor arrived is considered lost locally."""
+MAX_MESSAGES_PER_SIDE = 500
+"""Messages that the buyer or seller may send per order. Each new one replays the order's whole history."""
+
+
+def validate_order_message(message: DirectMessage, first: DirectMessage | None) -> None:
+    """Reject an order message that is not between the order's buyer and seller, or exceeds the message quota."""
+    if len(message.recipients) != 1:
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "an order must have exactly one seller")
+    if message.number >= MAX_MESSAGES_PER_SIDE:
+        raise ProtocolError(
+            RejectionReason.QUOTA, f"an order can have at most {MAX_MESSAGES_PER_SIDE} messages from each side"
+        )
+    if first is not None and first.parties != message.parties:
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "the order belongs to other parties")
+
+
+def admit_order_message(mailbox: MessageBox, message: DirectMessage) -> None:
+    """Check an incoming message against this node's clock and catalog. Raises ProtocolError to have it sent again."""
+    treasury_reporting.check_message_date(mailbox, message)
+    catalog_versions.detect_rollback(mailbox, message)
+
+
+def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Process an order's new messages: update the order index and take any automatic action.
+
+    If the node is not ready to act, a periodic task retries later.
+    """
+    tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
+    thread = mailbox.load_thread(thread_id)
+    order = reduce_thread(thread)
+    if order is None:
+        tx.table(OrderTable).defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
+        return
+    seller, buyer = get_party_member_id(order.seller), get_party_member_id(order.buyer)
+    roles = (OrderSide.SELLER, seller, buyer), (OrderSide.BUYER, buyer, seller)
+    sides = [(side, counterparty) for side, member_id, counterparty in roles if member_id == context.member_id]
+    for side, member_id in sides:
+        _enable_modules(tx, order, side)
+        _index_order(mailbox, thread_id, order, side, member_id)
+    legal_texts.archive_quoted_texts(mailbox, order)
+    treasury_reporting.record_order_sales(mailbox, thread_id, order)
+    _set_timer(mailbox, thread_id, order)
+    is_seller = seller == context.member_id
+    if thread.has_gaps or thread_id in mailbox.recovered_threads or not mailbox.can_auto_reply_in(thread_id):
+        tx.table(OrderTable).defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
+        return
+    recovered = tx.table(OrderTable).pop_deferred(thread_id)
+    if recovered is not None and is_seller:
+        reservations.reconcile_recovered_order(mailbox, thread_id, order, recovered)
+        numbering.report_duplicates(tx, thread_id, order)
+    for side, _ in sides:
+        try:
+            if side is OrderSide.SELLER:
+                seller_automation.advance_seller_order(mailbox, thread_id, order)
+            else:
+                buyer_automation.advance_buyer_order(mailbox, thread_id, order)
+                hooks.advance_order.run_until_result(tx, LocalOrder(mailbox, thread_id, order, side))
+        except ProtocolError as error:  # the thread is full; do not block other orders
+            log.warning("Skipping automatic handling of order %s: %s", thread_id.hex(), error.detail)
+
+
+def _enable_modules(tx: Transaction, order: OrderState, side: OrderSide) -> None:
+    """Enable the modules that an order needs. After a restore, it can arrive before any other of their data."""
+    parts = (order.history[0].message.body, order.request, order.quote, order.payment_method)
+    fields = {name for part in parts for name in part or ()}
+    for module in features.get_modules().values():
+        for name in module.order_fields:
+            if name.removeprefix(f"{side}:") in fields:
+                tx.modules.enable(module)
+
+
+def _set_timer(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Have the order handled again when its fee accrues or, on the seller's node, when it expires."""
+    deadlines_ms, now_ms = sales.list_deadlines_ms(order), mailbox.context.env.now_ms()
+    is_seller = get_party_member_id(order.seller) == mailbox.context.member_id
+    if is_seller and (deadline := expiry.get_expiry(mailbox.tx, mailbox.context, order)) is not None:
+        deadlines_ms.append(deadline.at_ms)
+    if is_seller and limits.is_waiting(order):  # perhaps only for other buyers' quotes to lapse
+        deadlines_ms.append(order.history[-1].message.sent_at_ms + reservations.RESERVATION_TTL_MS)
+    if versions.may_lack_blocks(mailbox.context.require_membership().roster, mailbox.context.member_id):
+        deadlines_ms.append(now_ms + DAY_MS)  # The fee may have changed, so derive it again after the upgrade.
+    next_ms = min((at_ms for at_ms in deadlines_ms if at_ms > now_ms), default=None)
+    mailbox.tx.messages.set_timer(thread_id, events.ORDER_MESSAGE_KIND, next_ms)
+
+
+def get_display_status(order: OrderState) -> str:
+    """Return the status that seller and buyer see everywhere, beside that of the payment. See `DisplayStatus`."""
+    if any(map(expiry.is_expiry_event, order.history)):
+        return "expired"
+    if order.pending_amendment is not None or order.status is OrderStatus.QUOTED:
+        return "awaiting_approval"
+    if order.status is OrderStatus.ACCEPTED and order.shipments:
+        return "partly_fulfilled"
+    if order.status is OrderStatus.ACCEPTED and payment_status.is_awaiting_payment(order):
+        return "awaiting_payment"
+    if order.status is OrderStatus.SHIPPED:
+        statuses = {shipment.status for shipment in order.shipments if not shipment.received}
+        if statuses == {ShipmentStatus.DELIVERED} or (order.shipping_method or {})["kind"] == ShippingKind.NONE:
+            return "delivered"
+        return "ready" if ShipmentStatus.READY in statuses else "shipped"
+    return order.status.value
+
+
+def get_next_action(order: OrderState, side: OrderSide) -> str:
+    """Return the order event that the buyer or seller (*side*) is expected to send next, or ""."""
+    if side is OrderSide.SELLER:
+        return _get_next_seller_action(order)
+    if order.pending_amendment is not None:
+        return OrderEventKind.ACCEPT_AMENDMENT
+    if order.status is OrderStatus.QUOTED:
+        return OrderEventKind.PLACE_ORDER
+    return OrderEventKind.RECEIVE if order.status is OrderStatus.SHIPPED else ""
+
+
+def _get_next_seller_action(order: OrderState) -> str:
+    if order.status is OrderStatus.REQUESTED and "rfq" in (order.request or {}):
+        return OrderEventKind.QUOTE
+    if any(line.returning for line in order.lines):
+        return OrderEventKind.RECEIVE_RETURN
+    if order.dispute and not _has_replied_to_dispute(order):
+        return OrderEventKind.COMMENT
+    if order.reported_paid_minor > order.paid_minor:
+        return OrderEventKind.CONFIRM_PAYMENT
+    is_negotiating = order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED)  # the buyer may still order again
+    if order.foreign_balances or (order.balance_due_minor < 0 and not is_negotiating):
+        return OrderEventKind.REFUND
+    if order.status is OrderStatus.ORDERED:
+        return OrderEventKind.ACCEPT.value
+    if order.status is OrderStatus.ACCEPTED and not order.pending_amendment:
+        is_unpaid = payment_status.is_awaiting_payment(order)
+        return OrderEventKind.CONFIRM_PAYMENT if is_unpaid else OrderEventKind.SHIPMENT.value
+    return OrderEventKind.CREDIT_NOTE if invoices.list_invoices_to_credit(order) else ""
+
+
+def _has_replied_to_dispute(order: OrderState) -> bool:
+    """Return whether the seller has commented since the latest dispute."""
+    for event in reversed(order.history):
+        if event.reason is None and event.kind is OrderEventKind.DISPUTE:
+            return False
+        if event.reason is None and event.side is OrderSide.SELLER and event.kind is OrderEventKind.COMMENT:
+            return True
+    return False
+
+
+def _index_order(
+    mailbox: MessageBox, thread_id: bytes, order: OrderState, side: OrderSide, counterparty: bytes
+) -> None:
+    tx = mailbox.tx
+    side_name = GUEST_SIDE if side is OrderSide.BUYER and order.buyer[-1] == buyer_automation.GUEST_SEAT else side.value
+    previous = tx.table(OrderTable).get(thread_id, side_name)
+    checkout_id = None if previous is None else previous.cart_id
+    if side is OrderSide.BUYER and (authorization := tx.table(OrderTable).get_price_limit(thread_id)):
+        checkout_id = authorization.cart_id
+    titles = [line.quoted["title"] for line in order.lines]
+    if not titles and order.request is not None:
+        titles = (
+            [order.request["rfq"]["title"]] if "rfq" in order.request else [sku for sku, _ in order.request["items"]]
+        )
+    notified_count = notifications.queue_order_notifications(
+        mailbox, thread_id, order, side_name, previous.notified_count if previous else 0, checkout_id=checkout_id
+    )
+    if side is OrderSide.SELLER:
+        integration_events.publish_sale_events(mailbox, thread_id, order, previous)
+    customer = loading.load_customer_details(mailbox, order) if side is OrderSide.SELLER else CustomerDetails()
+    row = OrderRow(
+        thread_id,
+        side_name,
+        counterparty,
+        expiry.get_shown_status(order).value,
+        order.number,
+        ", ".join(titles)[:MAX_TITLE_CHARS],
+        order.total.total_minor,
+        order.currency,
+        get_next_action(order, side),
+        tx.messages.get_first_activity_ms(thread_id) if previous is None else previous.created_at_ms,
+        tx.messages.get_last_activity_ms(thread_id),
+        checkout_id,
+        customer.name,
+        order.buyer[-1] != 0,
+        notified_count,
+        payment_status.get_payment_status(order),
+        payment_status.get_due_ms(order),
+        (order.quote or {}).get("payment_reference", ""),
+        own_event_count=sum(event.side is side for event in order.history),
+        display_status=get_display_status(order),
+        contact=_get_contact(order, side, customer),
+        search_terms="\n".join(filter(None, _iter_search_terms(order, customer))),
+    )
+    tx.table(OrderTable).save(row)
+    is_placed = side is OrderSide.SELLER and row.status == OrderStatus.ORDERED
+    if (previous is None and checkout_id) or is_placed:  # Only this node knows a checkout's link.
+        tx.post_commit.needs_backup = True
+    hooks.order_changed.run(tx, LocalOrder(mailbox, thread_id, order, side), row, previous)
+    if side is OrderSide.SELLER:  # after the hooks, since credit secures a booking
+        delivery_days.sync_booking(tx, thread_id, order, expiry.get_shown_status(order))
+
+
+def run_order_tasks(mailbox: MessageBox) -> None:
+    """Run periodic order tasks: purge expired data, publish monthly sales totals and retry deferred orders."""
+    guest_retention.purge_expired_guests(mailbox)
+    mailbox.tx.messages.erase_expired_private_parts(mailbox.context.env.now_ms())
+    reservations.purge_cooldowns(mailbox)
+    mailbox.tx.table(OfferTable).delete_unused(mailbox.context.env.now_ms())
+    notifications.purge_notifications(mailbox)
+    if not mailbox.can_auto_reply:
+        return
+    with mailbox.isolate(events.ORDER_MESSAGE_KIND, part="sales totals"):
+        treasury_reporting.publish_accounts(mailbox)
+    cutoff_ms = mailbox.context.env.now_ms() - GAP_TIMEOUT_MS
+    for deferred in mailbox.tx.table(OrderTable).list_deferred():
+        if deferred.since_ms < cutoff_ms and mailbox.load_thread(deferred.thread_id).has_gaps:
+            messages = map(messages_module.decode_direct_message, mailbox.tx.messages.list_thread(deferred.thread_id))
+            authors = {get_party_member_id(message.author) for message in messages}
+            for member_id in authors - {mailbox.context.member_id} or authors:
+                mailbox.context.publisher.report_data_loss(mailbox.tx, member_id)
+        with mailbox.isolate(events.ORDER_MESSAGE_KIND, deferred.thread_id):
+            handle_order_thread(mailbox, deferred.thread_id)
+
+
+def should_resend(message: DirectMessage) -> bool:
+    """Return whether to send an order message again after a restore from backup.
+
+    Quotes and other automatic messages are not resent, because the node generates them again.
+    """
+    body = message.body
+    return (
+        (body.get("event") != OrderEventKind.QUOTE or "rfq_lines" in body)
+        and body.get("event") != OrderEventKind.UPDATE_PICKUPS
+        and body.get("reason", body.get("text")) not in automatic_texts.AUTOMATIC_MESSAGES
+    )
+
+
+HANDLERS = {
+    events.ORDER_MESSAGE_KIND: MessageHandler(
+        validate_order_message,
+        handle_order_thread,
+        run_order_tasks,
+        should_resend,
+        admit_order_message,
+    )
+}
+
+
+def _get_contact(order: OrderState, side: OrderSide, customer: CustomerDetails) -> str:
+    if side is OrderSide.BUYER:
+        return STAFF_CONTACT if payment_status.is_entered_by_seller(order) else ""
+    if order.placement is None:
+        return ""
+    if not order.buyer[-1]:
+        return get_party_member_id(order.buyer).hex()
+    # A guest's key never has 40 hex digits, so they cannot add orders to a member's history.
+    return customer.email.lower() or ("".join(filter(str.isdigit, customer.phone)) or customer.name)[:39]
+
+
+def _iter_search_terms(order: OrderState, customer: CustomerDetails) -> Iterator[str]:
+    """Yield what a buyer, a bank or a carrier may quote, besides the columns of the order list."""
+    yield from (customer.email, customer.phone, "".join(filter(str.isdigit, customer.phone)))
+    yield from (order.purchase_order_number, (order.quote or {}).get("discount_code", ""))
+    if not (name := customer.name.casefold()).isascii():  # as banks write it: "mueller" or "muller"
+        decomposed = normalize_unicode("NFD", name)
+        yield f"{decomposed} {decomposed.replace(_DIAERESIS, 'e')}".encode("ascii", "ignore").decode()
+    for address in filter(None, (customer.shipping_address, customer.billing_address)):
+        yield f"{address.name} {address.street} {address.postcode} {address.city}"
+    yield from (document.number for document in (*order.invoices, *order.credit_notes))
+    yield from (shipment.details.get("tracking_number", "") for shipment in order.shipments)
+    if order.currency:
+        total = format_amount(order.total.total_minor, order.currency)
+        yield f"{total} {total.replace('.', ',')} {order.currency}"

@@ -1,0 +1,71 @@
+"""Keeps what other systems see of a sale up to date: webhook events and the list of issued invoices."""
+
+from __future__ import annotations
+
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.invoices.tables import IssuedInvoiceRow, IssuedInvoiceTable
+from coopnode.shop.orders.tables.orders import OrderRow
+from coopnode.shop.webhooks.tables.webhooks import WebhookEvent, WebhookTable
+
+ORDER_EVENT_TYPES = {
+    OrderEventKind.PLACE_ORDER: "order.placed",
+    OrderEventKind.ACCEPT: "order.accepted",
+    OrderEventKind.REJECT: "order.rejected",
+    OrderEventKind.CANCEL: "order.canceled",
+    OrderEventKind.SHIPMENT: "order.shipment_updated",
+    OrderEventKind.CONFIRM_PAYMENT: "order.payment_recorded",
+    OrderEventKind.REFUND: "order.refunded",
+    OrderEventKind.INVOICE: "order.invoice_issued",
+    OrderEventKind.CREDIT_NOTE: "order.credit_note_issued",
+    OrderEventKind.REQUEST_RETURN: "order.return_requested",
+    OrderEventKind.WITHDRAW: "order.withdrawn",
+    OrderEventKind.RECEIVE_RETURN: "order.return_received",
+    OrderEventKind.COMPLETE: "order.completed",
+}
+OTHER_ORDER_EVENT_TYPE = "order.updated"
+
+
+def publish_sale_events(mailbox: MessageBox, thread_id: bytes, order: OrderState, previous: OrderRow | None) -> None:
+    """Queue webhooks for the events since *previous* was saved, and index the documents that they issued.
+
+    Events before the order is placed are skipped, since few quotes become orders.
+    """
+    # Counted per side, because concurrent events can change how the two sides interleave.
+    handled = dict.fromkeys(OrderSide, 0)
+    if previous is not None:
+        handled = {OrderSide.BUYER: previous.notified_count, OrderSide.SELLER: previous.own_event_count}
+    is_placed = False
+    for event in order.history:
+        handled[event.side] -= 1
+        if event.reason is not None or event.kind is None:
+            continue
+        is_placed = is_placed or event.kind is OrderEventKind.PLACE_ORDER
+        if handled[event.side] >= 0 or not is_placed:
+            continue
+        # The ID stays the same if the message is recovered after a restore, so receivers can drop the repetition.
+        event_id = f"msg_{event.message.message_id[:16].hex()}"
+        event_type = ORDER_EVENT_TYPES.get(event.kind, OTHER_ORDER_EVENT_TYPE)
+        mailbox.tx.table(WebhookTable).publish(
+            WebhookEvent(event_id, event_type, mailbox.context.env.now_ms(), thread_id)
+        )
+        if event.kind in (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE):
+            _index_documents(mailbox, thread_id, order, event.kind)
+
+
+def _index_documents(mailbox: MessageBox, thread_id: bytes, order: OrderState, kind: OrderEventKind) -> None:
+    for issued in order.invoices if kind is OrderEventKind.INVOICE else order.credit_notes:
+        mailbox.tx.table(IssuedInvoiceTable).add(
+            IssuedInvoiceRow(
+                kind=kind.value,
+                number=issued.number,
+                thread_id=thread_id,
+                order_number=order.number,
+                issued_ms=issued.issued_ms,
+                due_ms=issued.body.get("due_ms"),
+                total_minor=issued.document_total_minor,
+                currency=order.currency,
+            )
+        )

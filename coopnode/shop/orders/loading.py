@@ -1,0 +1,159 @@
+"""Load an order and its customer data from a message thread.
+
+Signed content is permanent, so customer data is kept in a separate, erasable part of each message.
+"""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from functools import lru_cache
+from typing import Any
+
+import msgspec
+
+from coopnode.common.email_addresses import normalize_email
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.messaging import messages as messages_module
+from coopnode.protocol.orders import customers, events
+from coopnode.protocol.orders import reducer as order_reducer
+from coopnode.protocol.orders.bodies import PickupReport, select_fields
+from coopnode.protocol.orders.events import OrderEventKind, PickupStatus
+from coopnode.protocol.orders.models import OrderEvent, OrderState
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.orders.rpc_schemas import REMOVABLE_DETAILS, CustomerDetails
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
+from coopnode.shop.payments.status import iter_events
+from coopnode.shop.schemas import PostalAddress
+
+MAX_CACHED_EVENTS, MAX_CACHED_BYTES = 16, 16_384
+"""Only the states of orders within these limits are cached, since the other party decides an order's size."""
+CORRECTABLE_FIELDS = ("name", "email", "phone", "shipping_address", "billing_address")
+_CUSTOMER_EVENTS = (events.OrderEventKind.REQUEST_QUOTE, events.OrderEventKind.PLACE_ORDER)
+
+
+def reduce_thread(thread: MessageThread) -> OrderState | None:
+    """Compute an order's state by replaying its messages. Returns None while the first message is missing."""
+    if thread.first_message is None:
+        return None
+    buyer, seller = thread.first_message.author, thread.first_message.recipients[0]
+    messages = messages_module.merge_messages(thread.by_author.get(seller, ()), thread.by_author.get(buyer, ()))
+    if not messages:
+        return None
+    if len(messages) <= MAX_CACHED_EVENTS and sum(len(sent.signed.to_bytes()) for sent in messages) <= MAX_CACHED_BYTES:
+        return _replay_cached(tuple(messages))
+    return order_reducer.reduce_order(messages)
+
+
+def replay_messages(messages: tuple[messages_module.DirectMessage, ...]) -> OrderState:
+    """Apply the last message to the cached state before it. The reducer is pure, so no entry can become stale."""
+    if len(messages) == 1:
+        return order_reducer.reduce_order(messages)
+    return order_reducer.apply_message(_replay_cached(messages[:-1]), messages[-1])
+
+
+_replay_cached = lru_cache(maxsize=256)(replay_messages)
+
+
+def get_customer_id(mailbox: MessageBox, order: OrderState) -> bytes | None:
+    """Return the buying member's ID or the buying company's verified key, or None for a guest."""
+    return customers.get_customer_id(order, mailbox.context.require_membership().origin_id)
+
+
+def load_guest_contact(mailbox: MessageBox, thread_id: bytes) -> tuple[CustomerDetails, str]:
+    """Return the details and the language tag that a guest of this node entered."""
+    order = reduce_thread(mailbox.load_thread(thread_id))
+    if order is None:
+        return CustomerDetails(), ""
+    language = str((order.request or {}).get("language", ""))
+    return _parse_customer(load_guest_details(mailbox, thread_id, order)), language
+
+
+def load_guest_details(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> dict[str, Any]:
+    """Return the customer data that a guest of this node entered, even if it has not been sent to the seller yet."""
+    price_limit = mailbox.tx.table(OrderTable).get_price_limit(thread_id)
+    entered: dict[str, Any] = {} if price_limit is None else json.loads(price_limit.private)
+    # A seller could otherwise have this site email them the link to the guest's orders with other sellers.
+    return entered | load_customer(mailbox, order, is_corrected=find_own_checkout(mailbox, order) is not None)
+
+
+def find_own_checkout(mailbox: MessageBox, order: OrderState) -> bytes | None:
+    """Return the ID of the checkout on this site that consists of just this sale of its own member, or None."""
+    row = mailbox.tx.table(OrderTable).get(order.history[0].message.thread_id, GUEST_SIDE)
+    if row is None or row.cart_id is None or row.member_id != mailbox.context.member_id:
+        return None
+    return row.cart_id if len(mailbox.tx.table(OrderTable).list_by_cart(row.cart_id)) == 1 else None
+
+
+def load_customer(mailbox: MessageBox, order: OrderState, *, is_corrected: bool = True) -> dict[str, Any]:
+    """Return the order's customer data, by default as corrected; {} if there is none or it was erased."""
+    customer: dict[str, Any] = {}
+    for event in order.history:
+        if event.side is OrderSide.BUYER and event.kind in _CUSTOMER_EVENTS:
+            customer |= load_private_part(mailbox, event)
+        elif is_corrected and event.kind is OrderEventKind.CORRECT_CUSTOMER and event.reason is None:
+            correction = load_private_part(mailbox, event)
+            customer |= select_fields(correction, *CORRECTABLE_FIELDS)
+            if isinstance(removed := correction.get("removed"), list):
+                for name in filter(removed.__contains__, REMOVABLE_DETAILS):
+                    customer.pop(name, None)
+    if email := normalize_email(str(customer.pop("email", ""))):  # the buyer's node may not have checked it
+        customer["email"] = email
+    return customer
+
+
+def load_customer_details(mailbox: MessageBox, order: OrderState, *, is_corrected: bool = True) -> CustomerDetails:
+    """Return the order's customer data without unknown or malformed fields, which another node may send."""
+    return _parse_customer(load_customer(mailbox, order, is_corrected=is_corrected))
+
+
+def _parse_customer(customer: dict[str, Any]) -> CustomerDetails:
+    fields = {}
+    for name, value in customer.items():
+        with suppress(ProtocolError, msgspec.ValidationError):
+            events.validate_private_fields({name: value})
+            known = select_fields(value, *PostalAddress.__struct_fields__) if isinstance(value, dict) else value
+            fields[name] = getattr(msgspec.convert({name: known}, CustomerDetails), name)
+    return CustomerDetails(**fields)
+
+
+def get_buyer_vat_id(mailbox: MessageBox, order: OrderState) -> str:
+    """Return the buyer's VAT ID from the order's customer data or else its quote request; "" if there is none."""
+    return str(load_customer(mailbox, order).get("vat_id", (order.request or {}).get("vat_id", "")))
+
+
+def load_detached_text(mailbox: MessageBox, event: OrderEvent) -> str:
+    """Return the text in an event's private part, or "" if there is none or it was erased."""
+    if events.DETACHED_TEXT not in (event.body.get("text"), event.body.get("reason")):
+        return ""
+    text = load_private_part(mailbox, event).get("text")
+    with suppress(ProtocolError):
+        events.parse_event_kind({"event": events.OrderEventKind.COMMENT.value, "text": text})
+        return str(text)
+    return ""
+
+
+def load_private_part(mailbox: MessageBox, event: OrderEvent) -> dict[str, Any]:
+    """Return an event's private part, unvalidated; {} if it has none or it was erased."""
+    stored = None if event.message.private_hash is None else mailbox.tx.messages.get(event.message.message_id)
+    return {} if stored is None else messages_module.decode_private_part(event.message, stored.private)
+
+
+def get_pickups(order: OrderState) -> list[PickupReport]:
+    """Return the stops of a consolidated delivery as the buyer last reported them; [] for any other order.
+
+    A stop that was once reported as canceled stays so, because the carrier has taken it off the price.
+    """
+    reports = list_pickup_reports(order)
+    canceled = {row["member"] for report in reports for row in report if row["status"] == PickupStatus.CANCELED}
+    return [
+        {**row, "status": PickupStatus.CANCELED.value} if row["member"] in canceled else row
+        for row in (reports[-1] if reports else ())
+    ]
+
+
+def list_pickup_reports(order: OrderState) -> list[list[PickupReport]]:
+    """Return every report on the stops of a consolidated delivery, oldest first."""
+    updates = iter_events(order, OrderEventKind.UPDATE_PICKUPS) if "stops" in (order.request or {}) else ()
+    return [list(event.body["pickups"]) for event in updates]

@@ -1,0 +1,216 @@
+"""Add the orders that another copy of this shop has and this one lacks.
+
+An order is a thread of signed messages, so adding one means adding its messages and handling the thread again. The
+other copy's stock has already been merged with the catalog, so its sales are recorded as deducted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.schemas import Json
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread
+from coopnode.node.runtime.backups import hooks
+from coopnode.node.state import fork_report
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.row_copies import copy_message
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.orders import reducer
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.invoices import issuing, requirements
+from coopnode.shop.orders import handlers, numbering, reservations, sending
+from coopnode.shop.orders.loading import reduce_thread
+from coopnode.shop.orders.tables import order_rows
+from coopnode.shop.payments.recording import load_sale
+
+_REPLAYED_PREFIX = "replayed_message/"
+"""Keys in `meta`, followed by a hex ID: another copy's messages whose position was taken, and that were dealt with."""
+
+
+@hooks.merge_orders.implement
+def merge_orders(tx: Transaction, context: NodeContext, source: Transaction) -> list[bytes]:
+    """Add the orders, events and links that only *source* has, and return the IDs of the orders that changed.
+
+    Idempotent. Numbers used twice and orders that both copies changed go into the `fork_report`. Raises ProtocolError
+    if a message is damaged or forged, and NodeError if this node may not sign.
+    """
+    changed = []
+    with context.publish_together(tx):
+        for thread_id in order_rows.list_threads_with_missing_messages(tx, source):
+            if _merge_order(MessageBox(tx, context), MessageBox(source, context), thread_id):
+                changed.append(thread_id)
+                MessageBox(tx, context).dispatch(ORDER_MESSAGE_KIND, thread_id)
+        for thread_id in order_rows.link_checkouts(tx, source):
+            changed.append(thread_id)
+            MessageBox(tx, context).dispatch(ORDER_MESSAGE_KIND, thread_id)
+    tx.post_commit.has_outgoing_messages |= bool(changed)
+    return list(dict.fromkeys(changed))
+
+
+def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> bool:
+    """Add an order's missing messages without acting on them, and return whether there were any."""
+    tx = mailbox.tx
+    thread = source.load_thread(thread_id)
+    theirs = reduce_thread(thread)
+    if theirs is None:
+        return False
+    missing = [event.message for event in theirs.history if not _has_message(tx, event.message)]
+    if not missing:
+        return False
+    for message in missing:
+        _verify(mailbox.context, message)
+    is_new = not tx.messages.list_thread(thread_id)
+    if not _has_forked(mailbox, thread_id, theirs):
+        for message in missing:
+            copy_message(tx, source.tx, message.message_id)
+    elif _is_only_answered_twice(mailbox, source, thread_id, theirs):
+        return False
+    else:
+        with fork_report.edit_report(tx) as report:
+            report.changed_twice = sorted({*report.changed_twice, thread_id.hex()})
+        if get_party_member_id(theirs.buyer) != get_party_member_id(theirs.seller):
+            return False  # The other member's copy decides, and they send it by themselves.
+        numbering.advance_counters(tx, theirs)  # for a credit note that the replay may issue
+        _replay_events(mailbox, source.tx, thread_id, missing)
+        _report_missing_documents(mailbox, thread_id, theirs)
+    if is_new:
+        order_rows.copy_order_rows(tx, source.tx, thread_id)
+    if get_party_member_id(theirs.seller) == mailbox.context.member_id:
+        if not is_new:
+            reservations.record_as_deducted(mailbox, thread_id, _reduce_without(thread, missing), theirs)
+        numbering.report_duplicates(tx, thread_id, theirs)
+    return True
+
+
+def _has_message(tx: Transaction, message: DirectMessage) -> bool:
+    is_replayed = tx.meta.get(_REPLAYED_PREFIX + message.message_id.hex()) is not None
+    return is_replayed or tx.messages.get(message.message_id) is not None
+
+
+def _verify(context: NodeContext, message: DirectMessage) -> None:
+    membership = context.require_membership()
+    if (identity := membership.get_identity(message.member_id)) is not None:  # we may not know a newcomer yet
+        messages.verify_direct_message(message, membership.origin_id, identity)
+
+
+def _has_forked(mailbox: MessageBox, thread_id: bytes, theirs: OrderState) -> bool:
+    """Return whether we hold a different message at the position of one of theirs."""
+    return any(
+        mailbox.tx.messages.get_id_at(thread_id, message.author, message.number) not in (None, message.message_id)
+        for message in (event.message for event in theirs.history)
+    )
+
+
+def _is_only_answered_twice(mailbox: MessageBox, source: MessageBox, thread_id: bytes, theirs: OrderState) -> bool:
+    """Settle a sale that both copies have quoted or accepted, and return whether that leaves nothing to report.
+
+    Two running copies fetch the same messages from a relay. The answers that reached the buyer stand.
+    """
+    tx, buyer_id = mailbox.tx, get_party_member_id(theirs.buyer)
+    if buyer_id == mailbox.context.member_id:
+        return False
+    their_thread = source.load_thread(thread_id)
+    our_messages = mailbox.load_thread(thread_id).by_author.get(theirs.seller, ())
+    only_ours = [message for message in our_messages if not _has_message(source.tx, message)]
+    only_theirs = [message for message in their_thread.by_author[theirs.seller] if not _has_message(tx, message)]
+    if _has_reached(source.tx, only_theirs, buyer_id):
+        return _are_automatic(only_ours)  # The buyer returns theirs, as after a restore.
+    if _has_reached(tx, only_ours, buyer_id) and _are_automatic(only_theirs):
+        # Stock that both copies have deducted goes back on the shelf.
+        reservations.record_as_deducted(mailbox, thread_id, _reduce_without(their_thread, only_theirs), theirs)
+        for message in only_theirs:
+            tx.meta.set(_REPLAYED_PREFIX + message.message_id.hex(), b"1")
+        mailbox.dispatch(ORDER_MESSAGE_KIND, thread_id)
+        return True
+    return not any(map(handlers.should_resend, (*only_ours, *only_theirs)))
+
+
+def _has_reached(tx: Transaction, sent: Sequence[DirectMessage], member_id: bytes) -> bool:
+    return any(tx.messages.get_receipt(message.message_id, member_id) is not None for message in sent)
+
+
+def _are_automatic(sent: Sequence[DirectMessage]) -> bool:
+    return all(
+        message.body.get("event") == OrderEventKind.ACCEPT or not handlers.should_resend(message) for message in sent
+    )
+
+
+def _replay_events(
+    mailbox: MessageBox, source: Transaction, thread_id: bytes, missing: Sequence[DirectMessage]
+) -> None:
+    """Sign the other copy's events again after ours, as far as the order still allows them."""
+    mailbox.paused_threads.add(thread_id)
+    for message in missing:
+        mailbox.tx.meta.set(_REPLAYED_PREFIX + message.message_id.hex(), b"1")
+        order = reduce_thread(mailbox.load_thread(thread_id))
+        stored = source.messages.get(message.message_id)
+        if order is None or stored is None or not handlers.should_resend(message):
+            continue
+        side = OrderSide.SELLER if message.author == order.seller else OrderSide.BUYER
+        if message.body["event"] == OrderEventKind.INVOICE and not _is_allowed(order, side, message.body):
+            order = _void_competing_invoices(mailbox, source, order, message)
+        with suppress(ProtocolError):
+            reducer.validate_event(order, side, message.body)
+            private = messages.decode_private_part(message, stored.private)
+            sending.send_event(mailbox, order, side, message.body, private or None)
+
+
+def _is_allowed(order: OrderState, side: OrderSide, body: Mapping[str, object]) -> bool:
+    try:
+        reducer.validate_event(order, side, body)
+    except ProtocolError:
+        return False
+    return True
+
+
+def _void_competing_invoices(
+    mailbox: MessageBox, source: Transaction, order: OrderState, invoice: DirectMessage
+) -> OrderState:
+    """Void the invoices that only this copy issued if that makes room for *invoice*, and return the order.
+
+    The buyer holds two invoices for one supply, so the books need both, and a credit note for one of them.
+    """
+    if any(issued.number == invoice.body["number"] for issued in order.invoices):
+        return order
+    credit_notes: list[Json] = []
+    voided = order
+    try:
+        for issued in order.invoices:
+            is_open = issued.open_items or issued.open_shipping
+            if is_open and "collective" not in issued.body and source.messages.get(issued.message_id) is None:
+                fields = issuing.build_full_credit_note(order, issued.number)
+                draft = issuing.draft_invoice(mailbox, invoice.thread_id, order, OrderEventKind.CREDIT_NOTE, fields)
+                requirements.require_complete(draft.gaps)
+                body = draft.body | {"number": f"-{len(credit_notes)}"}  # The real numbers are drawn below.
+                voided = reducer.validate_event(voided, OrderSide.SELLER, body)
+                credit_notes.append(fields)
+        reducer.validate_event(voided, OrderSide.SELLER, invoice.body)
+    except (InvalidInputError, ProtocolError):
+        return order
+    for fields in credit_notes:
+        issuing.issue_invoice(mailbox, invoice.thread_id, order, OrderEventKind.CREDIT_NOTE, fields)
+        order = load_sale(mailbox, invoice.thread_id)
+        with fork_report.edit_report(mailbox.tx) as report:
+            report.voided_invoices[fields["invoice"]] = invoice.body["number"]
+    return order
+
+
+def _report_missing_documents(mailbox: MessageBox, thread_id: bytes, theirs: OrderState) -> None:
+    """Report the other copy's invoices and credit notes that the order did not accept."""
+    ours = load_sale(mailbox, thread_id)
+    totals = {issued.number: issued.total.total_minor for issued in (*ours.invoices, *ours.credit_notes)}
+    with fork_report.edit_report(mailbox.tx) as report:
+        for issued in (*theirs.invoices, *theirs.credit_notes):
+            if totals.get(issued.number) != issued.total.total_minor:
+                report.unrecorded_invoices[issued.number] = thread_id.hex()
+
+
+def _reduce_without(thread: MessageThread, left_out: Sequence[DirectMessage]) -> OrderState | None:
+    return reduce_thread(thread.without({message.message_id for message in left_out}))

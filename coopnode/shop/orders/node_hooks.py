@@ -1,0 +1,25 @@
+"""The node's hooks that concern orders. Every node loads this file, so it imports little."""
+
+from __future__ import annotations
+
+from coopnode.node.state import hooks
+from coopnode.node.state.hooks import OrderReference
+from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderFilter, OrderTable
+
+
+@hooks.find_order.implement
+def find_order(tx: Transaction, thread_id: bytes) -> OrderReference | None:
+    """Look for the order on each side that this node can take."""
+    for side in (OrderSide.SELLER, OrderSide.BUYER, GUEST_SIDE):
+        if row := tx.table(OrderTable).get(thread_id, side):
+            return OrderReference(row.number or "", row.member_id, is_sale=side == OrderSide.SELLER)
+    return None
+
+
+@hooks.count_sales.implement
+def count_sales(tx: Transaction, *, updated_since_ms: int | None = None, needs_action: bool = False) -> int:
+    """Count the matching orders on the seller's side."""
+    order_filter = OrderFilter(OrderSide.SELLER, updated_since_ms=updated_since_ms, needs_action=needs_action)
+    return tx.table(OrderTable).count(order_filter)

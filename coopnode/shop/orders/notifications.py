@@ -1,0 +1,186 @@
+"""Decide which order events trigger notifications, and on which channels.
+
+Notifications are queued here and sent elsewhere. To avoid duplicates, each order tracks how many events were already
+handled.
+"""
+
+from __future__ import annotations
+
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.buyers.guests import email_consent, expiry
+from coopnode.shop.buyers.guests.email_limits import EmailTopic, limit_email
+from coopnode.shop.invoices import emails as invoice_emails
+from coopnode.shop.invoices.settings import load_confirmed_settings
+from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
+from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.shop.orders import loading
+from coopnode.shop.orders.descriptions import EXPIRY_EVENT, NOTIFIABLE_EVENTS, PROPOSAL_EVENT
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
+from coopnode.shop.payments.status import is_entered_by_seller, iter_events
+from coopnode.shop.webhooks.tables.webhooks import NOTIFICATION_EVENT, WebhookTable
+
+NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
+CHECKOUT_EVENT = "checkout"
+"""Pseudo event for the first email about a checkout whose address is already verified."""
+FIRST_EMAIL_WAIT_MS = 30_000
+"""How long a checkout's first email waits for the sellers' answers, so that it can confirm all orders at once."""
+_EMAIL_ONLY = frozenset({DeliveryChannel.EMAIL})
+
+
+def queue_order_notifications(
+    mailbox: MessageBox,
+    thread_id: bytes,
+    order: OrderState,
+    recipient: str,
+    processed_count: int,
+    *,
+    checkout_id: bytes | None,
+) -> int:
+    """Queue notifications for the other party's order events after the first *processed_count*.
+
+    Return the new count. *recipient* is "seller", "buyer" or "guest". Guests are notified only if they opted in.
+    """
+    side = get_order_side(recipient)
+    notices, now_ms = mailbox.tx.table(NotificationTable), mailbox.context.env.now_ms()
+    counterparty_events = [event for event in order.history if event.side is not side]
+    is_opted_in = (
+        recipient == GUEST_SIDE
+        and mailbox.tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.CONFIRMED
+    )
+    for event in counterparty_events[processed_count:]:
+        if event.reason is not None or event.kind is None:
+            continue
+        if is_opted_in and event.kind is OrderEventKind.ACCEPT and _is_first_email_queued(mailbox.tx, checkout_id):
+            continue  # that email will report it
+        if event.kind is OrderEventKind.UPDATE_PICKUPS and event is next(iter_events(order, event.kind), None):
+            continue  # the first list belongs to the new order
+        if event.kind is OrderEventKind.INVOICE and "document" in event.body.get("collective", ()):
+            continue  # a collective invoice is reported with its first order
+        if event.kind in (OrderEventKind.PLACE_ORDER, OrderEventKind.ACCEPT_AMENDMENT) and is_entered_by_seller(order):
+            continue
+        if event.kind is OrderEventKind.REQUEST_QUOTE and "rfq" not in event.body:
+            continue  # the node quotes a checkout by itself
+        if event.kind in NOTIFIABLE_EVENTS[side]:
+            channels = get_notification_channels(mailbox, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in)
+            if side is OrderSide.SELLER and order.buyer[-1] and event.kind is not OrderEventKind.PLACE_ORDER:
+                topic = EmailTopic.ORDER_MESSAGES if event.kind is OrderEventKind.COMMENT else EmailTopic.ORDER_UPDATES
+                channels = limit_email(mailbox.tx, topic, channels, now_ms)
+            elif side is OrderSide.SELLER and event.kind is not OrderEventKind.PLACE_ORDER:
+                channels = limit_email(
+                    mailbox.tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, event.message.member_id
+                )
+            kind = EXPIRY_EVENT if side is OrderSide.BUYER and expiry.is_expiry_event(event) else event.kind.value
+            if event.kind in invoice_emails.BILLING_EVENTS and recipient == GUEST_SIDE:
+                kind += f" {event.message.message_id.hex()}"  # says which documents to attach
+            elif event.kind in invoice_emails.BILLING_EVENTS and DeliveryChannel.EMAIL in channels:
+                address, channels = load_confirmed_settings(mailbox.tx).email or None, channels - _EMAIL_ONLY
+                invoice_emails.queue_billing_email(
+                    mailbox, order, event, address, f"/admin/orders/{thread_id.hex()}?side=buyer"
+                )
+            is_proposal = event.is_proposal and not is_entered_by_seller(order)
+            notices.add(thread_id, recipient, PROPOSAL_EVENT if is_proposal else kind, now_ms, channels)
+    if side is OrderSide.BUYER and order.status is OrderStatus.ORDERED:  # the node may have ordered automatically
+        notices.withdraw(thread_id, recipient, OrderEventKind.QUOTE.value)
+    return max(processed_count, len(counterparty_events))
+
+
+def queue_expiry_notification(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Notify the seller that an order has expired. The buyer is notified of the events that end it."""
+    channels = get_notification_channels(mailbox, is_guest=False, has_email=False)
+    now_ms = mailbox.context.env.now_ms()
+    channels = limit_email(mailbox.tx, EmailTopic.ORDER_UPDATES, channels, now_ms)
+    mailbox.tx.table(NotificationTable).add(thread_id, OrderSide.SELLER.value, EXPIRY_EVENT, now_ms, channels)
+
+
+def get_notification_channels(mailbox: MessageBox, *, is_guest: bool, has_email: bool) -> frozenset[DeliveryChannel]:
+    """Return a member's configured channels, or email for a guest who opted in."""
+    config = mailbox.context.config
+    can_mail = bool(config.smtp_server)
+    if is_guest:
+        return frozenset({DeliveryChannel.EMAIL} if can_mail and has_email else ())
+    channels = {
+        DeliveryChannel.WEB: True,
+        DeliveryChannel.WEBHOOK: bool(mailbox.tx.table(WebhookTable).list_subscribers(NOTIFICATION_EVENT)),
+        DeliveryChannel.EMAIL: can_mail and bool(config.email),
+    }
+    return frozenset(channel for channel, is_enabled in channels.items() if is_enabled)
+
+
+def get_order_side(name: str) -> OrderSide:
+    """Convert a notification recipient ("seller", "buyer" or "guest") to an order side. Guests are buyers."""
+    return OrderSide.BUYER if name == GUEST_SIDE else OrderSide(name)
+
+
+def purge_notifications(mailbox: MessageBox) -> None:
+    """Delete old notifications and expired opt-in rate limit entries."""
+    now_ms = mailbox.context.env.now_ms()
+    mailbox.tx.table(NotificationTable).delete_before(now_ms - NOTIFICATION_RETENTION_MS)
+    email_consent.purge_expired(mailbox.tx, now_ms)
+
+
+# Email to guests
+
+
+def save_access_token(tx: Transaction, context: NodeContext, checkout_id: bytes, access_token: str) -> None:
+    """Store a checkout's access token for links to it, encrypted so that database access alone does not reveal it."""
+    encrypted = keystore.encrypt_secret(
+        context.keys, access_token.encode(), _token_context(checkout_id), context.env.random_bytes
+    )
+    tx.table(NotificationTable).save_guest_token(checkout_id, encrypted)
+
+
+def queue_first_email(
+    tx: Transaction, context: NodeContext, checkout_id: bytes, email: str, *, is_verified: bool
+) -> None:
+    """Queue a checkout's confirmation. Unless the address is verified, it is also the request for consent."""
+    thread_id = tx.table(OrderTable).list_by_cart(checkout_id)[0].thread_id
+    if not is_verified:
+        email_consent.request_consent(tx, context, checkout_id, email, thread_id, GUEST_SIDE)
+        return
+    address_key = email_consent.identify_subscription(context, checkout_id, email).address_key
+    tx.table(EmailSubscriptionTable).add(checkout_id, address_key, EmailConsent.CONFIRMED)
+    tx.table(NotificationTable).add(thread_id, GUEST_SIDE, CHECKOUT_EVENT, context.env.now_ms(), _EMAIL_ONLY)
+
+
+def queue_missed_confirmations(tx: Transaction, context: NodeContext, checkout_id: bytes) -> None:
+    """Queue the confirmations of the orders that were accepted after the first email and before the opt-in."""
+    for row in tx.table(OrderTable).list_by_cart(checkout_id):
+        order = loading.reduce_thread(MessageBox(tx, context).load_thread(row.thread_id))
+        for event in () if order is None else order.history:
+            is_late = event.message.sent_at_ms >= row.created_at_ms + FIRST_EMAIL_WAIT_MS
+            if event.kind is OrderEventKind.ACCEPT and event.reason is None and is_late:
+                tx.table(NotificationTable).add(
+                    row.thread_id, GUEST_SIDE, event.kind.value, context.env.now_ms(), _EMAIL_ONLY
+                )
+
+
+def _is_first_email_queued(tx: Transaction, checkout_id: bytes | None) -> bool:
+    rows = tx.table(OrderTable).list_by_cart(checkout_id or b"")
+    return any(tx.table(NotificationTable).has_unsent_email(row.thread_id, GUEST_SIDE, CHECKOUT_EVENT) for row in rows)
+
+
+def review_confirmed_checkout(tx: Transaction, checkout_id: bytes) -> None:
+    """Have a checkout's orders handled again. One sold by this node's member may wait for the confirmed address."""
+    for row in tx.table(OrderTable).list_by_cart(checkout_id):
+        tx.messages.set_timer(row.thread_id, ORDER_MESSAGE_KIND, 0)
+
+
+def get_access_token(tx: Transaction, context: NodeContext, checkout_id: bytes | None) -> str:
+    """Return the token for a guest's private order link, or "" if none is stored or it cannot be decrypted."""
+    encrypted = None if checkout_id is None else tx.table(NotificationTable).get_guest_token(checkout_id)
+    if checkout_id is None or encrypted is None:
+        return ""
+    try:
+        return keystore.decrypt_secret(context.keys, encrypted, _token_context(checkout_id)).decode()
+    except keystore.SecretDecryptionError:
+        return ""
+
+
+def _token_context(checkout_id: bytes) -> str:
+    return f"checkout token {checkout_id.hex()}"

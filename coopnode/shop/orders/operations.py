@@ -1,0 +1,470 @@
+"""RPC operations for orders, shared by the CLI and the admin pages."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Mapping
+from itertools import pairwise
+from typing import Any
+
+import msgspec
+
+from coopnode.common import i18n
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.i18n import _
+from coopnode.node.catalog import member_names
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import destinations
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
+from coopnode.protocol import validation
+from coopnode.protocol.decimals import decode_decimal, encode_decimal
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.messaging.messages import decode_direct_message
+from coopnode.protocol.orders import events, transitions
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.cart.pricing_inputs import require_orderable
+from coopnode.shop.invoices import archive, issuing
+from coopnode.shop.invoices.rpc_schemas import BillingDetails
+from coopnode.shop.invoices.settings import get_detail_key
+from coopnode.shop.invoices.tables import IssuedInvoiceTable
+from coopnode.shop.notifications.tables.notifications import NotificationTable
+from coopnode.shop.orders import buyer_automation, handlers, hooks, seller_automation, sending, views
+from coopnode.shop.orders import rpc_schemas as schemas
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.notifications import get_order_side
+from coopnode.shop.orders.numbering import ORDER_SERIES, allocate_number
+from coopnode.shop.orders.tables.orders import SORT_ORDERS, OrderFilter, OrderRow, OrderTable
+from coopnode.shop.payments import recording
+from coopnode.shop.payments import status as payment_status
+from coopnode.shop.payments.methods import is_suspect_account
+from coopnode.shop.payments.references import find_payment_references
+from coopnode.shop.payments.views import get_payee_account
+
+_NEW, REQUESTED, QUOTED, ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELED = OrderStatus
+MAX_ORDER_ROWS = 1_000
+MAX_MEMBER_MATCHES = 200
+"""Limit on the members whose names match a search."""
+MANUAL_EVENTS = frozenset(OrderEventKind) - {
+    OrderEventKind.REQUEST_QUOTE,
+    OrderEventKind.QUOTE,
+    OrderEventKind.PAYMENT_LINK,
+    OrderEventKind.UPDATE_PICKUPS,
+    OrderEventKind.AMEND,
+    OrderEventKind.WITHDRAW,
+    OrderEventKind.CORRECT_CUSTOMER,
+}
+"""Events that a user can send as they are. The others are automatic or have an operation of their own."""
+
+
+STATUS_FILTERS: dict[str, tuple[OrderStatus, ...]] = {
+    "all": (),
+    "placed": (ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELED),
+    "open": (ORDERED, ACCEPTED, SHIPPED),
+    "closed": (RECEIVED, COMPLETED, REJECTED, CANCELED),
+    "quotes": (REQUESTED, QUOTED),
+}
+"""Named status filters. Quotes are separate because few of them become orders."""
+PAYMENT_FILTERS: dict[str, tuple[str, ...]] = {
+    "unpaid": payment_status.OPEN_STATUSES,
+    "partly_paid": ("partly_paid",),
+    "overdue": payment_status.OPEN_STATUSES,
+    "paid": ("paid",),
+    "refund_due": ("refund_due",),
+}
+"""Named filters by payment status. Unpaid orders include those that are partly paid or overdue."""
+
+
+def list_orders(tx: Transaction, context: NodeContext, request: schemas.ListOrders) -> schemas.OrderList:
+    """Return one page of sales or purchases."""
+    catalog, now_ms = CatalogReader(tx, context), context.env.now_ms()
+    order_filter = build_order_filter(tx, catalog, request, now_ms)
+    if request.sort not in SORT_ORDERS:
+        raise InvalidInputError("Unknown sort order. Choose one of: {choices}.", choices=", ".join(SORT_ORDERS))
+    limit, offset = max(0, min(request.limit, MAX_ORDER_ROWS)), max(0, request.offset)
+    rows = tx.table(OrderTable).search(order_filter, limit, offset, sort=request.sort)
+    unread = tx.table(NotificationTable).get_unseen(request.side, [row.thread_id for row in rows])
+    return schemas.OrderList(
+        len(rows) if not offset and len(rows) < limit else tx.table(OrderTable).count(order_filter),
+        {side.value: tx.table(OrderTable).count(OrderFilter(side, needs_action=True)) for side in OrderSide},
+        request.offset,
+        [views.build_order_summary(row, catalog, unread.get(row.thread_id, ()), now_ms) for row in rows],
+    )
+
+
+def build_order_filter(
+    tx: Transaction, catalog: CatalogReader, request: schemas.ListOrders, now_ms: int
+) -> OrderFilter:
+    """Build an order filter from user input. Raises InvalidInputError."""
+    if request.side not in set(OrderSide):
+        raise InvalidInputError("The side must be 'seller' or 'buyer'.")
+    choices = [*STATUS_FILTERS, *PAYMENT_FILTERS]
+    if request.status not in choices:
+        raise InvalidInputError("Unknown status filter. Choose one of: {choices}.", choices=", ".join(choices))
+    payment = request.payment or request.status
+    if request.payment and request.payment not in PAYMENT_FILTERS:
+        raise InvalidInputError("Unknown status filter. Choose one of: {choices}.", choices=", ".join(PAYMENT_FILTERS))
+    # A bank statement has the reference in groups of four, among other text.
+    text = next(iter(find_payment_references(request.query)), request.query.strip())
+    if re.fullmatch(r"\(?[+0](?:[ ()/-]*[0-9]){8,14}", text):  # a phone number, with or without its country code
+        text = re.sub("[^0-9]", "", text)[-8:]
+    members = tuple(
+        member_id
+        for member_id in (tx.table(OrderTable).list_counterparties(request.side) if text else ())
+        if text.casefold() in catalog.get_member_name(member_id).casefold()
+    )
+    statuses = tuple(status.value for status in STATUS_FILTERS.get(request.status, ()))
+    return OrderFilter(
+        request.side,
+        request.needs_action,
+        statuses,
+        text,
+        members[:MAX_MEMBER_MATCHES],
+        PAYMENT_FILTERS.get(payment, ()),
+        now_ms if payment == "overdue" else None,
+        request.created_since_ms,
+        request.created_before_ms,
+        request.customer.replace("\0", ""),
+    )
+
+
+def get_sales_summary(tx: Transaction, _: NodeContext, request: schemas.GetSalesSummary) -> schemas.SalesSummary:
+    """Count the open orders, and sum the sales of each period by currency."""
+    sold = tuple(status.value for status in (ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED))
+    counts: Counter[str] = Counter()
+    totals: Counter[str] = Counter()
+    periods = []
+    for before_ms, since_ms in pairwise([None, *request.since_ms]):  # each period extends the one before
+        added = OrderFilter(OrderSide.SELLER, statuses=sold, created_since_ms=since_ms, created_before_ms=before_ms)
+        for currency, (count, total_minor) in tx.table(OrderTable).sum_totals(added).items():
+            counts[currency] += count
+            totals[currency] += total_minor
+        periods.append(
+            [schemas.SalesTotal(counts[code], PriceSchema.from_minor(totals[code], code)) for code in sorted(counts)]
+        )
+    return schemas.SalesSummary(tx.table(OrderTable).count_open_sales(), periods)
+
+
+def get_order(tx: Transaction, context: NodeContext, request: schemas.GetOrder) -> schemas.OrderView:
+    """Return an order by number or ID prefix."""
+    row = find_order(tx, request.order, request.side)
+    return load_order_view(MessageBox(tx, context), row.thread_id, get_order_side(row.side))
+
+
+def buy_items(tx: Transaction, context: NodeContext, request: schemas.BuyItems) -> schemas.OrderView:
+    """Request a quote from a member, and store the price limit for ordering automatically."""
+    seller_id = member_names.resolve_current_member(tx, context, request.member)
+    require_orderable(tx, context, seller_id, (sku for sku, _quantity in request.items))
+    context.require_member()
+    mailbox, limit = MessageBox(tx, context), request.price_limit
+    customer = msgspec.to_builtins(request.customer) or {}
+    _validate_fields(request.data, events.EVENT_SCHEMAS[OrderEventKind.REQUEST_QUOTE][1])
+    _validate_fields(customer, events.PRIVATE_FIELDS)
+    checkout_id = context.env.random_bytes(16)
+    thread_id = buyer_automation.request_quote(
+        mailbox,
+        seller_id,
+        request.items,
+        request.data,
+        customer,
+        checkout_id,
+        price_limit=None if limit is None else PriceLimit(limit.max_total_minor, limit.currency, limit.shipping_method),
+        payment_method=request.payment_method,
+    )
+    return load_order_view(mailbox, thread_id, OrderSide.BUYER)
+
+
+def submit_order_action(tx: Transaction, context: NodeContext, request: schemas.SubmitOrderAction) -> schemas.OrderView:
+    """Send an order event. Raises InvalidInputError if it is invalid or not allowed now."""
+    row = find_order(tx, request.order, request.side)
+    if request.action not in MANUAL_EVENTS:
+        raise InvalidInputError(
+            "Unknown order action '{action}'. Choose one of: {choices}.",
+            action=request.action[:40],
+            choices=", ".join(sorted(MANUAL_EVENTS)),
+        )
+    mailbox, side, kind = MessageBox(tx, context), get_order_side(row.side), OrderEventKind(request.action)
+    if request.expected_version is not None and kind is not OrderEventKind.COMMENT:
+        check_version(load_order(mailbox, row.thread_id), request.expected_version)
+    if kind is OrderEventKind.SHIPMENT and side is OrderSide.SELLER and not request.ship_unpaid:
+        _require_payment(load_order(mailbox, row.thread_id), request.data.get("shipment"))
+    send_order_event(mailbox, row.thread_id, side, kind, request.data, keep_price=request.keep_price)
+    return load_order_view(mailbox, row.thread_id, side)
+
+
+def _require_payment(order: OrderState, shipment_number: object) -> None:
+    is_update = any(shipment.number == shipment_number for shipment in order.shipments)
+    if order.number and not is_update and payment_status.is_awaiting_payment(order):
+        raise InvalidInputError(
+            "This order is not paid yet. Record the payment, or confirm that you fulfill it before payment.",
+            code="awaiting_payment",
+        )
+
+
+def erase_customer_data(
+    tx: Transaction, context: NodeContext, request: schemas.EraseCustomerData
+) -> schemas.CustomerErasure:
+    """Erase an order's customer data from this node. Invoices and credit notes follow when their retention ends."""
+    row, mailbox = find_order(tx, request.order, ""), MessageBox(tx, context)
+    order = handlers.reduce_thread(mailbox.load_thread(row.thread_id))
+    is_unfulfilled = row.side == OrderSide.SELLER and row.status in (OrderStatus.ORDERED, OrderStatus.ACCEPTED)
+    if is_unfulfilled and not request.force:
+        raise InvalidInputError("This order still needs the customer's address. Ship or cancel it first.")
+    retained = {} if order is None else archive.list_retained(mailbox, order)
+    tx.table(OrderTable).erase_customer(row.thread_id)
+    erased = tx.messages.erase_private_parts(row.thread_id, retained)
+    until_ms = max(retained.values(), default=None)
+    return schemas.CustomerErasure(row.number or row.thread_id.hex(), erased, until_ms)
+
+
+def mark_order_read(tx: Transaction, _: NodeContext, request: schemas.MarkOrderRead) -> schemas.MarkedRead:
+    """Mark an order's notifications as read."""
+    row = find_order(tx, request.order, request.side)
+    return schemas.MarkedRead(tx.table(NotificationTable).mark_seen(row.thread_id, row.side))
+
+
+def list_outbox(tx: Transaction, context: NodeContext, _: schemas.ListOutbox) -> schemas.OutboxView:
+    """Return unacknowledged messages with their delivery status, and the members that hold messages for this node."""
+    catalog = CatalogReader(tx, context)
+    pending, contact = tx.messages.list_unacknowledged(), get_contact(tx, context.member_id)
+    relays = [] if contact is None else contact.fields["relays"]
+    return schemas.OutboxView(
+        len(pending),
+        [views.build_pending_message(delivery, catalog) for delivery in pending[:MAX_ORDER_ROWS]],
+        [schemas.OutboxRelay(relay_id.hex(), catalog.get_member_name(relay_id)) for relay_id in relays],
+    )
+
+
+# Helpers shared with the web handlers
+
+
+def find_order(tx: Transaction, text: str, side: str) -> OrderRow:
+    """Find an order by number, invoice number or ID prefix. Raises NotFoundError, or InvalidInputError if ambiguous."""
+    matches = [row for row in tx.table(OrderTable).find_by_reference(text.strip()) if side in ("", row.side)]
+    if not matches and side != OrderSide.BUYER and (issued := tx.table(IssuedInvoiceTable).find(text.strip())):
+        bodies = (decode_direct_message(data).body for data in tx.messages.list_thread(issued.thread_id))
+        if any("collective" in body and body.get("number") == issued.number for body in bodies):
+            raise InvalidInputError("{number} is a monthly invoice. Enter an order number.", number=issued.number)
+        return find_order(tx, issued.thread_id.hex(), OrderSide.SELLER)
+    if not matches:
+        raise NotFoundError("Order '{order}' does not exist.", order=truncate_input(text))
+    if len({row.thread_id for row in matches}) > 1:
+        sides = {OrderSide.SELLER.value: _("Sales")}
+        choices = (f"{row.thread_id.hex()} ({sides.get(row.side) or _('Purchases')})" for row in matches[:10])
+        raise InvalidInputError(
+            "Several orders match '{text}'. Enter one of these IDs: {choices}.", text=text, choices=", ".join(choices)
+        )
+    return min(matches, key=lambda row: row.side != OrderSide.SELLER)
+
+
+def load_order(mailbox: MessageBox, thread_id: bytes) -> OrderState:
+    """Return an order's current state. Raises NotFoundError."""
+    order = handlers.reduce_thread(mailbox.load_thread(thread_id))
+    if order is None:
+        raise NotFoundError("This order's first message is missing. It will be recovered from the other party.")
+    return order
+
+
+def check_version(order: OrderState, expected_version: int | None) -> None:
+    """Raise InvalidInputError if an order has changed since the user saw it. None skips the check."""
+    if expected_version not in (None, views.get_order_version(order)):
+        raise InvalidInputError(
+            "This order has changed since you viewed it. Nothing was done; review it and try again.",
+            code="version_conflict",
+        )
+
+
+def load_order_view(mailbox: MessageBox, thread_id: bytes, side: OrderSide) -> schemas.OrderView:
+    """Return an order as its buyer or seller currently sees it. Raises NotFoundError."""
+    catalog = CatalogReader(mailbox.tx, mailbox.context)
+    return views.build_order_view(mailbox, thread_id, load_order(mailbox, thread_id), side, catalog)
+
+
+def send_order_event(
+    mailbox: MessageBox,
+    thread_id: bytes,
+    side: OrderSide,
+    kind: OrderEventKind,
+    fields: Mapping[str, Any],
+    *,
+    billing: BillingDetails | None = None,
+    keep_price: bool = False,
+    detach_text: bool = False,
+) -> None:
+    """Send an order event as the buyer or seller on this node. Raises InvalidInputError if it would be rejected.
+
+    *billing* corrects the buyer's details on an invoice. *keep_price* is as in `SubmitOrderAction`. With
+    *detach_text*, a message or reason is sent in the erasable private part (orders.md §2.2).
+    """
+    thread = mailbox.load_thread(thread_id)
+    order = load_order(mailbox, thread_id)
+    if thread.has_gaps:
+        raise InvalidInputError(
+            "This order's history is still being recovered after a restore from backup. Try again later."
+        )
+    hooks.check_order_event.run_with_disabled(mailbox.tx, hooks.LocalOrder(mailbox, thread_id, order, side), kind)
+    if kind is OrderEventKind.REPORT_PAYMENT and order.is_centrally_billed:
+        raise InvalidInputError(
+            "This order is settled through the co-op's monthly statement. Do not pay it separately."
+        )
+    if kind is OrderEventKind.PAYMENT_REMINDER:
+        _check_reminder(mailbox, order)
+    if kind is OrderEventKind.REQUEST_PAYMENT_LINK and payment_status.get_link_request(order) is not None:
+        return  # double submission
+    if kind is OrderEventKind.SHIPMENT and order.pending_amendment is not None and "shipment" not in fields:
+        raise InvalidInputError("The customer has not answered your proposed change. Wait, or withdraw it first.")
+    if "amendment" in fields:
+        fields = {**fields, "amendment": parse_message_id(fields["amendment"])}
+    _validate_event(order, side, kind, fields)
+    _check_payment_date(mailbox.context, fields)
+    if side is OrderSide.SELLER and kind is OrderEventKind.ACCEPT and order.status is OrderStatus.ORDERED:
+        seller_automation.check_can_accept(
+            mailbox, thread_id, order, {line: decode_decimal(quantity) for line, quantity in fields.get("lines", ())}
+        )
+    try:
+        if kind is OrderEventKind.PLACE_ORDER:
+            message = buyer_automation.place_order(mailbox, thread_id, order, fields.get("shipping_method", 0), fields)
+        elif kind in (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE):
+            message = issuing.issue_invoice(mailbox, thread_id, order, kind, fields, billing)
+        else:
+            body = {**_get_default_fields(mailbox, order, kind, fields), **fields, "event": kind.value}
+            events.parse_event_kind(body)
+            if kind is OrderEventKind.REFUND and not keep_price:
+                recording.discount_refund(mailbox, order, body)
+            private = _detach_text(body) if detach_text else None
+            message = sending.send_event(mailbox, order, side, body, private)
+    except ProtocolError as error:
+        raise InvalidInputError(
+            "Invalid order action: {detail}.", detail=error.detail, code=error.reason.value
+        ) from error
+    event = next(
+        candidate
+        for candidate in load_order(mailbox, thread_id).history
+        if candidate.message.message_id == message.message_id
+    )
+    if event.reason is not None:
+        raise InvalidInputError(
+            "This action is not possible now: {detail}.",
+            detail=event.detail,
+            code=event.reason.value,
+        )
+
+
+def _check_reminder(mailbox: MessageBox, order: OrderState) -> None:
+    if not payment_status.get_amount_due_minor(order):
+        raise InvalidInputError("The customer owes nothing on this order.")
+    if (account := get_payee_account(order)) and is_suspect_account(mailbox, order, account["iban"]):
+        raise InvalidInputError(
+            "The customer would be asked to pay into {iban}, which is not your account. Issue a new invoice with the "
+            "IBAN in your invoice settings first.",
+            iban=account["iban"],
+        )
+    if account:
+        destinations.require_confirmed(mailbox.tx, get_detail_key("iban", account["iban"]))
+
+
+def _check_payment_date(context: NodeContext, fields: Mapping[str, Any]) -> None:
+    if "paid_ms" in fields:
+        zone = context.config.zone
+        if i18n.to_entered_date(fields["paid_ms"], zone) > i18n.to_date(context.env.now_ms(), zone):
+            raise InvalidInputError("The payment date must not be in the future.")
+
+
+def parse_message_id(text: object) -> bytes:
+    """Return the ID of a quote or amendment that a client sent in hex. Anything else gives an ID that matches none."""
+    try:
+        return bytes.fromhex(str(text))
+    except ValueError:
+        return b""
+
+
+def _detach_text(body: dict[str, Any]) -> dict[str, str] | None:
+    """Replace an event's text or reason with a placeholder, and return the private part that holds it."""
+    for name in ("text", "reason"):
+        if name in body:
+            text, body[name] = body[name], events.DETACHED_TEXT
+            return {"text": text}
+    return None
+
+
+def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fields: Mapping[str, Any]) -> None:
+    """Raise InvalidInputError if an order event is not allowed now or has an unknown field.
+
+    The protocol itself tolerates unknown fields.
+    """
+    with sending.checking_event():
+        transitions.get_next_status(side, kind, order.status)
+    required, optional = events.EVENT_SCHEMAS[kind]
+    _validate_fields(fields, required | optional)
+
+
+def _validate_fields(fields: Mapping[str, Any], shapes: Mapping[str, validation.FieldValidator]) -> None:
+    """Raise InvalidInputError if a user-supplied field has no validator in *shapes* or fails it."""
+    for name, value in fields.items():
+        if name not in shapes:
+            raise InvalidInputError(
+                "Invalid input: unknown field '{name}'.", name=str(name)[:40], code=RejectionReason.WRONG_SHAPE
+            )
+        try:
+            shapes[name](value, name)
+        except ProtocolError as error:
+            raise InvalidInputError("Invalid input: {detail}.", detail=error.detail, code=error.reason.value) from error
+
+
+def _get_default_fields(
+    mailbox: MessageBox, order: OrderState, kind: OrderEventKind, fields: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Return the fields of an order event that are filled in automatically, such as the order number."""
+    now_ms = mailbox.context.env.now_ms()
+    match kind:
+        case OrderEventKind.ACCEPT:
+            return {"number": allocate_number(mailbox.tx, ORDER_SERIES, now_ms, mailbox.context.config.zone)}
+        case OrderEventKind.SHIPMENT:
+            return {"shipment": len(order.shipments) + 1, "status": events.ShipmentStatus.SHIPPED.value}
+        case OrderEventKind.REPORT_PAYMENT | OrderEventKind.CONFIRM_PAYMENT | OrderEventKind.REFUND if (
+            "amount_minor" not in fields
+        ):
+            if fields.get("currency", order.currency) != order.currency:
+                raise InvalidInputError("Enter the amount in {currency}.", currency=fields["currency"])
+            return {"amount_minor": _get_default_amount(order, kind)}
+        case OrderEventKind.RECEIVE_RETURN:
+            rows = [[n, encode_decimal(line.returning)] for n, line in enumerate(order.lines) if line.returning]
+            if not rows and "lines" not in fields:
+                raise InvalidInputError("The buyer has not requested a return. Enter the items that came back.")
+            return {"lines": rows} if rows else {}
+        case _:
+            return {}
+
+
+def _get_default_amount(order: OrderState, kind: OrderEventKind) -> int:
+    """Return the outstanding amount for a payment or refund. Raises InvalidInputError if there is none."""
+    if kind is OrderEventKind.REFUND:
+        remaining_minor = -order.balance_due_minor
+    elif kind is OrderEventKind.REPORT_PAYMENT:  # payments already reported count even if unconfirmed
+        remaining_minor = order.balance_due_minor + order.paid_minor - order.reported_paid_minor
+    else:
+        remaining_minor = max(order.reported_paid_minor - order.paid_minor, 0) or order.balance_due_minor
+    if remaining_minor <= 0 and kind is OrderEventKind.REFUND and order.foreign_balances:
+        raise InvalidInputError("The payment was made in another currency. Enter that currency and the amount.")
+    if remaining_minor <= 0:
+        raise InvalidInputError("Nothing is outstanding. To record an amount anyway, enter it explicitly.")
+    return remaining_minor
+
+
+OPERATIONS = (
+    query(schemas.ListOrders, list_orders),
+    query(schemas.GetSalesSummary, get_sales_summary),
+    query(schemas.GetOrder, get_order),
+    mutation(schemas.BuyItems, buy_items),
+    mutation(schemas.SubmitOrderAction, submit_order_action),
+    mutation(schemas.EraseCustomerData, erase_customer_data),
+    mutation(schemas.MarkOrderRead, mark_order_read),
+    query(schemas.ListOutbox, list_outbox),
+)

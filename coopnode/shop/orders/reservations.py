@@ -1,0 +1,284 @@
+"""Stock reservations for orders.
+
+Stock is reserved while a quote is valid, deducted on sale and returned on cancellation. Reservations are derived from
+the order's state, so updates are idempotent. The single writer thread prevents overselling.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from decimal import Decimal
+from types import MappingProxyType
+
+from coopnode.common.schemas import Json
+from coopnode.node.inventory.hooks import find_stock_source
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import catalog_merge, fork_report, own_records
+from coopnode.node.state.catalog_history import StockMovement
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.publisher import RESTORED_AT_KEY
+from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog import records
+from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
+from coopnode.protocol.orders.amendments import preview_amendment
+from coopnode.protocol.orders.bodies import QuoteLine
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.group_buys import is_group_buy_share
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.totals import is_deposit
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.shop.buyers.guests import limits as guest_limits
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.discounts import codes
+from coopnode.shop.orders.loading import reduce_thread
+from coopnode.shop.orders.tables.orders import OrderTable, ReservationRow
+from coopnode.shop.payments.status import iter_events
+from coopnode.shop.shipping import delivery_days
+
+RESERVATION_TTL_MS = 20 * 60 * 1000
+"""How long a quote reserves its stock."""
+RESERVATION_COOLDOWN_MS = 24 * 3600 * 1000
+"""After a reservation expires, the same buyer must wait this long to reserve the SKU again."""
+GUEST_REQUESTER = b"guests"
+"""Guests cannot be told apart, so they count as one requester."""
+MAX_TIME_MS = 2**53
+DEFAULT_LOCATION = ""
+"""The stock location that fulfills orders."""
+
+
+def get_available_quantity(
+    tx: Transaction, context: NodeContext, terms: SellerTerms, sku: str, thread_id: bytes
+) -> Quantity | None:
+    """Return the stock of a SKU that is available to an order, or None if its stock is not tracked."""
+    stock = terms.get_stock(sku)
+    if "quantity_milli" not in stock:
+        return None if stock.get("available", True) else 0
+    reserved_milli = (
+        tx.table(OrderTable).get_reserved_milli(
+            sku, DEFAULT_LOCATION, context.env.now_ms(), exclude_thread_id=thread_id
+        )
+        if terms.is_own
+        else 0
+    )
+    return decode_decimal(Decimal(max(0, stock["quantity_milli"] - reserved_milli)) / 1_000)
+
+
+def reserve_for_quote(
+    tx: Transaction, terms: SellerTerms, thread_id: bytes, order: OrderState, lines: Iterable[QuoteLine]
+) -> int | None:
+    """Reserve stock for a quote and return when the reservation expires, or None if nothing is reserved.
+
+    To prevent hoarding, all quotes together can reserve at most half of a SKU's stock (or one unit), and a requester
+    who does not order can reserve a SKU only once per RESERVATION_COOLDOWN_MS. Quotes also count toward the share
+    that unpaid orders may hold.
+    """
+    requester, now_ms = _get_requester(order), terms.now_ms
+    expires_at_ms = now_ms + RESERVATION_TTL_MS
+    requested = _sum_quantities_milli(lines)
+    for sku, quantity_milli in requested.items():
+        stock = terms.get_stock(sku)
+        if "quantity_milli" not in stock:
+            continue
+        quoted_milli = tx.table(OrderTable).get_reserved_milli(
+            sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=thread_id, before_ms=MAX_TIME_MS
+        )
+        reserved_milli = tx.table(OrderTable).get_reserved_milli(
+            sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=thread_id
+        )
+        stock_milli = stock["quantity_milli"] - reserved_milli + quoted_milli
+        if quoted_milli + quantity_milli > max(stock_milli // 2, 1_000):
+            return None
+        if (previous_ms := tx.table(OrderTable).get_quote_reservation_expiry_ms(requester, sku)) is None:
+            continue
+        if previous_ms > now_ms:  # asking again does not extend the reservation
+            expires_at_ms = min(expires_at_ms, previous_ms)
+        elif now_ms < previous_ms + RESERVATION_COOLDOWN_MS:
+            return None
+    if not guest_limits.is_within_limit(tx, terms, thread_id, requested):
+        return None
+    for sku in requested:
+        tx.table(OrderTable).set_quote_reservation_expiry(requester, sku, expires_at_ms)
+    return expires_at_ms
+
+
+def can_hold(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether a placed order may hold its goods, day and discount code, and be accepted without review."""
+    return (
+        not guest_limits.is_unsecured(mailbox.tx, thread_id, order)
+        or any(row.expires_at_ms == MAX_TIME_MS for row in mailbox.tx.table(OrderTable).list_reservations(thread_id))
+        or (
+            guest_limits.is_within_limit(mailbox.tx, terms, thread_id, _get_quoted_quantities(order))
+            and delivery_days.is_within_limit(mailbox, thread_id, order)
+            and codes.is_within_limit(mailbox.tx, thread_id, order)
+        )
+    )
+
+
+def has_quote_reservations(mailbox: MessageBox, skus: Iterable[str]) -> bool:
+    """Return whether quotes are temporarily reserving any of these SKUs."""
+    now_ms = mailbox.context.env.now_ms()
+    return any(
+        mailbox.tx.table(OrderTable).get_reserved_milli(
+            sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=b"", before_ms=MAX_TIME_MS
+        )
+        for sku in skus
+    )
+
+
+def clear_cooldown(mailbox: MessageBox, order: OrderState) -> None:
+    """Lift the anti-hoarding cooldown once a buyer orders, so that they can reserve the same SKUs again."""
+    for sku in _get_quoted_quantities(order):
+        mailbox.tx.table(OrderTable).set_quote_reservation_expiry(_get_requester(order), sku, None)
+
+
+def purge_cooldowns(mailbox: MessageBox) -> None:
+    """Delete expired cooldowns, which stop a buyer from repeatedly reserving a SKU without ordering."""
+    mailbox.tx.table(OrderTable).prune_quote_reservations(mailbox.context.env.now_ms() - RESERVATION_COOLDOWN_MS)
+
+
+def _get_requester(order: OrderState) -> bytes:
+    return GUEST_REQUESTER if order.buyer[-1] else order.buyer
+
+
+def reconcile_recovered_order(mailbox: MessageBox, thread_id: bytes, order: OrderState, first_seq: int) -> None:
+    """Account for the goods of an order whose messages a lost copy or a thief handled, and peers have sent back.
+
+    *first_seq* is the local sequence number of the first of them. The stock reflects those that precede the last
+    merged head of that copy. The rest are applied now, because its later heads may be lost or shut out.
+    """
+    tx, thread = mailbox.tx, mailbox.load_thread(thread_id)
+    restored_ms, merged_ms = tx.meta.get_int(RESTORED_AT_KEY), catalog_merge.get_stock_merged_until_ms(tx)
+    newer = {message_id for message_id, at_ms in tx.messages.get_times_ms(thread_id).items() if at_ms >= restored_ms}
+    recovered = tx.messages.get_times_ms(thread_id, first_seq)
+
+    def replay_until(until_ms: int) -> OrderState | None:
+        later = {message_id for message_id, at_ms in recovered.items() if at_ms > until_ms}
+        return reduce_thread(thread.without(newer | later))
+
+    record_as_deducted(mailbox, thread_id, replay_until(-1), replay_until(restored_ms))
+    unmerged: defaultdict[str, list[StockMovement]] = defaultdict(list)
+    for at_ms in sorted({at_ms for at_ms in recovered.values() if merged_ms < at_ms < restored_ms}):
+        for sku, sold_milli in _compare_sold(replay_until(at_ms - 1), replay_until(at_ms)).items():
+            unmerged[sku].append(StockMovement(records.make_stock_key(sku), -sold_milli, thread_id, repeats_ms=at_ms))
+    if unmerged:
+        sync_order_stock(mailbox, thread_id, order, unmerged)
+
+
+def record_as_deducted(
+    mailbox: MessageBox, thread_id: bytes, before: OrderState | None, after: OrderState | None
+) -> None:
+    """Record that another copy has deducted what an order sold between two of its states. Changes no stock level."""
+    deducted = Counter(_load_deducted(mailbox.tx, thread_id))
+    deducted.update(_compare_sold(before, after))
+    mailbox.tx.table(OrderTable).set_reservations(thread_id, _build_rows(deducted, 0))
+
+
+def _compare_sold(before: OrderState | None, after: OrderState | None) -> dict[str, int]:
+    """Return how much more an order has sold in a later state, for each SKU that differs, in thousandths."""
+    change = Counter({} if after is None else _get_sold_quantities(after))
+    change.subtract({} if before is None else _get_sold_quantities(before))
+    return {sku: milli for sku, milli in change.items() if milli}
+
+
+def sync_order_stock(
+    mailbox: MessageBox,
+    thread_id: bytes,
+    order: OrderState,
+    unmerged: Mapping[str, Sequence[StockMovement]] = MappingProxyType({}),
+) -> None:
+    """Bring reservations and published stock in line with the order's state. Seller side only.
+
+    *unmerged* lists, by SKU, another copy's changes that our stock lacks. That copy has told the source system.
+    """
+    if is_group_buy_share(order):  # its SKUs and its goods are the supplier's
+        return
+    tx, context = mailbox.tx, mailbox.context
+    terms = SellerTerms(tx, context, context.member_id)
+    sold, expires_at_ms = _get_sold_quantities(order), _get_reservation_expiry(mailbox, terms, thread_id, order)
+    deducted = _load_deducted(tx, thread_id)
+    levels: dict[bytes, Json] = {}
+    movements: list[StockMovement] = []
+    for sku in sorted({*sold, *deducted, *unmerged}):
+        key, sku_movements = records.make_stock_key(sku), list(unmerged.get(sku, ()))
+        if change_milli := deducted.get(sku, 0) - sold.get(sku, 0):
+            sku_movements.append(StockMovement(key, change_milli, thread_id))
+        if not sku_movements:
+            continue
+        stock, now_ms = terms.get_stock(sku), context.env.now_ms()
+        if "quantity_milli" in stock:
+            left_milli = stock["quantity_milli"] + sum(movement.change_milli for movement in sku_movements)
+            if left_milli < 0 and sku in unmerged:
+                fork_report.add_oversold(tx, sku, -left_milli, thread_id.hex())
+            levels[key] = {"quantity_milli": max(0, left_milli), "updated_at_ms": now_ms}
+            movements += sku_movements
+        # Queued for the source system. The event count in the key makes a replay idempotent.
+        sale_key = f"order {thread_id.hex()} {len(order.history)} {sku}"
+        whole_units = deducted.get(sku, 0) // 1_000 - sold.get(sku, 0) // 1_000  # shop systems count no fractions
+        if whole_units and (report_sale := find_stock_source.run_until_result(tx, sku)):
+            report_sale(sale_key, sku, DEFAULT_LOCATION, whole_units, now_ms)
+    if levels:
+        own_records.publish_stock_movements(tx, context, levels, movements)
+    reservations = _build_rows(_get_quoted_quantities(order) if expires_at_ms else sold, expires_at_ms)
+    if reservations or deducted or order.status not in (OrderStatus.NEW, OrderStatus.REQUESTED):
+        is_unsecured = expires_at_ms not in (0, MAX_TIME_MS) or guest_limits.is_unsecured(tx, thread_id, order)
+        tx.table(OrderTable).set_reservations(thread_id, reservations, is_unsecured=is_unsecured)
+
+
+def _load_deducted(tx: Transaction, thread_id: bytes) -> dict[str, int]:
+    return {
+        row.sku: row.quantity_milli
+        for row in tx.table(OrderTable).list_reservations(thread_id)
+        if not row.expires_at_ms
+    }
+
+
+def _build_rows(milli_by_sku: Mapping[str, int], expires_at_ms: int) -> list[ReservationRow]:
+    return [ReservationRow(sku, DEFAULT_LOCATION, milli, expires_at_ms) for sku, milli in milli_by_sku.items() if milli]
+
+
+def _get_quoted_quantities(order: OrderState) -> Mapping[str, int]:
+    return _sum_quantities_milli(line.quoted for line in order.lines)
+
+
+def _sum_quantities_milli(lines: Iterable[QuoteLine]) -> Mapping[str, int]:
+    quantities: defaultdict[str, int] = defaultdict(int)
+    for line in lines:
+        if not is_deposit(line):
+            quantities[line["sku"]] += int(decode_decimal(line["quantity"]) * 1_000)
+    return quantities
+
+
+def get_committed_quantity(order: OrderState, sku: str) -> Quantity:
+    """Return how much of a SKU an order has shipped, will ship, or holds for a pending amendment."""
+    return decode_decimal(Decimal(_get_committed_quantities(order).get(sku, 0)) / 1_000)
+
+
+def _get_committed_quantities(order: OrderState) -> Counter[str]:
+    def count(state: OrderState) -> Counter[str]:
+        return Counter(
+            _sum_quantities_milli({**line.quoted, "quantity": encode_decimal(line.supplied)} for line in state.lines)
+        )
+
+    pending = order.pending_amendment
+    return count(order) if pending is None else count(order) | count(preview_amendment(order, pending.body))
+
+
+def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
+    """Return what an order has taken from stock per SKU, in thousandths: its goods, less restocked returns."""
+    restocked = (
+        order.lines[number].quoted | {"quantity": quantity}
+        for event in iter_events(order, OrderEventKind.RECEIVE_RETURN)
+        if event.body.get("restock", True)
+        for number, quantity in event.body["lines"]
+    )
+    return _get_committed_quantities(order) - Counter(_sum_quantities_milli(restocked))
+
+
+def _get_reservation_expiry(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> int:
+    """Return the expiry time of an order's stock reservation; 0 if there is none or the goods are sold."""
+    if order.status is OrderStatus.ORDERED and can_hold(mailbox, terms, thread_id, order):
+        return MAX_TIME_MS  # until the seller responds
+    if order.status not in (OrderStatus.QUOTED, OrderStatus.ORDERED) or order.quote is None:
+        return 0
+    return int(order.quote.get("reserved_until_ms", 0))

@@ -1,0 +1,280 @@
+"""Automatic seller-side order handling: send quotes and accept orders.
+
+Quotes follow the seller's published terms and never exceed stock. Actions depend on the order's state, not on the
+incoming message, so they are safe to repeat after a crash.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.node.p2p.messaging.send_receive import MessageBox, require_can_send
+from coopnode.node.storage import Transaction
+from coopnode.protocol.decimals import Quantity
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import scheduled_effects
+from coopnode.protocol.orders import reducer as order_reducer
+from coopnode.protocol.orders.bodies import EventBody, QuoteBody
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.group_buys import is_group_buy_share
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.protocol.treasury import statements
+from coopnode.shop.buyers.guests import blocklist, expiry, limits
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.discounts import codes
+from coopnode.shop.discounts.destinations import require_confirmed
+from coopnode.shop.invoices import issuing
+from coopnode.shop.legal import texts as legal_texts
+from coopnode.shop.orders import (
+    automatic_texts,
+    customer_accounts,
+    customers,
+    hooks,
+    loading,
+    notifications,
+    offers,
+    pricing,
+    reservations,
+    sending,
+)
+from coopnode.shop.orders.amendments import repricing
+from coopnode.shop.orders.hooks import LocalOrder
+from coopnode.shop.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
+from coopnode.shop.orders.quotes import SOLD_OUT, QuoteDraft
+from coopnode.shop.payments import details_email, providers, revocation, withheld_details
+from coopnode.shop.payments import methods as payment_methods
+from coopnode.shop.payments.status import is_entered_by_seller, is_on_account
+from coopnode.shop.shipping import delivery_days
+from coopnode.shop.taxes.decision import find_tax_country
+
+QUOTE_TTL_MS = 24 * 3600 * 1000
+MAX_QUOTES_PER_ORDER = 50
+"""Keeps a buyer from using up the seller's messages for an order, which are needed to ship, cancel or expire it."""
+
+
+def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Take any automatic seller-side action that the order's state requires."""
+    context, sale = mailbox.context, LocalOrder(mailbox, thread_id, order, OrderSide.SELLER)
+    advance_counters(mailbox.tx, order)
+    if provider := providers.find_order_provider(order):
+        provider.watch_order(mailbox, thread_id, order)
+    if _end_order(mailbox, thread_id, order) or hooks.take_over_sale.run_until_result(mailbox.tx, sale):
+        return
+    if revocation.revoke_foreign_details(mailbox, thread_id, order) or withheld_details.send_details(mailbox, order):
+        return
+    terms = SellerTerms(mailbox.tx, context, context.member_id)
+    if not codes.update_use(mailbox, thread_id, order, lambda: reservations.can_hold(mailbox, terms, thread_id, order)):
+        send_quote(mailbox, thread_id, order)
+        return
+    if order.status is OrderStatus.REQUESTED:
+        if "rfq" not in (order.request or {}):  # a person answers those
+            send_quote(mailbox, thread_id, order)
+        return  # sending the quote triggers this handler again
+    is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox, terms, thread_id, order)
+    if order.status is OrderStatus.ORDERED and not is_waiting:
+        is_near = customers.is_within_radius(mailbox, order)
+        if is_near is False or not customers.is_deliverable(mailbox, order):
+            reject_order(
+                mailbox, order, automatic_texts.OUT_OF_AREA if is_near is False else automatic_texts.UNDELIVERABLE
+            )
+            return
+        if not _can_honor_quote(mailbox, terms, thread_id, order) or not delivery_days.has_place(
+            mailbox, thread_id, order
+        ):
+            send_quote(mailbox, thread_id, order)
+            return
+        has_credit = not is_on_account(order) or customer_accounts.get_accounts(mailbox.tx).grant_credit(
+            mailbox, thread_id, order
+        )
+        if can_hold := reservations.can_hold(mailbox, terms, thread_id, order):
+            reservations.clear_cooldown(mailbox, order)
+            delivery_days.take_place(mailbox.tx, thread_id, order)
+        if not has_credit:
+            _explain_review(mailbox, order, automatic_texts.CREDIT_HOLD)
+        elif not can_hold:
+            _explain_review(mailbox, order, automatic_texts.NOT_RESERVED)
+        elif not is_near and not is_entered_by_seller(order):
+            _explain_review(mailbox, order, automatic_texts.CHECKING_AREA)
+        elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox, order):
+            number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms(), context.config.zone)
+            sending.send_event(
+                mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number}
+            )
+            return
+    if body := repricing.reprice_after_cancellation(mailbox, order):
+        sending.send_event(mailbox, order, OrderSide.SELLER, body)
+        return
+    reservations.sync_order_stock(mailbox, thread_id, order)
+    delivery_days.publish_full_days(mailbox, order)
+    if hooks.advance_order.run_until_result(mailbox.tx, sale):
+        return
+    issuing.issue_automatic_invoice(mailbox, thread_id, order)
+    details_email.queue_details(mailbox, thread_id, order)
+
+
+def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+    """End an order that has expired, was quoted too often or comes from a blocked buyer, and return whether it did."""
+    is_refused = blocklist.is_refused(mailbox, order)
+    quote_count = sum(event.kind is OrderEventKind.QUOTE and event.side is OrderSide.SELLER for event in order.history)
+    if is_refused or (
+        quote_count >= MAX_QUOTES_PER_ORDER and order.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED)
+    ):
+        reason = automatic_texts.REFUSED if is_refused else automatic_texts.TOO_MANY_QUOTES
+        reject_order(mailbox, order, reason)
+        return True
+    deadline = expiry.get_expiry(mailbox.tx, mailbox.context, order)
+    if deadline is None or deadline.at_ms > mailbox.context.env.now_ms():
+        return False
+    for body in expiry.build_expiry_events(order, deadline.message):
+        sending.send_event(mailbox, order, OrderSide.SELLER, body)
+    notifications.queue_expiry_notification(mailbox, thread_id)
+    return True
+
+
+def _needs_vat_id_check(mailbox: MessageBox, order: OrderState) -> bool:
+    """Return whether an order is tax-free under a VAT ID that the seller has not verified."""
+    if "tax_exemption" not in (order.quote or {}):
+        return False
+    account = customer_accounts.find_order_terms(mailbox, order)
+    if account is None or not account.is_approved:
+        return True
+    return account.verified_vat_id != loading.get_buyer_vat_id(mailbox, order)
+
+
+def _explain_review(mailbox: MessageBox, order: OrderState, text: str) -> None:
+    """Tell the buyer, once, why their order is not accepted yet."""
+    body: EventBody = {"event": OrderEventKind.COMMENT.value, "text": text}
+    if not any(event.side is OrderSide.SELLER and event.body == body for event in order.history):
+        sending.send_event(mailbox, order, OrderSide.SELLER, body)
+
+
+def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_fields: QuoteBody | None = None) -> None:
+    """Quote an order's request under the current terms or its offer, or reject it if that is not possible."""
+    tx, context, offer = mailbox.tx, mailbox.context, None
+    if offers.is_negotiated(order):
+        offer = offers.find_offer(tx, order)
+        if offer is None or not offers.is_open(tx, thread_id, order, context.env.now_ms()):
+            reject_order(mailbox, order, automatic_texts.OFFER_UNAVAILABLE)
+            return
+        order = replace(order, request={**(order.request or {}), "items": offer.encoded_items})
+        extra_fields = offers.build_quote_fields(offer) | (extra_fields or {})
+    assert order.request is not None, "an order always starts with a request"
+    terms, now_ms = SellerTerms(tx, context, context.member_id), context.env.now_ms()
+    if "stops" in order.request or is_group_buy_share(order):  # never at the price of a listing with the same SKU
+        sale = LocalOrder(mailbox, thread_id, order, OrderSide.SELLER)
+        draft = hooks.quote_sale.run_until_result(tx, sale) or QuoteDraft("", (), (), ())
+    else:
+        draft = pricing.price_request(
+            mailbox, terms, order, lambda sku: reservations.get_available_quantity(tx, context, terms, sku, thread_id)
+        )
+    if not draft.lines or not context.require_membership().roster.can_sell(context.member_id):
+        is_reserved = reservations.has_quote_reservations(
+            mailbox, (sku for sku, reason in draft.unavailable if reason == SOLD_OUT)
+        )
+        reject_order(mailbox, order, automatic_texts.RESERVED if is_reserved else automatic_texts.UNAVAILABLE)
+        return
+    if not draft.shipping_methods:
+        reject_order(mailbox, order, automatic_texts.NO_DELIVERY)
+        return
+    roster = context.require_membership().roster
+    body = draft.to_body(
+        now_ms + QUOTE_TTL_MS, reservations.reserve_for_quote(tx, terms, thread_id, order, draft.lines)
+    )
+    body |= _apply_discount_code(mailbox.tx, terms, order, draft) | (extra_fields or {})
+    body |= {"fee_bp": scheduled_effects.get_fee_bp(roster, now_ms), "block": roster.slot}
+    if statements.is_central_billing_enabled(roster.policy):
+        if not order.buyer[-1]:
+            body["on_statement"] = True
+        if draft.commission is not None:  # commissions are between members, even if the buyer is a guest
+            body["commission"] = {**draft.commission, "on_statement": True}
+    if tax_country := find_tax_country(terms.tax_table, order.request):  # for the books, since the table can change
+        body["tax_country"] = tax_country
+    body |= delivery_days.build_quote_fields(tx, terms, draft.shipping_methods)
+    body |= payment_methods.build_quote_fields(mailbox, thread_id, order, body, offer.payment if offer else None)
+    texts = legal_texts.archive_current_texts(tx, context, context.member_id, order.request.get("language", ""))
+    body |= legal_texts.build_event_fields(texts)
+    try:
+        order_reducer.validate_event(order, OrderSide.SELLER, body)
+    except ProtocolError as error:  # an invalid quote would be resent forever
+        reject_order(mailbox, order, f"Cannot create a quote: {error.detail}.")
+        return
+    sending.send_event(mailbox, order, OrderSide.SELLER, body, legal_texts.build_private_part(texts, order.request))
+
+
+def _apply_discount_code(tx: Transaction, terms: SellerTerms, order: OrderState, draft: QuoteDraft) -> QuoteBody:
+    """Return the quote's fields that the request's discount code changes. Offers and shared orders take none."""
+    key = (order.request or {}).get("discount_key")
+    if key is None or offers.is_negotiated(order) or not repricing.has_catalog_prices(order):
+        return {}
+    try:
+        require_confirmed(tx, codes.find_terms(terms, key))
+        code, lines = codes.apply_code(terms, key, draft.lines, draft.currency)
+    except InvalidInputError:
+        return {"text": automatic_texts.CODE_NOT_APPLIED}
+    return {"discount_code": code, "lines": list(lines)}
+
+
+def check_can_accept(
+    mailbox: MessageBox, thread_id: bytes, order: OrderState, quantities: Mapping[int, Quantity]
+) -> None:
+    """Raise InvalidInputError if accepting the order would exceed the stock, its day's capacity or its code's uses.
+
+    *quantities* gives the quantity to accept for each order line; {} accepts everything.
+    """
+    require_recovered(mailbox, thread_id)
+    if not delivery_days.has_place(mailbox, thread_id, order):
+        raise InvalidInputError("This order's day is fully booked or closed. Change your delivery days, or reject it.")
+    if codes.is_use_missing(mailbox.tx, thread_id, order):
+        raise InvalidInputError("This order's discount code has been used up. Raise its limit, or reject the order.")
+    requested = quantities or {number: line.ordered for number, line in enumerate(order.lines)}
+    terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
+    for number, line in enumerate(order.lines):
+        available = reservations.get_available_quantity(
+            mailbox.tx, mailbox.context, terms, line.quoted["sku"], thread_id
+        )
+        if available is not None and available < requested.get(number, 0):
+            raise InvalidInputError(
+                "Only {available} of '{title}' left in stock. Accept a lower quantity or update your stock first.",
+                available=available,
+                title=line.quoted["title"],
+                code=RejectionReason.LIMIT_EXCEEDED.value,
+            )
+
+
+def require_recovered(mailbox: MessageBox, thread_id: bytes | None = None) -> None:
+    """Raise NodeError in the seconds after a restore in which peers may still return messages of earlier orders.
+
+    With *thread_id*, only that order counts.
+    """
+    if not (mailbox.can_auto_reply if thread_id is None else mailbox.can_auto_reply_in(thread_id)):
+        require_can_send(mailbox.context)
+        raise NodeError(
+            "This node is still recovering its orders, and could sell the same stock twice. Try again in a minute."
+        )
+
+
+def _can_honor_quote(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether the goods and payment method are available and, if the quote has expired, its terms still hold."""
+    tx, context = mailbox.tx, mailbox.context
+    assert order.quote is not None, "an order can be placed only after a quote"
+    if not payment_methods.is_still_offered(tx, context, order):
+        return False
+    for line in order.lines:
+        available = reservations.get_available_quantity(tx, context, terms, line.quoted["sku"], thread_id)
+        if available is not None and available < line.ordered:
+            return False
+    if offers.is_negotiated(order):
+        return offers.claim_offer(tx, thread_id, order, context.env.now_ms())
+    if context.env.now_ms() <= int(order.quote["until_ms"]):
+        return True
+    current = pricing.price_request(mailbox, terms, order, lambda _: None)
+    has_same_lines = list(current.lines) == order.quote["lines"]
+    return has_same_lines and list(current.shipping_methods) == order.quote["shipping_methods"]
+
+
+def reject_order(mailbox: MessageBox, order: OrderState, reason: str) -> None:
+    """Reject an order. *reason* is in English; see `automatic_texts`."""
+    sending.send_event(mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.REJECT.value, "reason": reason})

@@ -1,0 +1,221 @@
+"""What a seller's staff do for customers: enter their orders, correct their details and look them up.
+
+A phone or counter order is a guest's order on the seller's own site, so stock, tax, invoices and the co-op's fee work
+as for any other. It is exempt from the limits and the expiry that guard against anonymous buyers.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+
+import msgspec
+
+from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import keystore
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, query
+from coopnode.node.storage import Transaction
+from coopnode.protocol.crypto.discount_codes import normalize_code
+from coopnode.protocol.orders import events
+from coopnode.protocol.orders.bodies import select_fields
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus, get_next_status
+from coopnode.shop.buyers.guests import email_consent, expiry
+from coopnode.shop.cart import checkout
+from coopnode.shop.cart.models import validate_item_quantity
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.discounts import codes
+from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
+from coopnode.shop.orders import (
+    automatic_texts,
+    buyer_automation,
+    customers,
+    descriptions,
+    loading,
+    notifications,
+    operations,
+    sending,
+)
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shop.orders.rpc_schemas import (
+    CloseOrder,
+    CorrectCustomer,
+    CreateOrder,
+    CustomerDetails,
+    CustomerPage,
+    CustomerSummary,
+    ListCustomers,
+    OrderView,
+)
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
+from coopnode.shop.payments.methods import choose_payment_method
+from coopnode.shop.taxes.decision import get_vat_territory
+
+
+def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) -> OrderView:
+    """Place and accept an order. Raises NodeError, and then orders nothing, unless it can be supplied as entered."""
+    mailbox, key = MessageBox(tx, context), request.idempotency_key or context.env.random_bytes(16).hex()
+    secret = keystore.derive_secret(context.keys, f"staff order {key}")[:32]
+    repeatable = checkout.find_repeatable_checkout(tx, context, context.member_id, secret)
+    if repeatable.order is not None:
+        return operations.load_order_view(mailbox, repeatable.order.thread_id, OrderSide.SELLER)
+    access_token = repeatable.access_token
+    customer = msgspec.to_builtins(request.customer)
+    fields = {"entered_by_seller": True, "language": context.config.language}
+    for name in customer.keys() & {"shipping_address", "billing_address"}:
+        customer[name].setdefault(
+            "country", SellerTerms(tx, context, context.member_id).get_profile().get("country", "")
+        )
+    draft = replace(_build_draft(tx, context, request), thread_subject=repeatable.thread_subject)
+    checkout.check_out(tx, context, access_token, [draft], customer, fields)
+    thread_id = checkout.list_checkout_orders(tx, access_token)[0].thread_id
+
+    def send(kind: OrderEventKind, **data: object) -> None:
+        operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, kind, data)
+
+    # Kept even without an email address, for the link to the order if one is added later.
+    notifications.save_access_token(tx, context, checkout.hash_access_token(access_token), access_token)
+    _place_order(mailbox, thread_id, request)
+    order = operations.load_order(mailbox, thread_id)
+    if order.status is OrderStatus.REJECTED:
+        raise InvalidInputError("{reason}", reason=descriptions.get_event_text(order.history[-1]))
+    if not order.number:
+        send(OrderEventKind.ACCEPT)
+    if request.is_paid and order.total.total_minor:
+        send(OrderEventKind.CONFIRM_PAYMENT)
+    if request.is_handed_over:
+        send(OrderEventKind.SHIPMENT, status=events.ShipmentStatus.DELIVERED.value)
+    if request.is_paid and request.is_handed_over:
+        send(OrderEventKind.COMPLETE)
+    return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def _build_draft(tx: Transaction, context: NodeContext, request: CreateOrder) -> checkout.SellerOrderDraft:
+    if not request.items:
+        raise InvalidInputError("Select at least one item.")
+    terms, code = SellerTerms(tx, context, context.member_id), normalize_code(request.discount_code)
+    for item in request.items:
+        if terms.get_listing(item.sku) is None:
+            raise InvalidInputError("You have no product with the SKU '{sku}'.", sku=truncate_input(item.sku))
+    if (own := codes.load_code(tx, code)) is None and code:
+        raise InvalidInputError("There is no discount named '{name}'.", name=truncate_input(code)).for_field(
+            "discount_code"
+        )
+    return checkout.SellerOrderDraft(
+        context.member_id,
+        tuple((item.sku, validate_item_quantity(item.quantity)) for item in request.items),
+        buyer_automation.PriceLimit(-1, "", request.shipping_method or PICKUP_METHOD_NAME),
+        delivery_date=request.delivery_date,
+        discount_key=own.key if own else b"",
+    )
+
+
+def _place_order(mailbox: MessageBox, thread_id: bytes, request: CreateOrder) -> None:
+    """Order the quote that this node has just given itself. Raises InvalidInputError if it is not what was entered."""
+    order = operations.load_order(mailbox, thread_id)
+    if (quote := order.quote) is None:
+        raise InvalidInputError("{reason}", reason=descriptions.get_event_text(order.history[-1]))
+    for sku, reason in quote.get("unavailable", ()):
+        raise InvalidInputError("{name}: {reason}", name=sku, reason=descriptions.get_unavailable_label(reason))
+    if (key := (order.request or {}).get("discount_key")) and "discount_code" not in quote:
+        terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
+        codes.apply_code(terms, key, quote["lines"], order.currency)  # raises the reason
+    index = buyer_automation.find_shipping_method(
+        order, request.shipping_method, can_ship=bool(request.shipping_method)
+    )
+    if index is None:
+        raise InvalidInputError(
+            "'{name}' is not an available shipping method: {choices}.",
+            name=truncate_input(request.shipping_method),
+            choices=", ".join(method["name"] for method in quote["shipping_methods"]),
+        ).for_field("shipping_method")
+    default = (
+        events.PaymentKind.PICKUP if quote["shipping_methods"][index]["kind"] == events.ShippingKind.PICKUP else ""
+    )
+    payment = choose_payment_method(quote, {"shipping_method": index}, request.payment_method or default)
+    buyer_automation.place_order(mailbox, thread_id, order, index, payment)
+
+
+def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCustomer) -> OrderView:
+    """Replace some of a sale's customer details. Raises InvalidInputError."""
+    mailbox, thread_id = MessageBox(tx, context), operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    order = operations.load_order(mailbox, thread_id)
+    if request.customer.vat_id or request.customer.peppol:
+        raise InvalidInputError("Enter a VAT ID or Peppol ID with the billing details of the invoice.")
+    before = loading.load_customer_details(mailbox, order)
+    kept = msgspec.structs.replace(before, **{name: getattr(CustomerDetails(), name) for name in request.remove})
+    after = customers.correct_details(kept, request.customer)
+    _check_destination(SellerTerms(tx, context, context.member_id), order, before, after)
+    has_moved = after.shipping_address != before.shipping_address
+    if has_moved and customers.is_within_radius(mailbox, order, after.shipping_address) is False:
+        raise InvalidInputError("This address is outside the delivery radius.")
+    if changed := [name for name in loading.CORRECTABLE_FIELDS if getattr(before, name) != getattr(after, name)]:
+        private = select_fields(msgspec.to_builtins(after), *changed)
+        if removed := [name for name in changed if name not in private]:
+            private["removed"] = removed
+        with sending.checking_event():
+            events.validate_private_fields(private)
+            get_next_status(OrderSide.SELLER, OrderEventKind.CORRECT_CUSTOMER, order.status)
+            sending.send_event(
+                mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.CORRECT_CUSTOMER.value}, private
+            )
+    if "email" in changed and (checkout_id := loading.find_own_checkout(mailbox, order)):
+        tx.table(EmailSubscriptionTable).delete(checkout_id)  # The consent was that of the old address.
+        email_consent.request_consent(tx, context, checkout_id, after.email, thread_id, GUEST_SIDE)
+    return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> OrderView:
+    """End a sale as if it had expired, whatever the buyer has reported. Raises InvalidInputError."""
+    mailbox, thread_id = MessageBox(tx, context), operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    order = operations.load_order(mailbox, thread_id)
+    if not order.number or order.paid_minor > order.refunded_minor or not order.total.total_minor:
+        raise InvalidInputError("Only an open order on which nothing has been paid can be closed this way.")
+    if not request.not_collected and any(row.status is events.ShipmentStatus.READY for row in order.shipments):
+        raise InvalidInputError(
+            "These goods are ready for pickup. Close the order as not collected, or record the handover first."
+        )
+    text = automatic_texts.NOT_COLLECTED if request.not_collected else automatic_texts.NOT_PAID
+    for body in expiry.build_expiry_events(order, text):
+        fields = {name: value for name, value in body.items() if name != "event"}
+        operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind(body["event"]), fields)
+    return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def _check_destination(terms: SellerTerms, order: OrderState, before: CustomerDetails, after: CustomerDetails) -> None:
+    """Raise InvalidInputError if the order's tax or shipping method does not suit a new shipping address."""
+    old, new = before.shipping_address, after.shipping_address
+    if old is None or new is None or old == new:
+        return
+    taxed_by = ["country", *terms.tax_table.list_required_fields(old.country)]
+    is_elsewhere = get_vat_territory(new.country, old.postcode) != get_vat_territory(new.country, new.postcode)
+    if is_elsewhere or any(getattr(old, name) not in ("", getattr(new, name)) for name in taxed_by):
+        raise InvalidInputError(
+            "The tax or the shipping rate may differ at this address. Cancel the order and enter a new one."
+        )
+    customers.check_destination(terms, new, (order.shipping_method or {}).get("name", ""))
+
+
+def list_customers(tx: Transaction, context: NodeContext, request: ListCustomers) -> CustomerPage:
+    """Return one page of this member's customers, as far as their data has not been erased."""
+    rows, total = tx.table(OrderTable).list_customers(request.q.strip(), request.limit, request.offset)
+    catalog, summaries = CatalogReader(tx, context), []
+    for row in rows:
+        is_member = bool(re.fullmatch("[0-9a-f]{40}", row.contact))
+        name = catalog.get_member_name(bytes.fromhex(row.contact)) if is_member else row.name
+        amount = PriceSchema.from_minor(row.total_minor, row.currency)
+        summaries.append(CustomerSummary(row.contact, name, is_member, row.order_count, amount, row.last_order_ms))
+    return CustomerPage(total, summaries)
+
+
+OPERATIONS = (
+    mutation(CreateOrder, create_order),
+    mutation(CorrectCustomer, correct_customer),
+    mutation(CloseOrder, close_order),
+    query(ListCustomers, list_customers),
+)

@@ -1,0 +1,49 @@
+"""Offers at negotiated prices that this node's member has made."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+from msgspec.structs import astuple
+
+from coopnode.node.storage.feature_table import FeatureTable
+
+
+class OfferRow(Struct, frozen=True):
+    """An offer, with the request that it answers and the order that accepted it."""
+
+    offer_id: bytes
+    terms: str
+    """JSON."""
+    until_ms: int
+    buyer: bytes
+    """The member whose node may order it."""
+    request_thread: bytes | None = None
+    order_thread: bytes | None = None
+
+
+class OfferTable(FeatureTable):
+    """Access to the `offers` table."""
+
+    def add(self, offer: OfferRow) -> None:
+        """Store a new offer."""
+        self._execute("INSERT INTO offers VALUES (?, ?, ?, ?, ?, ?)", astuple(offer))
+
+    def get(self, offer_id: bytes) -> OfferRow | None:
+        """Return an offer by ID, or None."""
+        return self._get(OfferRow, "SELECT * FROM offers WHERE id = ?", (offer_id,))
+
+    def find_answer(self, request_thread: bytes) -> OfferRow | None:
+        """Return the offer that answers a request for quotation, or None."""
+        return self._get(OfferRow, "SELECT * FROM offers WHERE request_thread = ?", (request_thread,))
+
+    def set_order(self, offer_id: bytes, order_thread: bytes) -> None:
+        """Record which order has accepted an offer."""
+        self._execute("UPDATE offers SET order_thread = ? WHERE id = ?", (order_thread, offer_id))
+
+    def delete(self, offer_id: bytes) -> None:
+        """Delete an offer."""
+        self._execute("DELETE FROM offers WHERE id = ?", (offer_id,))
+
+    def delete_unused(self, expired_before_ms: int) -> None:
+        """Delete the offers that expired before the given time without an order."""
+        self._execute("DELETE FROM offers WHERE order_thread IS NULL AND until_ms < ?", (expired_before_ms,))

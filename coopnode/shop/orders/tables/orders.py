@@ -1,0 +1,499 @@
+"""Order summaries, stock reservations and buyers' price limits.
+
+Orders travel between nodes as direct messages, from which everything here except cart IDs and price limits can be
+rebuilt.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from operator import attrgetter
+from typing import Any
+
+from msgspec import Struct
+from msgspec.structs import astuple, replace
+
+from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.table import SEARCH_CONDITION, to_search_pattern
+
+_THREAD_HEX_LENGTH = 32
+_THREAD_PREFIX = re.compile(r"[0-9a-fA-F]{1,32}")
+_FAR_FUTURE_MS = 2**60
+"""Later than any reservation expiry."""
+STAFF_CONTACT = "staff"
+"""Marks the guest's side of an order that the seller has entered."""
+GUEST_SIDE = "guest"
+"""The side of an order that this node placed on behalf of a guest."""
+SORT_ORDERS = {
+    "priority": "next_action = '', updated_at_ms DESC, thread",
+    "date": "created_at_ms, thread",
+    "-date": "created_at_ms DESC, thread DESC",
+    "total": "currency, total_minor, thread",
+    "-total": "currency DESC, total_minor DESC, thread DESC",
+}
+"""`priority` starts with the orders that need action. `date` is stable for pagination."""
+
+
+class OrderRow(Struct, frozen=True):
+    """An order as seen by its buyer or its seller on this node."""
+
+    thread_id: bytes
+    side: str
+    """`buyer`, `seller` or GUEST_SIDE. A guest's order from this node's own member has a guest row and a seller row."""
+    member_id: bytes
+    """The member on the other side of the order."""
+    status: str
+    number: str
+    title: str
+    total_minor: int
+    currency: str
+    next_action: str
+    """What this side has to do next; empty if nothing."""
+    created_at_ms: int
+    updated_at_ms: int
+    """When the latest message was sent or received."""
+    cart_id: bytes | None = None
+    """Shared by the orders of one checkout or one group buy; otherwise None."""
+    customer: str = ""
+    """The customer's name, if the order has one. Erased together with the private parts of the messages."""
+    for_guest: bool = False
+    """Whether the buyer's node ordered on behalf of a non-member."""
+    notified_count: int = 0
+    """Number of the other side's messages that have been checked for notifications."""
+    payment_status: str = ""
+    """Never "overdue", which follows from `payment_due_ms`."""
+    payment_due_ms: int | None = None
+    """None unless money is owed by a certain date."""
+    payment_reference: str = ""
+    own_event_count: int = 0
+    """Number of this side's own messages that have been checked for webhooks."""
+
+    display_status: str = ""
+    contact: str = ""
+    """What a customer's orders have in common; see `CustomerRow`. Erased with `customer`.
+
+    On the buyer's side, it is `STAFF_CONTACT` or empty.
+    """
+    search_terms: str = ""
+    """Further text by which to find the order. Stored case-folded in `search_text`, and erased with `customer`."""
+
+
+_ORDER_FIELDS = OrderRow.__struct_fields__[:-1]
+_MAX_SEARCH_WORDS = 20
+_REVOKED_PREFIX = "revoked_link/"
+"""Keys in `meta`, followed by the hex ID of a guest's order."""
+_TERMS_SEPARATOR = "\x1f"
+_FOR_GUEST = _ORDER_FIELDS.index("for_guest")
+_ASSIGNMENTS = ", ".join(f"{column} = excluded.{column}" for column in (*_ORDER_FIELDS[2:], "search_text"))
+"""All but the primary key."""
+
+
+class CustomerRow(Struct, frozen=True):
+    """One customer's orders in one currency. Rejected and canceled ones do not count toward the total."""
+
+    contact: str
+    """A member's ID in hex, or a guest's email address, or else their phone number, or else their name."""
+    name: str
+    currency: str
+    order_count: int
+    total_minor: int
+    last_order_ms: int
+
+
+class OrderFilter(Struct, frozen=True):
+    """Criteria for listing orders."""
+
+    side: str
+    needs_action: bool = False
+    """Only orders in which this side has to act."""
+    statuses: tuple[str, ...] = ()
+    """Only orders with one of these statuses; empty means any."""
+    text: str = ""
+    """Each word matches the number, customer, title, payment reference or search terms, or else one of `members`."""
+    members: tuple[bytes, ...] = ()
+    payment_statuses: tuple[str, ...] = ()
+    """Only orders with one of these payment statuses; empty means any."""
+    due_before_ms: int | None = None
+    created_since_ms: int | None = None
+    created_before_ms: int | None = None
+    contact: str = ""
+    updated_since_ms: int | None = None
+
+
+class ReservationRow(Struct, frozen=True):
+    """Stock reserved for an order."""
+
+    sku: str
+    location: str
+    quantity_milli: int
+    expires_at_ms: int
+    """0 means that the stock was sold and has been deducted from the published quantity."""
+
+
+class PriceLimitRow(Struct, frozen=True):
+    """A buyer's maximum total and delivery details, used to order automatically once the seller's quote arrives."""
+
+    thread_id: bytes
+    cart_id: bytes
+    max_total_minor: int
+    """Maximum total, including shipping."""
+    currency: str
+    shipping_method: str
+    """Name of the shipping method; empty for the cheapest."""
+    private: str
+    """Name and address as JSON. Deleted once they have been sent with the order."""
+    collector_id: bytes | None = None
+    """The member that picks up the goods, if not the buyer."""
+    payment_method: str = ""
+    """Name or kind of the payment method; empty for the seller's first."""
+    min_payment_days: int = 0
+
+
+class DeferredOrder(Struct, frozen=True):
+    """An order whose messages could not be processed when they arrived."""
+
+    thread_id: bytes
+    since_ms: int
+    recovered_seq: int | None
+    """If lost messages were delivered again, the sequence number of the first one (see `MessageTable.add`)."""
+
+
+class OrderTable(FeatureTable):
+    """Access to orders, deferred orders, stock and quote reservations, and price limits."""
+
+    # Orders
+
+    def save(self, order: OrderRow) -> None:
+        """Insert or update an order."""
+        values = (*attrgetter(*_ORDER_FIELDS)(order), _build_search_text(order))
+        # Update in place, so that a cart's orders keep their rowid order.
+        self._execute(
+            f"INSERT INTO orders VALUES ({', '.join('?' * len(values))})"
+            f" ON CONFLICT (thread, side) DO UPDATE SET {_ASSIGNMENTS}",
+            values,
+        )
+
+    def get(self, thread_id: bytes, side: str) -> OrderRow | None:
+        """Return an order as seen from one side (buyer, seller or guest), or None."""
+        return self._get(_parse_row, "SELECT * FROM orders WHERE thread = ? AND side = ?", (thread_id, side))
+
+    def search(
+        self, order_filter: OrderFilter, limit: int = 100, offset: int = 0, *, sort: str = "priority"
+    ) -> list[OrderRow]:
+        """Return matching orders. *sort* is a key of `SORT_ORDERS`."""
+        condition, values = _build_where(order_filter)
+        # Selecting only the row IDs first lets the search and the sort work on an index.
+        page = f"SELECT rowid FROM orders WHERE {condition} ORDER BY {SORT_ORDERS[sort]} LIMIT ? OFFSET ?"
+        return self._select(f"rowid IN ({page}) ORDER BY {SORT_ORDERS[sort]}", *values, limit, offset)
+
+    def sum_totals(self, order_filter: OrderFilter) -> dict[str, tuple[int, int]]:
+        """Return the number of matching orders and the sum of their totals in minor units, by currency."""
+        condition, values = _build_where(order_filter)
+        # Grouping by an expression keeps the planner on the index by date, which reads only the period.
+        sql = f"SELECT currency || '', count(*), sum(total_minor) FROM orders WHERE {condition} GROUP BY 1"
+        return {currency: (int(count), int(total)) for currency, count, total in self._execute(sql, values)}
+
+    def list_changed(
+        self, order_filter: OrderFilter, updated_at_ms: int, thread_id: bytes, limit: int
+    ) -> list[OrderRow]:
+        """Return the matching orders that follow a position in the order of last update and ID."""
+        condition, values = _build_where(order_filter)
+        condition += " AND updated_at_ms >= ? AND (updated_at_ms > ? OR thread > ?)"
+        values += updated_at_ms, updated_at_ms, thread_id
+        return self._select(f"{condition} ORDER BY updated_at_ms, thread LIMIT ?", *values, limit)
+
+    def get_sale_by_number(self, number: str) -> OrderRow | None:
+        """Return the sale with an order number, or None unless there is exactly one."""
+        rows = self.list_sales_by_number(number)
+        return rows[0] if len(rows) == 1 else None
+
+    def list_sales_by_number(self, number: str) -> list[OrderRow]:
+        """Return a few sales with an order number. There are several only if two copies of the shop have used it."""
+        return self._select("number = ? AND side = 'seller' LIMIT 10", number)
+
+    def count(self, order_filter: OrderFilter) -> int:
+        """Return the number of orders that match a filter."""
+        condition, values = _build_where(order_filter)
+        return self._get_int(f"SELECT count(*) FROM orders WHERE {condition}", values)
+
+    def list_customers(self, text: str, limit: int, offset: int) -> tuple[list[CustomerRow], int]:
+        """Return a page of the customers with a sale that matches *text*, latest first, and their total number."""
+        groups = (
+            "FROM orders WHERE side = 'seller' AND contact <> '' GROUP BY contact, currency"
+            f" HAVING count(*) FILTER (WHERE {SEARCH_CONDITION}) > 0"
+        )
+        sql = (
+            "SELECT contact, max(customer), currency, count(*), CAST(sum(CASE WHEN status IN ('rejected', 'canceled')"
+            f" THEN 0 ELSE total_minor END) AS BIGINT), max(created_at_ms) {groups}"
+            " ORDER BY 6 DESC, 1, 3 LIMIT ? OFFSET ?"
+        )
+        rows = self._list(CustomerRow, sql, (pattern := to_search_pattern(text), limit, offset))
+        return rows, self._get_int(f"SELECT count(*) FROM (SELECT 1 {groups}) AS customers", (pattern,))
+
+    def get_discount_use(self, thread_id: bytes) -> str:
+        """Return the discount code of which a sale holds a use, or ""."""
+        return self._get(str, "SELECT code FROM discount_uses WHERE thread = ?", (thread_id,)) or ""
+
+    def set_discount_use(self, thread_id: bytes, code: str) -> None:
+        """Record that a sale holds a use of *code*, or of none if it is ""."""
+        self._execute("DELETE FROM discount_uses WHERE thread = ?", (thread_id,))
+        if code:
+            self._execute("INSERT INTO discount_uses VALUES (?, ?)", (thread_id, code))
+
+    def count_discount_uses(self, code: str) -> int:
+        """Return how many sales hold a use of a discount code."""
+        return self._get_int("SELECT count(*) FROM discount_uses WHERE code = ?", (code,))
+
+    def count_other_discount_uses(self, code: str, thread_id: bytes) -> tuple[int, int]:
+        """Return how many sales besides this one hold a use of a code, and how many of those are unsecured."""
+        total, unsecured = self._execute(
+            "SELECT count(*), count(CASE WHEN EXISTS (SELECT 1 FROM stock_reservations"
+            " WHERE stock_reservations.thread = discount_uses.thread AND is_unsecured = 1) THEN 1 END)"
+            " FROM discount_uses WHERE code = ? AND thread <> ?",
+            (code, thread_id),
+        ).fetchone()
+        return int(total), int(unsecured)
+
+    def count_open_sales(self) -> int:
+        """Return the number of this member's sales that are placed, accepted or on their way."""
+        # The statuses are literals, so that the partial index applies.
+        sql = "SELECT count(*) FROM orders WHERE status IN ('ordered', 'accepted', 'shipped') AND side = 'seller'"
+        return self._get_int(sql)
+
+    def list_counterparties(self, side: str) -> list[bytes]:
+        """Return the members at the other end of this node's orders. *side* is our role: buyer, seller or guest."""
+        # Jumps from one member to the next in the index, where DISTINCT would read an entry for every order.
+        first = "SELECT member_id FROM orders WHERE side = ? {} ORDER BY member_id LIMIT 1"
+        sql = (
+            f"WITH RECURSIVE parties (party) AS (SELECT ({first.format('')})"
+            f" UNION ALL SELECT ({first.format('AND member_id > party')}) FROM parties WHERE party IS NOT NULL)"
+            " SELECT party FROM parties WHERE party IS NOT NULL"
+        )
+        return [row[0] for row in self._execute(sql, (side, side))]
+
+    def erase_customer(self, thread_id: bytes) -> None:
+        """Erase the customer's name from an order, and the record of emails to them."""
+        self._execute("DELETE FROM payment_emails WHERE thread = ?", (thread_id,))
+        for row in self._select("thread = ?", thread_id):
+            self.save(replace(row, customer="", contact="", search_terms=""))
+
+    def add_payment_email(self, digest: bytes, thread_id: bytes) -> bool:
+        """Record that the payment details with this hash are emailed. Returns False if they already were."""
+        return self._execute("INSERT OR IGNORE INTO payment_emails VALUES (?, ?)", (digest, thread_id)).rowcount > 0
+
+    def list_by_cart(self, cart_id: bytes) -> list[OrderRow]:
+        """Return the orders created from a cart, oldest first."""
+        return self._select("cart_id = ? AND side <> 'seller' ORDER BY rowid", cart_id)
+
+    def list_by_payment_reference(self, reference: str) -> list[OrderRow]:
+        """Return this member's sales with a payment reference. There are several only if a buyer forced a collision."""
+        return self._select("payment_reference = ? AND side = 'seller' ORDER BY rowid", reference)
+
+    def list_sales_by_cart(self, cart_id: bytes) -> list[OrderRow]:
+        """Return this member's sales that share a `cart_id`, in arrival order."""
+        return self._select("cart_id = ? AND side = 'seller' ORDER BY rowid", cart_id)
+
+    def _select(self, condition: str, *values: object) -> list[OrderRow]:
+        return self._list(_parse_row, f"SELECT * FROM orders WHERE {condition}", values)
+
+    def defer(self, thread_id: bytes, now_ms: int, *, recovered_seq: int | None = None) -> None:
+        """Mark an order's messages as not yet processable, so that they are retried later."""
+        self._execute(
+            "INSERT INTO deferred_orders VALUES (?, ?, ?) ON CONFLICT (thread) DO UPDATE SET"
+            " recovered_seq = coalesce(deferred_orders.recovered_seq, excluded.recovered_seq)",
+            (thread_id, now_ms, recovered_seq),
+        )
+
+    def list_deferred(self) -> list[DeferredOrder]:
+        """Return the orders whose messages could not be processed yet, oldest first."""
+        return self._list(DeferredOrder, "SELECT * FROM deferred_orders ORDER BY since_ms, thread")
+
+    def pop_deferred(self, thread_id: bytes) -> int | None:
+        """Remove an order from the queue of orders whose messages await processing.
+
+        If this node had lost some of the order's messages and received them again, return the local sequence number of
+        the first of them. Otherwise return None.
+        """
+        row = self._execute(
+            "SELECT /* cached */ recovered_seq FROM deferred_orders WHERE thread = ?", (thread_id,)
+        ).fetchone()
+        if row is not None:
+            self._execute("DELETE FROM deferred_orders WHERE thread = ?", (thread_id,))
+        return None if row is None else row[0]
+
+    def find_by_reference(self, text: str) -> list[OrderRow]:
+        """Return this member's orders that match an order number or a hexadecimal prefix of the order's ID."""
+        first, last = b"", b""
+        if _THREAD_PREFIX.fullmatch(text):
+            first, last = (bytes.fromhex(text.ljust(_THREAD_HEX_LENGTH, digit)) for digit in "0f")
+        condition = "side <> 'guest' AND (number = ? OR thread BETWEEN ? AND ?)"
+        return self._select(f"{condition} ORDER BY updated_at_ms DESC LIMIT 10", text, first, last)
+
+    def list_guest_orders_by_number(self, number: str) -> list[OrderRow]:
+        """Return the orders of this node's guests with an order number. Several sellers may have used it."""
+        return self._select("side = 'guest' AND number = ? ORDER BY thread", number)
+
+    # Stock reservations
+
+    def set_reservations(
+        self, thread_id: bytes, reservations: Iterable[ReservationRow], *, is_unsecured: bool = False
+    ) -> None:
+        """Replace an order's stock reservations. *is_unsecured* makes them count in `get_unsecured_milli`."""
+        self._execute("DELETE FROM stock_reservations WHERE thread = ?", (thread_id,))
+        rows = ((thread_id, *astuple(reservation), int(is_unsecured)) for reservation in reservations)
+        self._execute_many("INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?, ?)", rows)
+
+    def list_reservations(self, thread_id: bytes) -> list[ReservationRow]:
+        """Return the stock reserved for or sold with an order."""
+        return self._list(
+            ReservationRow,
+            "SELECT /* cached */ sku, location, quantity_milli, expires_at_ms FROM stock_reservations"
+            " WHERE thread = ? ORDER BY sku, location",
+            (thread_id,),
+        )
+
+    def get_reserved_milli(
+        self, sku: str, location: str, now_ms: int, *, exclude_thread_id: bytes, before_ms: int = _FAR_FUTURE_MS
+    ) -> int:
+        """Return how much of a SKU is currently reserved at a location, in thousandths.
+
+        The order *exclude_thread_id* is not counted. With *before_ms*, only reservations that expire before then are
+        counted; use it to count the temporary reservations for quotes.
+        """
+        return self._get_int(
+            "SELECT coalesce(sum(quantity_milli), 0) FROM stock_reservations"
+            " WHERE sku = ? AND location = ? AND expires_at_ms > ? AND expires_at_ms < ? AND thread <> ?",
+            (sku, location, now_ms, before_ms, exclude_thread_id),
+        )
+
+    def get_unsecured_milli(
+        self, exclude_thread_id: bytes, now_ms: int, skus: Iterable[str] | None = None
+    ) -> dict[str, tuple[int, int]]:
+        """Return by SKU what quotes and unsecured orders hold, and how much of that is deducted from the stock."""
+        select = (
+            "SELECT sku, sum(quantity_milli), sum(CASE WHEN expires_at_ms = 0 THEN quantity_milli ELSE 0 END)"
+            " FROM stock_reservations WHERE is_unsecured = 1 AND thread <> ?"
+            " AND (expires_at_ms = 0 OR expires_at_ms > ?)"
+        )
+        if skus is None:
+            rows = self._execute(f"{select} GROUP BY sku", (exclude_thread_id, now_ms)).fetchall()
+        else:
+            select += " AND sku = ? GROUP BY sku"
+            rows = [row for sku in skus for row in self._execute(select, (exclude_thread_id, now_ms, sku))]
+        return {sku: (int(held_milli), int(deducted_milli)) for sku, held_milli, deducted_milli in rows}
+
+    def get_quote_reservation_expiry_ms(self, requester: bytes, sku: str) -> int | None:
+        """Return when a buyer's last stock reservation for a quote on this SKU expires, or None if none is recorded."""
+        return self._get(
+            int, "SELECT expires_at_ms FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku)
+        )
+
+    def set_quote_reservation_expiry(self, requester: bytes, sku: str, expires_at_ms: int | None) -> None:
+        """Record when the stock reserved for a buyer's quote on a SKU is released. Pass None once the buyer has
+        ordered.
+        """
+        if expires_at_ms is None:
+            self._execute("DELETE FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku))
+        else:
+            self._execute("INSERT OR REPLACE INTO quote_reservations VALUES (?, ?, ?)", (requester, sku, expires_at_ms))
+
+    def prune_quote_reservations(self, before_ms: int) -> None:
+        """Delete the history of stock reservations for quotes that expired before *before_ms*."""
+        self._execute("DELETE FROM quote_reservations WHERE expires_at_ms < ?", (before_ms,))
+
+    # Price limits
+
+    def save_price_limit(self, price_limit: PriceLimitRow) -> None:
+        """Insert or replace a buyer's price limit."""
+        self._execute("INSERT OR REPLACE INTO price_limits VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(price_limit))
+
+    def get_price_limit(self, thread_id: bytes) -> PriceLimitRow | None:
+        """Return the price limit that the buyer set for an order, or None."""
+        return self._get(PriceLimitRow, "SELECT * FROM price_limits WHERE thread = ?", (thread_id,))
+
+    def delete_price_limit(self, thread_id: bytes) -> None:
+        """Delete the price limit that a buyer set for an order, including the name and address stored with it."""
+        self._execute("DELETE FROM price_limits WHERE thread = ?", (thread_id,))
+
+    # Guests
+
+    def list_guest_checkout_ids(self) -> list[bytes]:
+        """Return the IDs of the guest checkouts whose data has not been erased."""
+        sql = "SELECT DISTINCT cart_id FROM orders WHERE side = 'guest' AND cart_id IS NOT NULL ORDER BY cart_id"
+        return [row[0] for row in self._execute(sql)]
+
+    def revoke_guest_access(self, thread_id: bytes) -> None:
+        """Invalidate a guest's link to an order by detaching the order from the cart that the link points to."""
+        self._execute("UPDATE orders SET cart_id = NULL WHERE thread = ? AND side = 'guest'", (thread_id,))
+        self._execute("INSERT OR IGNORE INTO meta VALUES (?, ?)", (_REVOKED_PREFIX + thread_id.hex(), b"1"))
+
+    def is_guest_access_revoked(self, thread_id: bytes) -> bool:
+        """Return whether an order's link was revoked. An order that came back from its seller merely lacks one."""
+        return self._get_int("SELECT count(*) FROM meta WHERE name = ?", (_REVOKED_PREFIX + thread_id.hex(),)) > 0
+
+    def list_expired_guest_orders(
+        self, ended_before_ms: int, inactive_before_ms: int, unlinked_before_ms: int
+    ) -> list[bytes]:
+        """Return the IDs of the guest orders that can be deleted.
+
+        These are orders last updated before *inactive_before_ms*, and closed orders last updated before
+        *ended_before_ms*. One without a link qualifies before *unlinked_before_ms*, once all its messages are
+        delivered. Orders in a buyer's account never do. An unanswered request is open, since its seller may be away.
+        """
+        return self._list(
+            bytes,
+            "SELECT thread FROM orders WHERE side = 'guest'"
+            " AND NOT EXISTS (SELECT 1 FROM buyer_checkouts WHERE buyer_checkouts.cart_id = orders.cart_id)"
+            " AND (updated_at_ms < ?"
+            " OR status NOT IN ('ordered', 'accepted', 'shipped') AND (status <> 'requested' AND updated_at_ms < ?"
+            "  OR cart_id IS NULL AND updated_at_ms < ? AND NOT EXISTS ("
+            "   SELECT 1 FROM messages JOIN outbox USING (message_id) WHERE messages.thread = orders.thread)))",
+            (inactive_before_ms, ended_before_ms, unlinked_before_ms),
+        )
+
+    def delete_guest_order(self, thread_id: bytes) -> None:
+        """Delete the guest's copy of an order. If this node is also the seller, the seller's copy is kept."""
+        self._execute("DELETE FROM orders WHERE thread = ? AND side = 'guest'", (thread_id,))
+        self._execute("DELETE FROM meta WHERE name = ?", (_REVOKED_PREFIX + thread_id.hex(),))
+
+
+def _parse_row(*row: Any) -> OrderRow:
+    values = [*row[:-1], row[-1].rpartition(_TERMS_SEPARATOR)[2]]
+    values[_FOR_GUEST] = bool(values[_FOR_GUEST])  # SQLite stores booleans as integers.
+    return OrderRow(*values)
+
+
+def _build_search_text(order: OrderRow) -> str:
+    columns = f"{order.number}\n{order.customer}\n{order.title}\n{order.payment_reference}"
+    return f"{columns}{_TERMS_SEPARATOR}{order.search_terms}".casefold()
+
+
+def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
+    """Return the SQL WHERE condition for an order filter, and its parameters."""
+    conditions = ["side = ?"]
+    values: list[Any] = [order_filter.side]
+    if order_filter.text:  # first, because it usually excludes the most rows
+        member_condition = (
+            f" OR member_id IN ({', '.join('?' * len(order_filter.members))})" if order_filter.members else ""
+        )
+        words = [word.strip("#€$£,") or word for word in order_filter.text.split()[:_MAX_SEARCH_WORDS]] or [""]
+        conditions.append(f"({' AND '.join([SEARCH_CONDITION] * len(words))}{member_condition})")
+        values += [*map(to_search_pattern, words), *order_filter.members]
+    if order_filter.needs_action:
+        conditions.append("next_action <> ''")
+    for column, choices in (("status", order_filter.statuses), ("payment_status", order_filter.payment_statuses)):
+        if choices:
+            conditions.append(f"{column} IN ({', '.join('?' * len(choices))})")
+            values += choices
+    for condition, value in (
+        ("contact = ?", order_filter.contact or None),
+        ("payment_due_ms < ?", order_filter.due_before_ms),
+        ("created_at_ms >= ?", order_filter.created_since_ms),
+        ("created_at_ms < ?", order_filter.created_before_ms),
+        ("updated_at_ms >= ?", order_filter.updated_since_ms),
+    ):
+        if value is not None:
+            conditions.append(condition)
+            values.append(value)
+    return " AND ".join(conditions), values

@@ -1,0 +1,87 @@
+"""Apply the tax decision to a quote or a cart.
+Prices normally include tax, so a tax-free line gets its net price, while one at another rate keeps its price. The
+seller must verify the buyer's VAT ID before accepting. See protocol/spec/orders.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, encode_decimal, round_to_places
+from coopnode.protocol.orders.bodies import QuoteLine, RequestBody, omit_fields
+from coopnode.protocol.orders.events import ShippingKind
+from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY
+from coopnode.protocol.orders.totals import compute_total, get_tax_rate, is_tax_included, list_quoted_lines
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.invoices import tax_ids
+from coopnode.shop.orders.customer_accounts import CustomerTerms
+from coopnode.shop.orders.quotes import QuoteDraft
+from coopnode.shop.taxes.decision import TaxSituation, VatOptions, decide_tax
+
+SHARED_ORDER_FIELDS = frozenset({GROUP_BUY, FOR_GROUP_BUY, "stops"})
+"""Request fields that mark an order shared by several buyers."""
+
+
+def get_exemption_reason(account: CustomerTerms | None, request: RequestBody) -> str:
+    """Return why a trade account makes a request tax-free, or "". It does not cover goods bought for others."""
+    if account is None or not account.is_approved or SHARED_ORDER_FIELDS & request.keys():
+        return ""
+    return account.exemption_reason
+
+
+def has_tax_added(line: QuoteLine) -> bool:
+    """Return whether tax comes on top of a quote line's price. A tax-free line is net, but nothing is added to it."""
+    return not is_tax_included(line) and ("tax_bp" in line or "tax_category" not in line)
+
+
+def apply_tax(
+    terms: SellerTerms, request: RequestBody, quote: QuoteDraft, account: CustomerTerms | None, *, is_shipped: bool
+) -> QuoteDraft:
+    """Return a quote at the listings' own rates with the tax for this buyer, whose `vat_id` is in *request*."""
+    options = VatOptions() if SHARED_ORDER_FIELDS & request.keys() else terms.vat_options
+    reason = get_exemption_reason(account, request)
+    if not (options.vat_country or reason or terms.tax_table.rates):
+        return quote
+    vat_id = tax_ids.parse_or_omit(tax_ids.parse_vat_id, request.get("vat_id", ""))
+    situation = TaxSituation(options, terms.tax_table, request, is_shipped, vat_id, reason)
+    lines = tuple(
+        _set_tax(line, decide_tax(situation, line, terms.get_listing(line["sku"]) or {})) for line in quote.lines
+    )
+    if all(new.get("tax_category") == old.get("tax_category") for new, old in zip(lines, quote.lines, strict=True)):
+        return replace(quote, lines=lines)
+    # Shipping is part of the price of the goods (Directive 2006/112/EC, Article 78(b)), so it becomes net with them.
+    basis = list_quoted_lines(quote.lines)
+    methods = tuple(
+        method | {"fee_minor": compute_total((), method, basis=basis).net_minor, "tax_included": False}
+        for method in quote.shipping_methods
+    )
+    return replace(quote, lines=lines, shipping_methods=methods)
+
+
+def apply_tax_to_quote(
+    terms: SellerTerms, request: RequestBody, quote: QuoteDraft, account: CustomerTerms | None
+) -> QuoteDraft:
+    """Like `apply_tax`. A quote has one set of lines, so it offers either shipping or pickup if their tax differs."""
+    collected, shipped = (apply_tax(terms, request, quote, account, is_shipped=value) for value in (False, True))
+    count = sum(method["kind"] == ShippingKind.SHIP for method in quote.shipping_methods)
+    is_decided = terms.tax_table.is_complete(request) or all("tax_category" in line for line in shipped.lines)
+    if not count or (is_decided and shipped.lines == collected.lines):
+        return collected
+    if is_decided and request.get("requires_shipping") is not False:
+        return replace(shipped, shipping_methods=shipped.shipping_methods[:count])
+    return replace(collected, shipping_methods=collected.shipping_methods[count:])
+
+
+def _set_tax(line: QuoteLine, fields: QuoteLine) -> QuoteLine:
+    """Return the line with other tax fields.
+
+    A net price keeps enough decimals for its amount to be rounded only once.
+    """
+    taxed = omit_fields(line, "exemption_reason", "tax_bp", "tax_category") | fields
+    if fields.get("tax_category") == line.get("tax_category"):
+        return taxed
+    rate = get_tax_rate(line if is_tax_included(line) else {})
+    for name in ("unit_price_minor", "list_price_minor"):
+        if name in line:
+            taxed[name] = encode_decimal(round_to_places(rate.to_net(decode_decimal(line[name])), PRICE_PLACES))
+    return taxed | {"tax_included": False}

@@ -1,0 +1,419 @@
+"""Build the views of orders for the web pages, API and CLI.
+
+Customer data is shown only to the order's two parties, and only until it is erased.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from msgspec import convert
+
+from coopnode.common.i18n import Message
+from coopnode.common.money import format_minor
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
+from coopnode.node.catalog.unit_prices import get_measure_unit
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import suspect_threads
+from coopnode.node.storage.tables.messages import OutboxEntry
+from coopnode.protocol.decimals import decode_decimal
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders import amendments, commissions, invoices, transitions
+from coopnode.protocol.orders.bodies import QuotedShipping
+from coopnode.protocol.orders.events import OrderEventKind, PickupStatus, ShippingKind
+from coopnode.protocol.orders.group_buys import is_group_buy_share
+from coopnode.protocol.orders.models import (
+    OrderEvent,
+    OrderInvoice,
+    OrderLine,
+    OrderShipment,
+    OrderState,
+    compute_quote_total,
+)
+from coopnode.protocol.orders.totals import OrderTotal, compute_line_amount, is_deposit
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.protocol.treasury import sales
+from coopnode.protocol.treasury.models import to_month
+from coopnode.shop.buyers.guests import expiry
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.invoices import builder
+from coopnode.shop.legal import texts as legal_texts
+from coopnode.shop.legal import withdrawals
+from coopnode.shop.orders import buyer_automation, descriptions, handlers, loading
+from coopnode.shop.orders import rpc_schemas as schemas
+from coopnode.shop.orders.amendments import repricing
+from coopnode.shop.orders.amendments import views as amendment_views
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
+from coopnode.shop.orders.tax_exemptions import has_tax_added
+from coopnode.shop.payments import providers
+from coopnode.shop.payments import views as payment_views
+from coopnode.shop.payments.status import is_awaiting_payment, mark_overdue
+from coopnode.shop.schemas import DeliveryDaysSchema, QuoteSchema, ShipmentSchema, ShippingOptionSchema
+from coopnode.shop.shipping import delivery_days
+
+
+def build_order_summary(
+    row: OrderRow, catalog: CatalogReader, unread_events: Sequence[str], now_ms: int
+) -> schemas.OrderSummary:
+    """Return the summary of an order that is shown in order lists."""
+    return schemas.OrderSummary(
+        id=row.thread_id.hex(),
+        side=row.side,
+        status=row.status,
+        display_status=row.display_status or row.status,
+        number=row.number,
+        title=row.title,
+        member=row.member_id.hex(),
+        member_name=catalog.get_member_name(row.member_id),
+        total=build_optional_price(row.total_minor, row.currency),
+        payment_status=mark_overdue(row.payment_status, row.payment_due_ms, now_ms),
+        customer_name=row.customer,
+        for_guest=row.for_guest,
+        next_action=row.next_action,
+        unread_events=list(unread_events),
+        created_at_ms=row.created_at_ms,
+        updated_at_ms=row.updated_at_ms,
+    )
+
+
+def build_order_view(
+    mailbox: MessageBox, thread_id: bytes, order: OrderState, side: OrderSide, catalog: CatalogReader
+) -> schemas.OrderView:
+    """Return an order in full, as its buyer or seller sees it."""
+    seller_id, currency, total = get_party_member_id(order.seller), order.currency, order.total
+    counterparty = seller_id if side is OrderSide.BUYER else get_party_member_id(order.buyer)
+    request, placement = order.request or {}, order.placement or {}
+    quote, collector_id = _build_quote(order, mailbox.context.env.now_ms()), placement.get("collector")
+    method, pending = order.shipping_method, order.pending_amendment
+    delivery_date, delivery_hours = delivery_days.get_delivery_day(order)
+    provider = providers.find_order_provider(order) if side is OrderSide.SELLER else None
+    deadline = expiry.get_expiry(mailbox.tx, mailbox.context, order) if side is OrderSide.SELLER else None
+    return schemas.OrderView(
+        id=thread_id.hex(),
+        side=side.value,
+        status=expiry.get_shown_status(order).value,
+        display_status=handlers.get_display_status(order),
+        number=order.number,
+        purchase_order_number=order.purchase_order_number,
+        member=counterparty.hex(),
+        member_name=catalog.get_member_name(counterparty),
+        for_guest=bool(request.get("guest")),
+        next_action=str(handlers.get_next_action(order, side)),
+        allowed_actions=_list_allowed_actions(order, side),
+        currency=currency,
+        is_rfq="rfq" in request,
+        requested_items=_list_requested_items(catalog, seller_id, order),
+        lines=[_build_line(number, line, order) for number, line in enumerate(order.lines)],
+        discounts=amendment_views.list_discounts(order),
+        pending_amendment=None
+        if pending is None
+        else amendment_views.build_amendment_view(order, pending.body, pending.message_id),
+        warnings=list(_iter_warnings(mailbox, order, side, catalog)),
+        needs_credit_note=bool(invoices.list_invoices_to_credit(order)),
+        is_awaiting_payment=is_awaiting_payment(order),
+        needs_invoice=bool(order.number)
+        and (any(line.uninvoiced > 0 for line in order.lines) or invoices.can_invoice_shipping(order)),
+        shipping_method=None if method is None else build_shipping_option(method, total.total_minor, currency),
+        delivery_date=delivery_date,
+        delivery_hours=delivery_hours,
+        collector=None if collector_id is None else collector_id.hex(),
+        collector_name=None if collector_id is None else catalog.get_member_name(collector_id),
+        pickups=_build_pickups(mailbox, order, catalog),
+        commission=_build_commission(order, catalog),
+        quote=quote,
+        tax_exemption=order.exemption_category,
+        vat_id=loading.get_buyer_vat_id(mailbox, order),
+        total=build_optional_price(total.total_minor, currency),
+        net=build_optional_price(total.net_minor, currency),
+        tax_rates=_build_tax_rates(total, currency),
+        coop_fee=_build_coop_fee(order, catalog) if side is OrderSide.SELLER else None,
+        reported_paid=build_optional_price(order.reported_paid_minor, currency),
+        paid=build_optional_price(order.paid_minor, currency),
+        refunded=build_optional_price(order.refunded_minor, currency),
+        balance_due=build_optional_price(order.balance_due_minor, currency),
+        payment=payment_views.build_payment_view(order, mailbox.context.env.now_ms()),
+        stripe=None if provider is None else provider.build_status(mailbox.tx, thread_id, order),
+        on_statement=order.is_centrally_billed,
+        is_expired=any(map(expiry.is_expiry_event, order.history)),
+        expires_at_ms=None if deadline is None else deadline.at_ms,
+        statement_month=_get_statement_month(thread_id, order, mailbox.context.env.now_ms()),
+        shipments=[_build_shipment(shipment) for shipment in order.shipments],
+        invoices=[_build_invoice(invoice, currency) for invoice in order.invoices],
+        credit_notes=[_build_invoice(credit_note, currency) for credit_note in order.credit_notes],
+        documents=_list_documents(order),
+        legal_texts=legal_texts.list_order_versions(order),
+        withdrawals=withdrawals.list_withdrawals(mailbox, order),
+        dispute=_load_dispute(mailbox, order),
+        customer=loading.load_customer_details(mailbox, order),
+        history=[build_event_view(mailbox, event, order) for event in order.history],
+        version=get_order_version(order),
+        pending_messages=[
+            build_pending_message(delivery, catalog) for delivery in mailbox.tx.messages.list_unacknowledged(thread_id)
+        ],
+    )
+
+
+def _iter_warnings(
+    mailbox: MessageBox, order: OrderState, side: OrderSide, catalog: CatalogReader
+) -> Iterator[Message]:
+    thread_id = order.history[0].message.thread_id
+    if suspect_threads.is_suspect(mailbox.tx, thread_id):
+        yield Message(
+            "A thief may have changed this order with your keys. Check its prices, its bank account and the stock of "
+            "its goods, compare its payments with your bank statement, and warn the other side if something is wrong."
+        )
+    if side is OrderSide.SELLER:
+        yield from repricing.list_unmet_minimums(mailbox, order)
+    elif order.status is transitions.QUOTED and buyer_automation.has_limit_lapsed(
+        order, mailbox.tx.table(OrderTable).get_price_limit(thread_id), mailbox.context.env.now_ms()
+    ):
+        yield buyer_automation.describe_lapsed_limit(catalog.get_member_name(get_party_member_id(order.seller)))
+
+
+def _build_pickups(mailbox: MessageBox, order: OrderState, catalog: CatalogReader) -> list[schemas.RoutePickup]:
+    """Return the stops of a consolidated delivery in visiting order; [] for any other order."""
+    weights_g = dict((order.request or {}).get("stops", ()))
+    return [
+        schemas.RoutePickup(
+            row["member"].hex(),
+            catalog.get_member_name(row["member"]),
+            row["number"],
+            ", ".join(
+                SellerTerms(mailbox.tx, mailbox.context, row["member"]).get_profile().get("address", "").splitlines()
+            ),
+            PickupStatus.CANCELED.value if order.status is transitions.CANCELED else row["status"],
+            [(title, decode_decimal(quantity)) for title, quantity in row.get("goods", ())],
+            weights_g.get(row["member"], 0),
+            row.get("date", ""),
+        )
+        for row in loading.get_pickups(order)
+    ]
+
+
+def get_order_version(order: OrderState) -> int:
+    """Return how many events have changed the order's state, for optimistic concurrency checks."""
+    return sum(event.reason is None and event.kind is not OrderEventKind.COMMENT for event in order.history)
+
+
+def build_pending_message(delivery: OutboxEntry, catalog: CatalogReader) -> schemas.PendingMessageView:
+    """Return the view of a direct message that its recipient has not acknowledged, with its delivery status."""
+    name = catalog.get_member_name(delivery.member_id)
+    is_cut_off = catalog.version.cut_off_since_ms is not None
+    return schemas.PendingMessageView(
+        message_id=delivery.message_id.hex(),
+        member=delivery.member_id.hex(),
+        member_name=name,
+        description=descriptions.describe_pending_delivery(delivery, name, is_cut_off=is_cut_off),
+        since_ms=delivery.since_ms,
+        next_attempt_ms=delivery.next_attempt_ms,
+        attempts=delivery.attempts,
+        relay_count=delivery.relay_count,
+        error_message=delivery.last_error,
+        is_cut_off=is_cut_off,
+        has_left=catalog.has_left(delivery.member_id),
+    )
+
+
+def build_optional_price(amount_minor: int, currency: str) -> PriceSchema | None:
+    """Return an amount as a price for display, or None if the order has no currency yet."""
+    return PriceSchema.from_minor(amount_minor, currency) if currency else None
+
+
+def build_shipping_option(
+    method: QuotedShipping, total_minor: int, currency: str, fixed_days: DeliveryDaysSchema | None = None
+) -> ShippingOptionSchema:
+    """Return a quoted shipping method with the order total that results from it."""
+    days = method.get("days")
+    return ShippingOptionSchema(
+        name=method["name"],
+        kind=ShippingKind(method["kind"]).value,
+        fee=PriceSchema.from_minor(method["fee_minor"], currency),
+        total=PriceSchema.from_minor(total_minor, currency),
+        days=None if days is None else (days[0], days[1]),
+        location=method.get("location", ""),
+        delivery_days=fixed_days,
+    )
+
+
+def build_event_view(mailbox: MessageBox, event: OrderEvent, order: OrderState) -> schemas.OrderEventView:
+    """Return the view of one event in an order's history, described in the current locale."""
+    return schemas.OrderEventView(
+        message_id=event.message.message_id.hex(),
+        side="seller" if event.side is OrderSide.SELLER else "buyer",
+        action=None if event.kind is None else event.kind.value,
+        sent_at_ms=event.message.sent_at_ms,
+        description=descriptions.describe_event(order, event),
+        text=loading.load_detached_text(mailbox, event) or descriptions.get_event_text(event),
+        rejection_reason=None if event.reason is None else event.reason.value,
+        rejection_detail=event.detail,
+        rejection_description=descriptions.describe_rejection(event.reason),
+    )
+
+
+def _load_dispute(mailbox: MessageBox, order: OrderState) -> str:
+    """Return the text of the open dispute, or ""."""
+    disputes = [event for event in order.history if event.kind is OrderEventKind.DISPUTE and event.reason is None]
+    return order.dispute and (loading.load_detached_text(mailbox, disputes[-1]) or order.dispute)
+
+
+def _list_allowed_actions(order: OrderState, side: OrderSide) -> list[str]:
+    kinds = transitions.get_allowed_events(side, order.status) - {OrderEventKind.UPDATE_PICKUPS}
+    if not withdrawals.can_withdraw(order):
+        kinds -= {OrderEventKind.WITHDRAW}
+    if order.pending_amendment is None:
+        kinds -= {OrderEventKind.ACCEPT_AMENDMENT, OrderEventKind.REJECT_AMENDMENT}
+    return sorted(kind.value for kind in kinds)
+
+
+def _build_tax_rates(total: OrderTotal, currency: str) -> list[schemas.TaxRateTotal]:
+    return [
+        schemas.TaxRateTotal(
+            rate.tax.category.value,
+            rate.tax.rate_bp,
+            PriceSchema.from_minor(rate.net_minor, currency),
+            PriceSchema.from_minor(rate.tax_minor, currency),
+        )
+        for rate in total.subtotals
+    ]
+
+
+def _build_line(number: int, line: OrderLine, order: OrderState) -> schemas.OrderLineView:
+    quoted, quantity = line.quoted, order.get_billable_quantity(line)
+    return schemas.OrderLineView(
+        line=number,
+        sku=quoted["sku"],
+        title=amendment_views.get_line_title(order, number),
+        quantity=quantity,
+        unit_price=UnitPriceSchema.from_line(quoted, order.currency),
+        amount=PriceSchema.from_minor(compute_line_amount(quoted, quantity), order.currency),
+        unit=get_measure_unit(quoted),
+        is_deposit=is_deposit(quoted),
+        fulfillment=quoted.get("fulfillment", ""),
+        weight_tolerance_bp=quoted.get("weight_tolerance_bp"),
+        discounts=list(quoted.get("discounts", ())),
+        tier_quantity=quoted.get("tier_quantity"),
+        tax_bp=decode_decimal(quoted["tax_bp"]) if "tax_bp" in quoted else None,
+        tax_included=not has_tax_added(quoted),
+        ordered=line.ordered,
+        supplied=line.supplied,
+        max_quantity=amendments.get_max_quantity(line),
+        accepted=line.accepted,
+        canceled=line.canceled,
+        fulfilled=line.fulfilled,
+        received=line.received,
+        returning=line.returning,
+        returned=line.returned,
+        invoiced=line.invoiced,
+        uninvoiced=line.uninvoiced,
+        unfulfilled=line.unfulfilled,
+        in_transit=line.in_transit,
+        returnable=decode_decimal(line.fulfilled - line.returned - line.returning),
+        unreturned=decode_decimal(line.fulfilled - line.returned),
+    )
+
+
+def _build_shipment(shipment: OrderShipment) -> ShipmentSchema:
+    details = shipment.details
+    return ShipmentSchema(
+        number=shipment.number,
+        status=shipment.status.value,
+        received=shipment.received,
+        lines=shipment.lines,
+        eta_ms=details.get("eta_ms"),
+        carrier=details.get("carrier", ""),
+        tracking_number=details.get("tracking_number", ""),
+        location=details.get("location", ""),
+        text=details.get("text", ""),
+    )
+
+
+def _build_commission(order: OrderState, catalog: CatalogReader) -> schemas.OrderCommission | None:
+    recipient = (order.quote or {}).get("commission")
+    if recipient is None:
+        return None
+    member_id = recipient["member"]
+    amount = PriceSchema.from_minor(commissions.calculate_commission_minor(order), order.currency)
+    return schemas.OrderCommission(member_id.hex(), catalog.get_member_name(member_id), recipient["storefront"], amount)
+
+
+def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> schemas.OrderCoopFee | None:
+    """Return the co-op's current fee on an order, or None if no fee was quoted."""
+    quote = order.quote or {}
+    fee_bp = quote.get("fee_bp", 0)
+    if not fee_bp:
+        return None
+    fee_minor = sales.compute_fee(order.total.goods_net_minor, fee_bp)
+    has_other_payer = is_group_buy_share(order) and "fee_payer" in quote
+    return schemas.OrderCoopFee(
+        minor=fee_minor,
+        currency=order.currency,
+        text=format_minor(fee_minor, order.currency),
+        fee_bp=fee_bp,
+        payer_name=catalog.get_member_name(quote["fee_payer"]) if has_other_payer else "",
+    )
+
+
+def _get_statement_month(thread_id: bytes, order: OrderState, now_ms: int) -> int:
+    """Return the month (YYYYMM) of the co-op's billing statement that includes the order, or 0."""
+    if not order.is_centrally_billed:
+        return 0
+    order_sales = sales.derive_order_sales(thread_id, order, lambda _: 0, now_ms)
+    return next((to_month(sale.at_ms) for sale in order_sales if sale.statement_minor), 0)
+
+
+def _build_quote(order: OrderState, now_ms: int) -> QuoteSchema | None:
+    if order.quote is None:
+        return None
+    reserved_until_ms = order.quote.get("reserved_until_ms", 0)
+    assert order.quote_id is not None, "a quote always has a message ID"
+    requested_date = (order.request or {}).get("delivery_date", "")
+    offered = [dates for _, dates, _ in order.quote.get("delivery_dates", ())]
+    is_unavailable = offered and not any(requested_date in dates for dates in offered)
+    return QuoteSchema(
+        requested_date=requested_date,
+        unavailable_date=requested_date if is_unavailable else "",
+        id=order.quote_id.hex(),
+        until_ms=order.quote["until_ms"],
+        reserved_until_ms=reserved_until_ms if reserved_until_ms > now_ms else None,
+        unavailable=tuple((sku, reason) for sku, reason in order.quote.get("unavailable", ())),
+        shipping_methods=tuple(
+            build_shipping_option(
+                method,
+                compute_quote_total(order.quote, index).total_minor,
+                order.currency,
+                delivery_days.get_quoted_days(order.quote, index),
+            )
+            for index, method in enumerate(order.quote["shipping_methods"])
+        ),
+        payment_methods=tuple(map(payment_views.build_payment_option, order.quote.get("payment_methods", ()))),
+    )
+
+
+def _list_documents(order: OrderState) -> list[schemas.DocumentRef]:
+    receipts = {("invoice", issued.number) for issued in order.invoices if issued.body.get("receipt")}
+    return [
+        schemas.DocumentRef(kind.value, number, (kind, number) in receipts)
+        for kind, number in builder.list_documents(order)
+    ]
+
+
+def _build_invoice(invoice: OrderInvoice, currency: str) -> schemas.InvoiceSummary:
+    total = PriceSchema.from_minor(invoice.total.total_minor, currency)
+    account = convert(invoice.body.get("account"), schemas.PaymentAccount | None)
+    return schemas.InvoiceSummary(invoice.number, invoice.issued_ms, invoice.body.get("due_ms"), total, account)
+
+
+def _list_requested_items(catalog: CatalogReader, seller_id: bytes, order: OrderState) -> list[schemas.RequestedItem]:
+    """Return what the buyer has asked for. The items of a request for quotation have no SKU until they are quoted."""
+    request = order.request or {"items": []}
+    if "rfq" not in request:
+        return [
+            schemas.RequestedItem(
+                sku, (catalog.get_listing(seller_id, sku) or {}).get("title", sku), decode_decimal(quantity)
+            )
+            for sku, quantity in request["items"]
+        ]
+    goods = [line.quoted for line in order.lines if not line.quoted.get("deposit")]
+    quoted = [schemas.RequestedItem(line["sku"], line["title"], decode_decimal(line["quantity"])) for line in goods]
+    return quoted or [schemas.RequestedItem("", text, 1) for text in request["rfq"]["descriptions"]]

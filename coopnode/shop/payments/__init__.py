@@ -1,0 +1,15 @@
+"""Payment methods, payment status, and card payments through the seller's own Stripe account.
+
+Money always moves directly from the buyer to the seller. The node only records it, as signed order events.
+"""
+
+from coopnode.common.features import Command, Manifest
+
+MANIFEST = Manifest(
+    __name__,
+    operations={"operations": ["payment"]},
+    commands={"payment": Command("cli:payment", "Selling", "Manage payment methods and refund card payments.")},
+    admin_routes={"admin": ["/admin/payments"]},
+    hooks={"recovery": ["adopt_private_state", "check_recovery"]},
+    providers={"destinations": {"payments": "destinations:list_destinations"}},
+)

@@ -1,0 +1,62 @@
+"""Email the payment details from the seller's node to a buyer who ordered on another member's site.
+
+That site renders the buyer's pages, QR codes and invoices, and could put its own account there. The address is only
+the site's word, so the email contains nothing that the buyer or the site wrote.
+"""
+
+from __future__ import annotations
+
+import hashlib
+
+from coopnode.common import i18n
+from coopnode.common.i18n import _
+from coopnode.common.money import format_money
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.models import OrderState
+from coopnode.shop.buyers.guests import emails
+from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
+from coopnode.shop.orders import loading
+from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.payments import views
+from coopnode.shop.payments.schemas import OrderPaymentSchema
+
+
+def queue_details(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Queue the email if a sale's quote promises it, once for each account or payment page and reference."""
+    if not (order.quote or {}).get("emails_payment_details"):
+        return
+    tx, context, site = mailbox.tx, mailbox.context, get_party_member_id(order.buyer)
+    payment = views.build_payment_view(order, context.env.now_ms())
+    if not (payment.account or payment.url) or not (address := loading.load_customer_details(mailbox, order).email):
+        return
+    # The orders on a collective invoice share a reference, so each of their buyers gets one email.
+    details = f"{site.hex()} {address} {payment.account and payment.account.iban} {payment.url} {payment.reference}"
+    if not tx.table(OrderTable).add_payment_email(hashlib.sha256(details.encode()).digest(), thread_id):
+        return
+    tag = str((order.request or {}).get("language", "")).partition("-")[0].lower()
+    with i18n.use_locale(language := i18n.find_supported_locale([tag]) or i18n.ENGLISH):
+        name = CatalogReader(tx, context).get_member_name(context.member_id)
+        texts = _("Payment details from {name}", name=name), _write_text(order, payment, name)
+    email = emails.QueuedEmail(address, language, *texts, purpose=EmailPurpose.PAYMENT, sender=site.hex())
+    emails.queue_email(tx, context, email, thread_id=thread_id)
+
+
+def _write_text(order: OrderState, payment: OrderPaymentSchema, seller_name: str) -> str:
+    lines = []
+    if payment.amount_due and not any("collective" in invoice.body for invoice in order.invoices):
+        lines.append(order.number and _("Order {number}", number=order.number))
+        lines.append(_("Amount due: {price}", price=format_money(payment.amount_due.minor, order.currency)))
+    lines.append(payment.url and _("{label}: {value}", label=_("Pay online"), value=payment.url))
+    paragraphs = (
+        _(
+            "An order with this email address was placed with {name} through another member's site. These payment "
+            "details come directly from the shop.",
+            name=seller_name,
+        ),
+        "\n".join(filter(None, (*lines, *views.describe_transfer(payment)))),
+        _("If a page, QR code, invoice or email shows other details, do not pay, and contact the shop."),
+        views.describe_payee_check(payment),
+    )
+    return "\n\n".join(paragraphs)

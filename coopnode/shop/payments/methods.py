@@ -1,0 +1,353 @@
+"""A seller's payment methods: storing them, offering them in quotes, and choosing one as a buyer.
+
+The catalog announces only each method's name, kind and terms, so that buyers can choose at checkout. Accounts and
+links stay on the seller's node and reach a buyer in the signed quote.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from typing import cast
+
+import msgspec
+from msgspec.structs import replace
+
+from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.schemas import Json
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records, suspect_threads
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.own_records import omit_empty
+from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.records import POLICY, decode_record
+from coopnode.protocol.limits import MAX_PAYMENT_METHODS
+from coopnode.protocol.orders import events, payments
+from coopnode.protocol.orders.bodies import EventBody, PayeeAccount, QuoteBody, QuotedPayment
+from coopnode.protocol.orders.events import PaymentKind, ShippingKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.invoices import bank_details
+from coopnode.shop.invoices.settings import is_detail_paused, load_invoice_settings
+from coopnode.shop.orders.automatic_texts import PAYMENT_DETAILS_WITHHELD
+from coopnode.shop.orders.customer_accounts import CustomerTerms, find_order_terms
+from coopnode.shop.orders.sending import checking_input
+from coopnode.shop.payments import references
+from coopnode.shop.payments.providers import list_payment_kinds
+from coopnode.shop.payments.rpc_schemas import PaymentMethodSettings
+from coopnode.shop.payments.status import ON_ACCOUNT, PREPAID_KINDS, is_entered_by_seller, is_through_other_site
+
+POLICY_KIND = "payment"
+DEFAULT_METHODS = tuple(
+    PaymentMethodSettings(kind.value, kind.value) for kind in (PaymentKind.PICKUP, PaymentKind.INVOICE)
+)
+"""What a seller offers who has set up nothing. The invoice's terms and account come from the invoice settings."""
+_SETTINGS_KEY = "payment_methods"
+_POLICY_PREFIX = b"payment/"
+_KINDS_WITH_ACCOUNT = (PaymentKind.TRANSFER, PaymentKind.INVOICE)
+_MAX_HOLDER_BYTES = 70
+"""The limit for an account holder's name in a bank transfer."""
+
+
+# Settings
+
+
+def load_payment_methods(tx: Transaction) -> list[PaymentMethodSettings]:
+    """Return the methods that this member has set up, which may be none."""
+    return msgspec.json.decode(tx.meta.get(_SETTINGS_KEY) or b"[]", type=list[PaymentMethodSettings])
+
+
+def save_payment_methods(tx: Transaction, context: NodeContext, methods: Sequence[PaymentMethodSettings]) -> None:
+    """Replace this member's methods and announce them in the catalog. Raises InvalidInputError."""
+    if len(methods) > MAX_PAYMENT_METHODS:
+        raise InvalidInputError("You can offer at most {limit} payment methods.", limit=MAX_PAYMENT_METHODS)
+    tx.meta.set(_SETTINGS_KEY, msgspec.json.encode(methods))
+    policies: dict[bytes, Json | None] = {
+        key: None for key in own_records.get_own_records(tx, context, POLICY) if key.startswith(_POLICY_PREFIX)
+    }
+    for position, method in enumerate(methods):
+        terms = {name: getattr(method, name) for name in ("name", "currency", "due_days", "members_only")}
+        policies[b"%b%02d" % (_POLICY_PREFIX, position)] = omit_empty(
+            {"kind": POLICY_KIND, "method": method.kind, **terms}
+        )
+    own_records.publish_records(tx, context, [(POLICY, key, policy) for key, policy in policies.items()])
+
+
+def remove_payment_methods(
+    tx: Transaction, context: NodeContext, is_removed: Callable[[PaymentMethodSettings], bool]
+) -> bool:
+    """Stop offering some methods, and return whether there were any."""
+    existing = load_payment_methods(tx)
+    remaining = [method for method in existing if not is_removed(method)]
+    if remaining != existing:
+        save_payment_methods(tx, context, remaining)
+    return remaining != existing
+
+
+def lacks_announced_methods(tx: Transaction, context: NodeContext) -> bool:
+    """Return whether the catalog offers a method that is not set up here, as after a recovery without a backup."""
+    return not _list_announced_names(tx, context) <= {method.name for method in load_payment_methods(tx)}
+
+
+def adopt_announced_methods(tx: Transaction, context: NodeContext, source: Transaction) -> None:
+    """Take the methods of *source*, another copy of this shop, if the catalog offers those rather than ours."""
+    methods = load_payment_methods(source)
+    if lacks_announced_methods(tx, context) and _list_announced_names(tx, context) == {item.name for item in methods}:
+        tx.meta.set(_SETTINGS_KEY, msgspec.json.encode(methods))
+
+
+def _list_announced_names(tx: Transaction, context: NodeContext) -> set[str]:
+    policies = own_records.get_own_records(tx, context, POLICY).items()
+    announced = (decode_record(POLICY, key, value) for key, value in policies if key.startswith(_POLICY_PREFIX))
+    return {policy["name"] for policy in announced if "name" in policy}
+
+
+def validate_payment_method(
+    tx: Transaction, context: NodeContext, method: PaymentMethodSettings
+) -> PaymentMethodSettings:
+    """Return a method in normalized form. Raises InvalidInputError."""
+    if method.kind not in list_payment_kinds():
+        raise InvalidInputError(
+            "Unknown payment method '{name}'. Choose one of: {choices}.",
+            name=truncate_input(method.kind),
+            choices=", ".join(list_payment_kinds()),
+        )
+    method = replace(
+        method,
+        name=" ".join(method.name.split()) or method.kind,
+        text=" ".join(method.text.split()),
+        iban=bank_details.parse_iban(method.iban) if method.iban else "",
+        bic=bank_details.parse_bic(method.bic) if method.bic else "",
+        currency=method.currency.upper(),
+    )
+    if method.iban and method.kind not in _KINDS_WITH_ACCOUNT:
+        raise InvalidInputError("A bank account applies only to payment by transfer or invoice.").for_field("iban")
+    if (method.bic or method.account_holder) and not method.iban:
+        raise InvalidInputError("Enter the IBAN of the account that buyers should pay into.").for_field("iban")
+    if method.url and method.kind != PaymentKind.LINK:
+        raise InvalidInputError("A URL applies only to payment by link.").for_field("url")
+    if method.kind == PaymentKind.LINK and not is_secure_url(method.url):
+        raise InvalidInputError("Enter the address of your payment page, starting with https://.").for_field("url")
+    if not 0 <= (method.due_days or 0) <= 365:
+        raise InvalidInputError("Enter 0 to {limit} days.", limit=365).for_field("due_days")
+    offer = build_offer(tx, context, method)
+    if method.kind == PaymentKind.TRANSFER and "account" not in offer:
+        raise InvalidInputError("Enter the IBAN of the account that buyers should pay into.").for_field("iban")
+    with checking_input():
+        events.PAYMENT_METHOD(offer, method.kind)
+    return method
+
+
+def check_transfer_accounts(tx: Transaction, context: NodeContext) -> None:
+    """Raise InvalidInputError if a transfer method relies on an account that the invoice settings do not have."""
+    for method in load_payment_methods(tx):
+        if method.kind == PaymentKind.TRANSFER and "account" not in build_offer(tx, context, method):
+            raise InvalidInputError(
+                "The payment method '{name}' uses this IBAN. Give it its own IBAN or remove it first.", name=method.name
+            ).for_field("iban")
+
+
+def is_secure_url(url: str) -> bool:
+    """Return whether a URL may be offered to a buyer: HTTPS, and no user name that could disguise the host."""
+    return re.fullmatch(r"https://[A-Za-z0-9.-]+(:[0-9]+)?([/?#]\S*)?", url) is not None
+
+
+# Selling
+
+
+def build_offer(tx: Transaction, context: NodeContext, method: PaymentMethodSettings) -> QuotedPayment:
+    """Return a method as it appears in a quote, with what it leaves open taken from the invoice settings."""
+    fields = omit_empty({name: getattr(method, name) for name in ("name", "kind", "due_days", "text", "url")})
+    offer = cast("QuotedPayment", fields)
+    if method.kind not in _KINDS_WITH_ACCOUNT:
+        return offer
+    settings = load_invoice_settings(tx)
+    if method.kind == PaymentKind.INVOICE and method.due_days is None and settings.payment_days:
+        offer["due_days"] = settings.payment_days
+    source = method if method.iban else settings
+    if source.iban:
+        holder = source.account_holder or settings.name or context.config.name
+        offer["account"] = build_account(holder, source.iban, source.bic)
+    return offer
+
+
+def build_confirmed_offer(tx: Transaction, context: NodeContext, method: PaymentMethodSettings) -> QuotedPayment:
+    """Like `build_offer`, for a buyer. If a detail is paused since a recovery, it only promises them all for later."""
+    offer = build_offer(tx, context, method)
+    if not _has_paused_details(tx, offer):
+        return offer
+    terms = {name: value for name, value in offer.items() if name not in ("account", "url")}
+    return cast("QuotedPayment", terms | {"text": PAYMENT_DETAILS_WITHHELD})
+
+
+def _has_paused_details(tx: Transaction, offer: QuotedPayment) -> bool:
+    iban = offer["account"]["iban"] if "account" in offer else ""
+    details = {"iban": iban, "url": offer.get("url", ""), "text": offer.get("text", "")}
+    return any(is_detail_paused(tx, field, value) for field, value in details.items())
+
+
+def is_withheld(order: OrderState) -> bool:
+    """Return whether an order was placed while the details of its payment method were paused."""
+    return (order.payment_method or {}).get("text") == PAYMENT_DETAILS_WITHHELD
+
+
+def find_withheld_offer(tx: Transaction, context: NodeContext, order: OrderState) -> QuotedPayment | None:
+    """Return the method of such an order with its details, or None unless the shop now has confirmed ones."""
+    chosen = order.payment_method
+    if chosen is None or not is_withheld(order):
+        return None
+    same_kind = [method for method in list_offer_methods(tx) if method.kind == chosen["kind"]]
+    # The owner may have replaced a thief's method with one of another name.
+    for method in [method for method in same_kind if method.name == chosen["name"]] or same_kind[:1]:
+        if not _has_paused_details(tx, offer := build_offer(tx, context, method)):
+            return offer
+    return None
+
+
+def is_suspect_account(mailbox: MessageBox, order: OrderState, iban: str) -> bool:
+    """Return whether an order's bank account may be a thief's, because it is not one of this member's."""
+    tx = mailbox.tx
+    if not suspect_threads.is_suspect(tx, order.history[0].message.thread_id):
+        return False
+    return iban not in (load_invoice_settings(tx).iban, *(method.iban for method in load_payment_methods(tx)))
+
+
+def build_account(holder: str, iban: str, bic: str) -> PayeeAccount:
+    """Return a bank account as a quote or an invoice states it. *bic* may be empty."""
+    account: PayeeAccount = {"name": holder.encode()[:_MAX_HOLDER_BYTES].decode(errors="ignore"), "iban": iban}
+    return account | {"bic": bic} if bic else account
+
+
+def list_staff_methods(tx: Transaction) -> list[PaymentMethodSettings]:
+    """Return the methods for an order that staff enter. They can always take the money in person or send an invoice."""
+    methods = [method for method in load_payment_methods(tx) if not method.members_only]
+    kinds = {method.kind for method in methods}
+    return [*methods, *(method for method in DEFAULT_METHODS if method.kind not in kinds)][:MAX_PAYMENT_METHODS]
+
+
+def list_offer_methods(tx: Transaction) -> list[PaymentMethodSettings]:
+    """Return the methods that a negotiated offer can name."""
+    methods = load_payment_methods(tx)
+    return [*methods, *(method for method in list_staff_methods(tx) if method not in methods)]
+
+
+def build_quote_fields(
+    mailbox: MessageBox, thread_id: bytes, order: OrderState, quote: QuoteBody, agreed: QuotedPayment | None = None
+) -> QuoteBody:
+    """Return the payment methods and reference to add to a quote; none if it goes on the monthly statement."""
+    if quote.get("on_statement") and not order.buyer[-1]:
+        return {}
+    tx, context, account = mailbox.tx, mailbox.context, find_order_terms(mailbox, order)
+    methods = list_staff_methods(tx) if is_entered_by_seller(order) else load_payment_methods(tx) or DEFAULT_METHODS
+    if agreed:
+        methods = [method for method in list_offer_methods(tx) if method.name == agreed["name"]] or methods
+    methods = filter_methods(
+        methods,
+        quote["currency"],
+        is_guest=bool(order.buyer[-1]),
+        can_collect=any(method["kind"] == ShippingKind.PICKUP for method in quote["shipping_methods"]),
+    )
+    offers = [
+        build_confirmed_offer(tx, context, method) for method in apply_trade_terms(methods, account, quote["currency"])
+    ]
+    if account is not None and offers and offers[0]["name"] == ON_ACCOUNT:
+        offers[0] |= {"on_account": True, "due_days": account.payment_days}
+        offers[0] |= {"monthly_invoice": True} if account.is_invoiced_monthly else {}
+    if agreed and offers and offers[0]["kind"] == agreed["kind"] == PaymentKind.INVOICE:
+        offers[0]["due_days"] = agreed["due_days"]
+    fields: QuoteBody = {"payment_reference": references.derive_payment_reference(thread_id)}
+    if context.config.smtp_server and is_through_other_site(order):
+        fields["emails_payment_details"] = True
+    return fields | {"payment_methods": offers} if offers else fields
+
+
+def is_still_offered(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
+    """Return False if the buyer chose to pay in advance with details that the seller has since changed or removed."""
+    chosen = order.payment_method
+    if chosen is None or chosen["kind"] not in PREPAID_KINDS or order.payments or order.reported_paid_minor:
+        return True
+    return any(build_confirmed_offer(tx, context, method) == chosen for method in load_payment_methods(tx))
+
+
+def filter_methods(
+    methods: Sequence[PaymentMethodSettings], currency: str, *, is_guest: bool, can_collect: bool
+) -> list[PaymentMethodSettings]:
+    """Return the methods that apply to an order."""
+    return [
+        method
+        for method in methods
+        if method.currency in ("", currency)
+        and not (is_guest and method.members_only)
+        and (can_collect or method.kind != PaymentKind.PICKUP)
+    ]
+
+
+def apply_trade_terms(
+    methods: Sequence[PaymentMethodSettings], account: CustomerTerms | None, currency: str
+) -> Sequence[PaymentMethodSettings]:
+    """Return the methods for a customer with a trade account. Paying on account comes first.
+
+    It replaces the seller's ordinary invoice, which would get around the credit limit or a suspension.
+    """
+    if account is None:
+        return methods
+    others = [method for method in methods if method.kind != PaymentKind.INVOICE]
+    if not account.is_approved:
+        if any(method.kind in PREPAID_KINDS for method in others):
+            return others
+    elif not account.has_credit:
+        return methods
+    if account.currency != currency:
+        return others or methods
+    invoice = next((method for method in methods if method.kind == PaymentKind.INVOICE), DEFAULT_METHODS[-1])
+    return [replace(invoice, name=ON_ACCOUNT, due_days=account.payment_days), *others][:MAX_PAYMENT_METHODS]
+
+
+# Buying
+
+
+def list_announced_methods(terms: SellerTerms) -> Sequence[PaymentMethodSettings]:
+    """Return a seller's methods as far as their catalog describes them."""
+    methods = [
+        PaymentMethodSettings(
+            policy["method"],
+            policy["name"],
+            policy.get("due_days"),
+            currency=policy.get("currency", ""),
+            members_only=policy.get("members_only", False),
+        )
+        for policy in terms.list_policies(POLICY_KIND)
+        if "name" in policy and policy.get("method") in set(PaymentKind)
+    ]
+    return methods[:MAX_PAYMENT_METHODS] or DEFAULT_METHODS
+
+
+def choose_payment_method(quote: QuoteBody, placement: EventBody, name: str) -> EventBody:
+    """Return the `payment_method` field of a `place_order` event, or {} if the quote offers no methods.
+
+    A choice in *placement* is only checked. Otherwise *name* is a method's name or kind, or "" for the first that suits
+    the shipping method. Raises InvalidInputError if there is no such method: no other is chosen on the buyer's behalf.
+    """
+    if "payment_methods" not in quote:
+        return {}
+    can_collect = payments.is_collected_in_person(quote, placement)
+    usable = {
+        index: method
+        for index, method in enumerate(quote["payment_methods"])
+        if can_collect or method["kind"] != PaymentKind.PICKUP
+    }
+    if not usable:
+        raise InvalidInputError("This shop takes payment only at pickup. Choose pickup as the delivery method.")
+    if "payment_method" in placement:
+        if placement["payment_method"] not in usable:
+            raise InvalidInputError("This payment method is not available with this delivery method. Choose another.")
+        return {}
+    for field in ("name", "kind"):
+        for index, method in usable.items():
+            if name.casefold() in ("", method[field].casefold()):
+                return {"payment_method": index}
+    raise InvalidInputError(
+        "The payment method '{name}' is not available for this order. Choose one of: {choices}.",
+        name=truncate_input(name),
+        choices=", ".join(method["name"] for method in usable.values()),
+    )

@@ -1,0 +1,81 @@
+"""API schemas for payment methods and an order's payment status."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+from msgspec import Meta
+
+from coopnode.common.schemas import ApiResponse, TimestampMs, describe_field
+from coopnode.node.catalog.schemas import PriceSchema
+
+PaymentMethodName = Annotated[
+    str, Meta(max_length=120, description="Name or kind of the payment method; empty selects the seller's first.")
+]
+PaymentStatusName = Literal["", "unpaid", "partly_paid", "overdue", "paid", "refund_due", "refunded"]
+PaymentLinkStatus = Literal["", "preparing", "delayed", "ready", "expired"]
+
+
+class PaymentOptionSchema(ApiResponse, frozen=True, kw_only=True):
+    """A payment method that a seller offers."""
+
+    name: str
+    kind: Annotated[
+        Literal["pickup", "invoice", "transfer", "link", "stripe"],
+        describe_field(
+            "pickup: in person. invoice: after an invoice. transfer: bank transfer in advance. link: on a fixed page "
+            "of a payment provider. stripe: by card or wallet on a page created for the order."
+        ),
+    ]
+    due_days: Annotated[int | None, describe_field("Days to pay, from the invoice or else from acceptance.")] = None
+    text: Annotated[str, describe_field("The seller's instructions.")] = ""
+
+
+class BankAccountSchema(ApiResponse, frozen=True, kw_only=True):
+    """A bank account that the seller has signed."""
+
+    name: str
+    iban: str
+    bic: str = ""
+
+
+class TransactionSchema(ApiResponse, frozen=True, kw_only=True):
+    """A payment or refund that the seller has confirmed."""
+
+    amount: Annotated[PriceSchema, describe_field("Negative for a refund or a correction.")]
+    paid_ms: TimestampMs
+    method: str
+    payment_id: Annotated[str, describe_field("The provider's or bank's ID; empty if it was entered by hand.")]
+
+
+class OrderPaymentSchema(ApiResponse, frozen=True, kw_only=True):
+    """How far an order is paid, and how to pay the rest."""
+
+    status: Annotated[PaymentStatusName, describe_field("Empty if there is nothing to pay to the seller.")]
+    method: PaymentOptionSchema | None
+    due_ms: Annotated[TimestampMs | None, describe_field("When the oldest unpaid amount is due.")]
+    amount_due: Annotated[PriceSchema | None, describe_field("What to pay now; null if nothing is owed.")]
+    reference: Annotated[str, describe_field("To be quoted with the payment; an ISO 11649 creditor reference.")]
+    account: Annotated[BankAccountSchema | None, describe_field("Where to transfer `amount_due`.")]
+    url: Annotated[str, describe_field("Where to pay `amount_due` online.")]
+    link_status: Annotated[
+        PaymentLinkStatus,
+        describe_field(
+            "For the kind stripe. delayed: the seller or their provider is not responding. expired: submit "
+            "`request_payment_link`."
+        ),
+    ]
+    is_test: Annotated[
+        bool, describe_field("Whether the payment page is in its provider's test mode, where no real money is paid.")
+    ]
+    is_emailed_by_seller: Annotated[
+        bool | None,
+        describe_field(
+            "Whether the seller's own node emails `account` and `url` to a buyer who gave an address. Null unless the "
+            "order was placed on another member's site."
+        ),
+    ]
+    transactions: tuple[TransactionSchema, ...]
+    other_currencies: Annotated[
+        tuple[PriceSchema, ...], describe_field("Money received in other currencies, which does not pay for the order.")
+    ]

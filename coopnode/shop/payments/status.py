@@ -1,0 +1,175 @@
+"""Derive an order's payment status, due date and payment links from its events."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from itertools import takewhile
+from typing import Literal, TypeVar
+
+from msgspec import Struct
+
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
+from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.orders.automatic_texts import TEST_PAYMENT
+from coopnode.shop.payments.schemas import PaymentStatusName
+
+_StatusT = TypeVar("_StatusT", bound=str)
+PREPAID_KINDS = frozenset({PaymentKind.TRANSFER, PaymentKind.LINK, PaymentKind.STRIPE})
+ON_ACCOUNT = "on_account"
+"""The name of the payment method under a trade account. Its kind is `invoice`."""
+PREPAID_CREDIT = "prepaid_credit"
+"""The `method` of payments from a customer's prepaid credit, and of refunds to it."""
+OPEN_STATUSES: tuple[PaymentStatusName, ...] = ("unpaid", "partly_paid")
+_TEST_PAGE = re.compile(
+    r"https://((buy|donate|book)\.stripe\.com/test_|([a-z]+\.)?sandbox\.paypal\.com/)", re.IGNORECASE
+)
+
+
+class PaymentLink(Struct, frozen=True):
+    """A page of the seller's payment provider that was created for one order."""
+
+    payment_id: str
+    url: str
+    amount_minor: int
+    until_ms: int
+
+    @property
+    def is_test(self) -> bool:
+        """Whether the page is in Stripe's test mode. Its ID shows that, also to a buyer on another member's site."""
+        return self.payment_id.startswith("cs_test_")
+
+
+def get_payment_kind(order: OrderState) -> PaymentKind | None:
+    """Return the kind of the chosen payment method, or None if none was chosen."""
+    return None if order.payment_method is None else PaymentKind(order.payment_method["kind"])
+
+
+def get_payment_status(order: OrderState) -> PaymentStatusName:
+    """Return how far an order is paid. Never "overdue", which depends on the time; see `mark_overdue`."""
+    balance_minor, has_paid = order.balance_due_minor, order.paid_minor > order.refunded_minor
+    if balance_minor < 0:
+        return "refund_due"
+    if balance_minor > 0 and not order.is_centrally_billed:
+        return "partly_paid" if has_paid else "unpaid"
+    if order.foreign_balances:
+        return "refund_due"
+    if has_paid:
+        return "paid"
+    return "refunded" if order.refunded_minor else ""
+
+
+def is_awaiting_payment(order: OrderState) -> bool:
+    """Return whether an order was to be paid in advance and is not, so that its goods should stay in the shop."""
+    return get_payment_kind(order) in PREPAID_KINDS and get_payment_status(order) in OPEN_STATUSES
+
+
+def mark_overdue(status: _StatusT, due_ms: int | None, now_ms: int) -> _StatusT | Literal["overdue"]:
+    """Return "overdue" if money is owed past the due date, and otherwise *status*."""
+    return "overdue" if status in OPEN_STATUSES and due_ms is not None and due_ms < now_ms else status
+
+
+def get_due_ms(order: OrderState) -> int | None:
+    """Return when the oldest unpaid amount is due, or None if nothing is owed or no date was agreed.
+
+    Payments count toward the oldest invoice first. Only the seller's clock is used.
+    """
+    if get_payment_status(order) not in OPEN_STATUSES:
+        return None
+    if get_payment_kind(order) in PREPAID_KINDS and "due_days" in (method := order.payment_method or {}):
+        accepted = next(iter_events(order, OrderEventKind.ACCEPT), None)
+        return None if accepted is None else accepted.message.sent_at_ms + method["due_days"] * DAY_MS
+    return min(
+        (invoice.body["due_ms"] for invoice, _ in list_open_invoices(order) if "due_ms" in invoice.body), default=None
+    )
+
+
+def list_open_invoices(order: OrderState) -> list[tuple[OrderInvoice, int]]:
+    """Return the invoices that are not fully paid or credited, with the amount left. The oldest is paid first."""
+    remaining_minor, invoices = order.paid_minor - order.refunded_minor, []
+    for invoice in order.invoices:
+        amount_minor = get_uncredited_minor(order, invoice)
+        remaining_minor -= amount_minor
+        if amount_minor > 0 and remaining_minor < 0:
+            invoices.append((invoice, min(amount_minor, -remaining_minor)))
+    return invoices
+
+
+def get_uncredited_minor(order: OrderState, invoice: OrderInvoice) -> int:
+    """Return an invoice's total less that of its credit notes."""
+    notes = (note for note in order.credit_notes if note.credited_invoice == invoice.number)
+    return invoice.total.total_minor - sum(note.total.total_minor for note in notes)
+
+
+def is_through_other_site(order: OrderState) -> bool:
+    """Return whether the buyer sees an order through a node that is neither their own nor the seller's."""
+    return bool(order.buyer[-1]) and get_party_member_id(order.buyer) != get_party_member_id(order.seller)
+
+
+def is_entered_by_seller(order: OrderState) -> bool:
+    """Return whether the seller's staff entered an order. Another member's node cannot claim that."""
+    is_own_site = get_party_member_id(order.buyer) == get_party_member_id(order.seller)
+    return is_own_site and (order.request or {}).get("entered_by_seller", False)
+
+
+def is_on_account(order: OrderState) -> bool:
+    """Return whether the buyer has chosen to pay under the terms of their trade account."""
+    return bool((order.payment_method or {}).get("on_account"))
+
+
+def is_invoiced_monthly(order: OrderState) -> bool:
+    """Return whether an order goes on its customer's monthly invoice."""
+    return is_on_account(order) and bool((order.payment_method or {}).get("monthly_invoice"))
+
+
+def get_amount_due_minor(order: OrderState) -> int:
+    """Return what the buyer should pay now: the balance, or only its invoiced part if they pay by invoice."""
+    if get_payment_status(order) not in OPEN_STATUSES:
+        return 0
+    open_minor = order.invoiced_minor - order.paid_minor + order.refunded_minor
+    if get_payment_kind(order) not in PREPAID_KINDS and open_minor > 0:
+        return min(open_minor, order.balance_due_minor)
+    return order.balance_due_minor
+
+
+def list_payment_links(order: OrderState) -> list[PaymentLink]:
+    """Return the payment links that the seller has sent, oldest first."""
+    bodies = (event.body for event in iter_events(order, OrderEventKind.PAYMENT_LINK))
+    return [PaymentLink(body["payment_id"], body["url"], body["amount_minor"], body["until_ms"]) for body in bodies]
+
+
+def is_test_page(url: str) -> bool:
+    """Return whether a seller's fixed payment page is in Stripe's test mode or in PayPal's sandbox."""
+    return _TEST_PAGE.match(url) is not None
+
+
+def is_in_test_mode(order: OrderState) -> bool:
+    """Return whether the page that the buyer was last given takes only test money."""
+    if links := list_payment_links(order):
+        return links[-1].is_test
+    return is_test_page((order.payment_method or {}).get("url", ""))
+
+
+def has_test_payment(order: OrderState) -> bool:
+    """Return whether the seller has reported a test payment on the latest payment link."""
+    events = reversed(list(iter_events(order, OrderEventKind.PAYMENT_LINK, OrderEventKind.COMMENT)))
+    comments = takewhile(lambda event: event.kind is OrderEventKind.COMMENT, events)
+    return any(event.side is OrderSide.SELLER and event.body["text"] == TEST_PAYMENT for event in comments)
+
+
+def get_link_request(order: OrderState) -> OrderEvent | None:
+    """Return the buyer's event that still awaits a payment link, if any."""
+    if get_payment_kind(order) is not PaymentKind.STRIPE:
+        return None
+    *_, last = iter_events(
+        order, OrderEventKind.PLACE_ORDER, OrderEventKind.REQUEST_PAYMENT_LINK, OrderEventKind.PAYMENT_LINK
+    )
+    return last if last.kind is not OrderEventKind.PAYMENT_LINK and get_amount_due_minor(order) else None
+
+
+def iter_events(order: OrderState, *kinds: OrderEventKind) -> Iterator[OrderEvent]:
+    """Yield an order's applied events of the given kinds, oldest first."""
+    return (event for event in order.history if event.reason is None and event.kind in kinds)

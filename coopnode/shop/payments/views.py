@@ -1,0 +1,211 @@
+"""Build the views of an order's payment for the pages, API and CLI."""
+
+from __future__ import annotations
+
+from itertools import takewhile
+
+from coopnode.common.i18n import _, ngettext
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.protocol.orders import payments
+from coopnode.protocol.orders.bodies import PayeeAccount, QuotedPayment
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
+from coopnode.protocol.orders.models import OrderEvent, OrderState
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.invoices import bank_details
+from coopnode.shop.orders.automatic_texts import PAYMENT_DETAILS_REVOKED, translate_text
+from coopnode.shop.payments import schemas, status
+from coopnode.shop.payments.methods import is_secure_url
+
+LINK_DELAY_MS = 30_000
+"""How long the buyer waits for a payment link before being told that something is wrong."""
+
+
+def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSchema:
+    """Return an order's payment status with instructions for paying the rest."""
+    amount_minor, due_ms = status.get_amount_due_minor(order), status.get_due_ms(order)
+    method, account = order.payment_method or {}, get_payee_account(order)
+    link_status, url = _get_link(order, now_ms)
+    if not any(_names_account(event) for event in _list_since_revocation(order)):
+        account = None
+    if method and not _is_in_force(order, OrderEventKind.QUOTE):
+        method = {**method, "text": ""}
+    return schemas.OrderPaymentSchema(
+        status=status.mark_overdue(status.get_payment_status(order), due_ms, now_ms),
+        method=build_payment_option(method) if method else None,
+        due_ms=due_ms,
+        amount_due=PriceSchema.from_minor(amount_minor, order.currency) if amount_minor else None,
+        reference=_get_invoiced_account(order).get("reference") or (order.quote or {}).get("payment_reference", ""),
+        account=_build_account(account) if account and amount_minor else None,
+        url=url if amount_minor and is_secure_url(url) else "",
+        link_status=link_status if amount_minor else "",
+        is_test=status.is_in_test_mode(order),
+        is_emailed_by_seller=bool((order.quote or {}).get("emails_payment_details"))
+        if status.is_through_other_site(order)
+        else None,
+        transactions=list_transactions(order),
+        other_currencies=tuple(
+            PriceSchema.from_minor(minor, currency) for currency, minor in order.foreign_balances.items()
+        ),
+    )
+
+
+def get_payee_account(order: OrderState) -> PayeeAccount | None:
+    """Return the bank account that the buyer is asked to pay into: the latest invoice's, or else the quote's."""
+    is_transfer = status.get_payment_kind(order) is PaymentKind.TRANSFER
+    return _get_invoiced_account(order) or ((order.payment_method or {}).get("account") if is_transfer else None)
+
+
+def _get_invoiced_account(order: OrderState) -> PayeeAccount:
+    accounts = (invoice.body["account"] for invoice in reversed(order.invoices) if "account" in invoice.body)
+    return next(accounts, PayeeAccount())
+
+
+def build_payment_option(method: QuotedPayment) -> schemas.PaymentOptionSchema:
+    """Return the view of a quoted payment method."""
+    return schemas.PaymentOptionSchema(
+        name=method["name"],
+        kind=PaymentKind(method["kind"]).value,
+        due_days=method.get("due_days"),
+        text=translate_text(method.get("text", "")),
+    )
+
+
+def list_transactions(order: OrderState) -> tuple[schemas.TransactionSchema, ...]:
+    """Return an order's confirmed payments and refunds, oldest first."""
+    messages = (
+        event.message for event in status.iter_events(order, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
+    )
+    return tuple(
+        schemas.TransactionSchema(
+            amount=PriceSchema.from_minor(payment.amount_minor, payment.currency),
+            paid_ms=message.body.get("paid_ms", message.sent_at_ms),
+            method=message.body.get("method", ""),
+            payment_id=payment.payment_id,
+        )
+        for payment, message in zip(order.payments, messages, strict=True)
+    )
+
+
+def list_signed_accounts(order: OrderState) -> list[schemas.BankAccountSchema]:
+    """Return every bank account that the seller has signed in the current quote or in an invoice."""
+    bodies = (*(order.quote or {}).get("payment_methods", ()), *(invoice.body for invoice in order.invoices))
+    return list(dict.fromkeys(_build_account(body["account"]) for body in bodies if "account" in body))
+
+
+def list_signed_urls(order: OrderState) -> list[str]:
+    """Return the payment pages that the seller has signed: those in the quote, and the latest payment link."""
+    quoted = [method["url"] for method in (order.quote or {}).get("payment_methods", ()) if "url" in method]
+    return quoted + [link.url for link in status.list_payment_links(order)[-1:]]
+
+
+def _build_account(account: PayeeAccount) -> schemas.BankAccountSchema:
+    return schemas.BankAccountSchema(name=account["name"], iban=account["iban"], bic=account.get("bic", ""))
+
+
+def _list_since_revocation(order: OrderState) -> list[OrderEvent]:
+    """Return the seller's events since they last revoked their payment details, or all of them; latest first."""
+    events = (event for event in reversed(order.history) if event.side is OrderSide.SELLER and event.reason is None)
+    return list(takewhile(lambda event: event.body.get("text") != PAYMENT_DETAILS_REVOKED, events))
+
+
+def _is_in_force(order: OrderState, kind: OrderEventKind) -> bool:
+    """Return whether the seller has sent an event of this kind whose payment details are not revoked."""
+    return any(event.kind is kind for event in _list_since_revocation(order))
+
+
+def _names_account(event: OrderEvent) -> bool:
+    return event.kind is OrderEventKind.QUOTE or (event.kind is OrderEventKind.INVOICE and "account" in event.body)
+
+
+def _get_link(order: OrderState, now_ms: int) -> tuple[schemas.PaymentLinkStatus, str]:
+    if status.get_payment_kind(order) is not PaymentKind.STRIPE:
+        url = (order.payment_method or {}).get("url", "")
+        return "", (url if _is_in_force(order, OrderEventKind.QUOTE) else "")
+    request = status.get_link_request(order)
+    if request is not None:
+        return "delayed" if now_ms - request.message.sent_at_ms > LINK_DELAY_MS else "preparing", ""
+    for link in status.list_payment_links(order)[-1:]:
+        is_used = payments.has_payment(order, link.payment_id) or status.has_test_payment(order)
+        is_current = link.amount_minor == order.balance_due_minor and not is_used
+        if is_current and now_ms < link.until_ms and _is_in_force(order, OrderEventKind.PAYMENT_LINK):
+            return "ready", link.url
+    return "expired", ""
+
+
+# Labels
+
+
+def describe_transfer(payment: schemas.OrderPaymentSchema) -> list[str]:
+    """Return the lines of an email that give the account and the reference."""
+    rows = {}
+    if (account := payment.account) is not None:
+        rows = {_("Pay to"): account.name, "IBAN": bank_details.format_iban(account.iban), "BIC": account.bic}
+    rows[_("Payment reference")] = payment.reference and bank_details.format_payment_reference(payment.reference)
+    return [_("{label}: {value}", label=label, value=value) for label, value in rows.items() if value]
+
+
+def describe_payee_check(payment: schemas.OrderPaymentSchema) -> str:
+    """Return how the buyer's bank (Verification of Payee) or the payment provider shows who gets the money."""
+    if payment.account is None:
+        return _("Make sure that the payment page names the shop.")
+    return _(
+        "Make sure that the payee is the shop, also after scanning a QR code. Do not pay if your bank's payee name "
+        "check reports that the name and the IBAN do not match."
+    )
+
+
+def describe_verification(payment: schemas.OrderPaymentSchema, buyer_email: str) -> str:
+    """Return how to check payment details that this site shows for another member; "" if there are none."""
+    if payment.is_emailed_by_seller is None or not (payment.account or payment.url):
+        return ""
+    if not payment.is_emailed_by_seller:
+        source = _(
+            "This shop sends no email itself, so you get these payment details only through this site. If in doubt, "
+            "ask the shop directly."
+        )
+    elif not buyer_email:
+        source = _(
+            "You gave no email address, so the shop cannot send you these payment details itself. If in doubt, ask "
+            "the shop directly."
+        )
+    else:
+        source = _(
+            "The shop also emails you these payment details itself. Pay only if they match. If no email arrives, ask "
+            "the shop directly."
+        )
+    return f"{source} {describe_payee_check(payment)}"
+
+
+def get_kind_label(kind: str) -> str:
+    """Return the buyer's name for a kind of payment method; other text is returned as it is."""
+    labels: dict[str, str] = {
+        PaymentKind.PICKUP: _("Pay at pickup"),
+        PaymentKind.INVOICE: _("Invoice"),
+        PaymentKind.TRANSFER: _("Bank transfer in advance"),
+        PaymentKind.LINK: _("Payment link"),
+        PaymentKind.STRIPE: _("Card or wallet"),
+        status.ON_ACCOUNT: _("On account"),
+        status.PREPAID_CREDIT: _("Prepaid credit"),
+    }
+    return labels.get(kind, kind)
+
+
+def describe_payment_method(name: str, kind: str, due_days: int | None) -> str:
+    """Return a method's name with its kind and terms, such as "Invoice, due in 14 days"."""
+    label = get_kind_label(name) if name in (kind, status.ON_ACCOUNT) else f"{name} ({get_kind_label(kind)})"
+    if not due_days or kind == PaymentKind.PICKUP:
+        return label
+    return f"{label}, " + ngettext("due in {number} day", "due in {number} days", due_days)
+
+
+def get_payment_status_label(name: str) -> str:
+    """Return the label of a payment status; "" if there is nothing to pay."""
+    labels = {
+        "unpaid": _("unpaid"),
+        "partly_paid": _("partly paid"),
+        "overdue": _("overdue"),
+        "paid": _("paid"),
+        "refund_due": _("refund due"),
+        "refunded": _("refunded"),
+    }
+    return labels.get(name, "")

@@ -1,0 +1,156 @@
+"""The admin's product list, with stock quantities that are edited in place, its bulk actions and its download."""
+
+from __future__ import annotations
+
+import asyncio
+import tempfile
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from aiohttp import web
+from yarl import URL
+
+from coopnode.common import money
+from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError
+from coopnode.common.permissions import Permission
+from coopnode.common.rpc import parse_request
+from coopnode.common.schemas import Json
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.inventory.operations import get_inventory_item
+from coopnode.node.inventory.rpc_schemas import GetInventoryItem, ListInventory, SetStock, UpdateProducts
+from coopnode.node.server.api import catalog
+from coopnode.node.server.headers import start_download
+from coopnode.node.storage import Transaction
+from coopnode.shop.imports.exporters.registry import FORMATS
+from coopnode.shop.imports.rpc_schemas import ExportInventory
+from coopnode.shop.site.admin import lists
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import FormErrors
+from coopnode.shop.site.flash import SAVED, flash
+
+INVENTORY_PATH = "/admin/stock"
+EDITOR_PATH = f"{INVENTORY_PATH}/product"
+MAX_CATEGORIES = 500
+"""Categories offered in filters and suggestions."""
+_STATUSES = {"published": True, "unpublished": False}
+_PRODUCTS_DELETED = flash("products_deleted", "The selected products have been deleted.")
+_PRODUCTS_UPDATED = flash("products_updated", "The selected products have been updated.")
+EXPORT_CHOICES = (("csv", "CSV"), ("ndjson", "NDJSON"), ("google", "Google Merchant"), ("dfc", "DFC"), ("ubl", "UBL"))
+"""The formats offered on the page, with their untranslated labels."""
+_CHUNK_BYTES = 256 * 1024
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes of the product list."""
+
+    async def list_inventory(request: web.Request) -> web.StreamResponse:
+        """List the products. Query parameters: `q`, `status`, `stock`, `category`, `sort`, `page`."""
+        query = {name: request.query.get(name, "") for name in ("status", "stock", "category", "sort")}
+        query["q"], page = catalog.parse_search_text(request).strip(), lists.parse_page(request)
+        filters = ListInventory(
+            limit=lists.PAGE_SIZE,
+            offset=(page - 1) * lists.PAGE_SIZE,
+            text=query["q"],
+            is_published=_STATUSES.get(query["status"]),
+            stock=query["stock"],
+            category=query["category"],
+            sort=query["sort"] or "title",
+        )
+        inventory = await admin.execute(request, filters)
+
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            return {
+                "inventory": inventory,
+                "form": query,
+                "page": page,
+                "page_size": lists.PAGE_SIZE,
+                "categories": list_categories(tx),
+                "exports": EXPORT_CHOICES,
+            }
+
+        return await admin.render_page(request, "admin/inventory.html", build)
+
+    async def set_quantity(request: web.Request, form: Form) -> web.StreamResponse:
+        """Set a listing's stock quantity. Returns JSON to scripts and a redirect to forms."""
+        await admin.execute(request, SetStock(form.get("sku", ""), parse_stock_quantity(form.get("quantity", ""))))
+        if "application/json" in request.headers.get("Accept", ""):
+            return web.json_response({"saved": True})
+        return lists.return_to_list(INVENTORY_PATH, form, SAVED)
+
+    async def update_products(request: web.Request, form: Form) -> web.StreamResponse:
+        """Apply a bulk action. One that needs a value or a confirmation first shows a form for it."""
+        action, skus = request.path.rpartition("/")[2], lists.parse_selection(form.get("sku", ""))
+        errors = FormErrors()
+        if action in ("publish", "unpublish") or "confirmed" in form:
+            kind = "adjust_price" if action == "set_price" and form.get("mode") == "percent" else action
+            with errors.catch():
+                update = parse_request(UpdateProducts, {"skus": skus, "action": kind, "value": form.get("value", "")})
+                failures = [
+                    {"name": failure.title or failure.sku, "url": _get_url(failure.sku), "reason": failure.reason}
+                    for failure in (await admin.execute(request, update)).failures
+                ]
+                done = _PRODUCTS_DELETED if action == "delete" else _PRODUCTS_UPDATED
+                return await lists.finish_bulk_action(admin, request, INVENTORY_PATH, form, done, failures, len(skus))
+
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            items = []
+            for sku in skus:
+                with suppress(NotFoundError):  # reported when the action is applied
+                    items.append(get_inventory_item(tx, admin.node.context, GetInventoryItem(sku)))
+            return {
+                "action": action,
+                "skus": skus,
+                "items": items,
+                "form": form,
+                "errors": errors,
+                "categories": list_categories(tx),
+                "list_url": lists.get_list_url(INVENTORY_PATH, form),
+            }
+
+        return await admin.render_page(request, "admin/products_bulk.html", build, status=400 if errors else 200)
+
+    yield admin.page_route(INVENTORY_PATH, list_inventory, ListInventory)
+    yield admin.form_route(f"{INVENTORY_PATH}/quantity", set_quantity, SetStock)
+    yield admin.form_route(f"{INVENTORY_PATH}/bulk/set_stock", update_products, Permission.STOCK_WRITE)
+    for name in ("publish", "unpublish", "delete", "set_price", "set_category"):
+        yield admin.form_route(f"{INVENTORY_PATH}/bulk/{name}", update_products, UpdateProducts)
+    yield from _create_export_routes(admin)
+
+
+def list_categories(tx: Transaction) -> list[str]:
+    """Return the categories of the member's products together with their parents, as sorted paths."""
+    paths = (path.split(" > ") for path in tx.inventory.list_categories(MAX_CATEGORIES))
+    return sorted({" > ".join(path[:depth]) for path in paths for depth in range(1, len(path) + 1)}, key=str.casefold)
+
+
+def parse_stock_quantity(text: str) -> int:
+    """Parse a stock quantity into thousandths. Raises InvalidInputError."""
+    try:
+        return money.parse_quantity(text.strip())
+    except ParseError as error:
+        raise InvalidInputError("Enter the stock quantity as a number, such as 12 or 2.5.") from error
+
+
+def _get_url(sku: str) -> str:
+    return str(URL(EDITOR_PATH).with_query(sku=sku))
+
+
+def _create_export_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the inventory export route."""
+
+    async def export_inventory(request: web.Request) -> web.StreamResponse:
+        """Download all of the member's listings in the given `format`."""
+        export_format = FORMATS.get(request.query.get("format", "csv"))
+        if export_format is None:
+            raise InvalidInputError("Unknown format. Available formats: {formats}.", formats=", ".join(FORMATS))
+        with tempfile.TemporaryDirectory() as temp_dir:
+            file = Path(temp_dir) / f"stock{export_format.extension}"
+            await admin.execute(request, ExportInventory(str(file), export_format.name))
+            response = await start_download(request, file.name, export_format.media_type, file.stat().st_size)
+            with file.open("rb") as stream:
+                while chunk := await asyncio.to_thread(stream.read, _CHUNK_BYTES):
+                    await response.write(chunk)
+        return response
+
+    yield admin.page_route("/admin/stock/export", export_inventory, ExportInventory)

@@ -1,0 +1,347 @@
+"""Shop pages: home, search, product comparison and listing.
+
+Images are never loaded from sellers' servers, which would reveal visitors to them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import cast
+from urllib.parse import urlencode
+
+from aiohttp import web
+
+from coopnode.common import i18n
+from coopnode.common.errors import NotFoundError
+from coopnode.common.i18n import _
+from coopnode.common.schemas import Json
+from coopnode.node.catalog import product_details, shipping_terms, variants
+from coopnode.node.catalog.listing_views import ListingView, ProductCard
+from coopnode.node.catalog.models import (
+    OfferComparison,
+    OfferHit,
+    ProductGrouping,
+    ProductHit,
+    SearchLocation,
+    SearchQuery,
+    SearchResults,
+)
+from coopnode.node.catalog.queries import CatalogReader, get_category_tree
+from coopnode.node.catalog.search_service import SearchService
+from coopnode.node.server.api import catalog as catalog_api
+from coopnode.node.server.headers import HOME_PAGE_KEY
+from coopnode.node.server.middleware.rate_limit import get_client_key
+from coopnode.node.server.services import listing_lookup as listing_service
+from coopnode.node.server.services.container import WebServices
+from coopnode.node.storage import Transaction
+from coopnode.shop.cart.models import CartItem, ShoppingCart
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.discounts.pricing import include_contract_offers
+from coopnode.shop.products import maps
+from coopnode.shop.products.locations import look_up_location
+from coopnode.shop.products.pages.search_urls import (
+    WITHIN_KM,
+    SearchParams,
+    is_member_id,
+    list_result_categories,
+    to_link,
+)
+from coopnode.shop.site.filters import get_gross_price_minor, get_image_path
+from coopnode.shop.site.frames import get_referral
+from coopnode.shop.site.hooks import HOME_PAGES
+from coopnode.shop.site.rendering import render_page
+
+PRODUCTS_PER_PAGE = 20
+MAX_ALTERNATIVE_LOOKUPS = 5
+"""Number of unavailable items for which alternative sellers are looked up."""
+HOME_CATEGORIES, HOME_FEATURED, HOME_MEMBERS = 8, 8, 6
+"""Number of items in each section of the home page."""
+
+
+def create_routes(services: WebServices) -> list[web.RouteDef]:
+    """Return the catalog page routes."""
+    node = services.node
+
+    async def show_home(request: web.Request) -> web.Response:
+        """Show the home page, or search results if there is a query string."""
+        if HOME_PAGE_KEY in request and (show_page := HOME_PAGES.find(request[HOME_PAGE_KEY])):
+            return await show_page(node, request)
+        if request.query_string:
+            return await show_search(request)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            featured = services.search.search(tx, SearchQuery(group_variants=True, limit=HOME_FEATURED))
+            members = sorted(catalog.list_members(), key=lambda member: -member["listings"])
+            return {
+                "total": featured.total,
+                "listing_count": sum(member["listings"] for member in members),
+                "categories": [
+                    (category, _find_pictured_listing(services.search, tx, catalog, category.id))
+                    for category in list_result_categories(catalog.categories, featured)[:HOME_CATEGORIES]
+                ],
+                "featured": format_products(catalog, featured),
+                "members": members[:HOME_MEMBERS],
+                "member_count": len(members),
+            }
+
+        return await render_page(node, request, "shop/home.html", build, cacheable=True)
+
+    async def show_search(request: web.Request) -> web.Response:
+        catalog_api.parse_search_text(request)
+        tree, category_id = get_category_tree(node.context), request.match_info.get("category")
+        if category_id is not None and tree.get(tuple(category_id.split("/"))) is None:
+            raise NotFoundError("This category does not exist.")
+        params = SearchParams({**request.query, "category": category_id} if category_id else request.query, tree)
+        location = await look_up_location(node, params.near, get_client_key(request))
+        near = location.to_location(params.within_m)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            results = services.search.search(tx, params.to_query(PRODUCTS_PER_PAGE, near))
+            cards = format_products(catalog, results, params.near if near else "")
+            include_contract_offers(tx, node.context, catalog, services.search, cards)
+
+            def get_name(member: str) -> str:
+                return catalog.get_member_name(bytes.fromhex(member))
+
+            return {
+                "search": params,
+                "results": results,
+                "subcategories": list_result_categories(tree, results) if params.is_category_page else (),
+                "products": cards,
+                "active_filters": params.get_active_filters(get_name, results.currency),
+                "filter_groups": params.get_filter_groups(results, get_name),
+                "map": _build_seller_map(catalog, params, results, near),
+                "location": location,
+                "location_text": "" if is_member_id(params.near) else params.near,
+                "distances_km": WITHIN_KM if node.indexer.locations else (),
+                "coverage": catalog.get_coverage(),
+                "note": listing_service.get_outage_note(node),
+                "categories": ()
+                if results.products
+                else list_result_categories(catalog.categories, services.search.search(tx, SearchQuery(limit=1))),
+            }
+
+        return await render_page(node, request, "shop/search.html", build, cacheable=True)
+
+    async def show_product(request: web.Request) -> web.Response:
+        """Compare all offers of one product."""
+        product_id = catalog_api.parse_product_id(request)
+        location = await look_up_location(node, request.query.get("near", ""), get_client_key(request))
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            query = SearchQuery(near=location.to_location())
+            described_by, comparison = request.query.get("described_by", ""), None
+            if product_id is not None:
+                seller = bytes.fromhex(described_by) if is_member_id(described_by) else None
+                comparison = services.search.compare_offers(tx, product_id, query, seller=seller)
+            if comparison is None:
+                catalog.require_ranked()
+            listings = [] if comparison is None else _load_listings(catalog, comparison.offers)
+            if comparison is None or not listings:
+                raise NotFoundError("This product is no longer available.")
+            reference = (_load_listings(catalog, [comparison.reference]) or listings)[0]
+            offers = sorted(listings, key=_price_sort_key)
+            featured = product_details.select_featured_offer(reference, offers)
+            offers.sort(key=lambda offer: offer != featured)
+            return _build_offer_context(tx, catalog, offers, comparison) | {
+                "listing": reference,
+                "breadcrumbs": list(map(to_link, catalog.list_listing_categories(reference))),
+                "is_comparison": True,
+                "note": listing_service.get_outage_note(node),
+            }
+
+        return await render_page(node, request, "shop/product.html", build, cacheable=True)
+
+    async def show_listing(request: web.Request) -> web.Response:
+        """Show one listing. `via` is the referring storefront."""
+        member_id, sku = catalog_api.parse_listing_path(request)
+        referral = get_referral(request, node.context)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            listing = listing_service.require_listing(catalog, member_id, sku)
+            # A storefront shows only what its owner has chosen, and so no other sellers' offers.
+            comparison = None if referral else _compare_listing(services.search, tx, listing)
+            selection = ShoppingCart().add_items([CartItem(member_id, sku, 1)], referrer=referral)
+            alternatives = _load_alternatives(catalog, comparison, listing["member"])
+            return _build_offer_context(tx, catalog, [listing, *alternatives], comparison) | {
+                "listing": listing,
+                "breadcrumbs": list(map(to_link, catalog.list_listing_categories(listing))),
+                "is_comparison": False,
+                "product_id": product_details.get_product_id(listing),
+                "note": "",
+                "selection": selection,
+            }
+
+        return await render_page(node, request, "shop/product.html", build, cacheable=True)
+
+    def _build_offer_context(
+        tx: Transaction, catalog: CatalogReader, offers: list[ListingView], comparison: OfferComparison | None
+    ) -> Json:
+        """Return the context for buying the first of a product's offers and comparing it with the others."""
+        offers = [
+            offer
+            | cast("ListingView", SellerTerms(tx, node.context, bytes.fromhex(offer["member"])).get_default_tax(offer))
+            for offer in offers
+        ]
+        offer, member_id = offers[0], bytes.fromhex(offers[0]["member"])
+        holder_id = node.context.get_trading_names(tx).find_holder(offer.get("brand", ""), member_id)
+        hits, similar = ((), ()) if comparison is None else (comparison.offers, comparison.similar)
+        distances = {hit.member_id.hex(): hit.distance_m for hit in hits}
+        family = product_details.load_variants(services.search, tx, catalog, offer)
+        return {
+            "offer": offer,
+            "variant_options": variants.build_options(offer, family),
+            "similar_products": _format_cards(catalog, similar),
+            "other_offers": offers[1:],
+            "seller": catalog.get_member(member_id),
+            "sellers": _get_seller_details(tx, catalog, offers, distances),
+            "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
+            "offers_pickup": shipping_terms.offers_pickup(tx, member_id),
+            "brand_holder": "" if holder_id is None else catalog.get_member_name(holder_id),
+        }
+
+    def _get_seller_details(
+        tx: Transaction, catalog: CatalogReader, offers: list[ListingView], distances: Mapping[str, int | None]
+    ) -> Json:
+        """Return what is shown about each seller where offers are compared."""
+        if len(offers) < 2:
+            return {}
+        profiles = {offer["member"]: catalog.get_member(bytes.fromhex(offer["member"]))["profile"] for offer in offers}
+        return {
+            member: {
+                "logo": profile.get("logo"),
+                "country": profile.get("country", ""),
+                "badges": catalog.list_badges(bytes.fromhex(member)),
+                "shipping_methods": shipping_terms.list_shipping_terms(tx, bytes.fromhex(member)),
+                "distance_m": distances.get(member),
+            }
+            for member, profile in profiles.items()
+        }
+
+    return [
+        web.get("/", show_home),
+        web.get("/category/{category:.+}", show_search),
+        web.get("/product/{product_id}", show_product),
+        web.get("/listing/{member}/{sku:.*}", show_listing),
+    ]
+
+
+def find_alternatives(
+    search_service: SearchService, tx: Transaction, catalog: CatalogReader, items: Sequence[tuple[str, str]]
+) -> dict[tuple[str, str], list[ListingView]]:
+    """Return other sellers' available offers for the same product, cheapest first, for each (seller, SKU)."""
+    offers = {}
+    for member, sku in items[:MAX_ALTERNATIVE_LOOKUPS]:
+        listing = catalog.get_listing(bytes.fromhex(member), sku) if is_member_id(member) else None
+        comparison = None if listing is None else _compare_listing(search_service, tx, listing)
+        offers[member, sku] = _filter_in_stock(_load_alternatives(catalog, comparison, member))
+    return offers
+
+
+def _compare_listing(search_service: SearchService, tx: Transaction, listing: ListingView) -> OfferComparison | None:
+    product_id, seller = product_details.get_product_id(listing), bytes.fromhex(listing["member"])
+    return search_service.compare_offers(tx, product_id, SearchQuery(), seller=seller)
+
+
+def _load_alternatives(catalog: CatalogReader, comparison: OfferComparison | None, member: str) -> list[ListingView]:
+    listings = _load_listings(catalog, () if comparison is None else comparison.offers)
+    return sorted((listing for listing in listings if listing["member"] != member), key=_price_sort_key)
+
+
+def _filter_in_stock(listings: Iterable[ListingView]) -> list[ListingView]:
+    """Return the listings that have a price and are not known to be out of stock."""
+    return [
+        listing
+        for listing in listings
+        if listing["price"] and (not listing["stock"] or listing["stock"][0]["available"])
+    ]
+
+
+def get_seller_showcase(
+    search_service: SearchService, tx: Transaction, catalog: CatalogReader, member_id: bytes, limit: int
+) -> Json:
+    """Return a sample of a member's products, and their categories."""
+    query = SearchQuery(seller=member_id, grouping=ProductGrouping.NONE, group_variants=True, limit=limit)
+    results = search_service.search(tx, query)
+    return {
+        "products": format_products(catalog, results),
+        "product_count": results.total if results.is_exact else None,
+        "categories": list_result_categories(catalog.categories, results),
+    }
+
+
+def format_products(catalog: CatalogReader, results: SearchResults, near: str = "") -> list[ProductCard]:
+    """Return the data for each product card in search results: one listing, the offer count and lowest price.
+
+    `near`, the buyer's location, is added to each card's link.
+    """
+    return _format_cards(catalog, results.products, near)
+
+
+def _format_cards(catalog: CatalogReader, products: Iterable[ProductHit], near: str = "") -> list[ProductCard]:
+    near_parameter = f"&{urlencode({'near': near})}" if near else ""
+    cards: list[ProductCard] = []
+    for product in products:
+        listing = catalog.get_listing(product.offer.member_id, product.offer.sku)
+        if listing is not None:  # otherwise it was deleted after indexing
+            cards.append(format_card(catalog, listing, product, near_parameter))
+    return cards
+
+
+def format_card(
+    catalog: CatalogReader, listing: ListingView, product: ProductHit, near_parameter: str = ""
+) -> ProductCard:
+    """Return the data for the card of a product whose best offer is *listing*."""
+    return {
+        **listing,
+        "title": variants.get_product_title(listing) if product.variant_count > 1 else listing["title"],
+        "badges": catalog.list_badges(product.offer.member_id),
+        "offer_count": product.offer_count,
+        "variant_count": product.variant_count,
+        "has_available_choice": product.has_available_choice,
+        # The page must show what the card did, whatever other sellers write about the product.
+        "path": f"/product/{product.product_id}?described_by={listing['member']}{near_parameter}",
+        "lowest_price_minor": product.min_price_minor,
+        "score_components": product.score_components,
+        "distance_m": product.offer.distance_m,
+    }
+
+
+def _find_pictured_listing(
+    search_service: SearchService, tx: Transaction, catalog: CatalogReader, category: str
+) -> ProductCard | None:
+    """Return a listing whose image can stand for a top-level category, or None."""
+    results = search_service.search(tx, SearchQuery(category=(category,), facets=False, limit=HOME_FEATURED))
+    return next(filter(get_image_path, format_products(catalog, results)), None)
+
+
+def _build_seller_map(
+    catalog: CatalogReader, params: SearchParams, results: SearchResults, near: SearchLocation | None
+) -> maps.MapLayout | None:
+    """Build a map of the sellers in the search results. Each marker links to that seller's results."""
+    markers = []
+    for seller_count in next((facet.counts for facet in results.facets if facet.name == "seller"), ()):
+        seller = catalog.get_member(bytes.fromhex(seller_count.value))
+        if place := seller["profile"].get("place"):
+            name = f"{seller['name']} ({i18n.format_integer(seller_count.count)})"
+            markers.append(
+                maps.MapMarker(name, params.path(seller=seller_count.value), place["lat_e7"], place["lon_e7"])
+            )
+    if markers and near is not None and not is_member_id(params.near):
+        markers.append(maps.MapMarker(_("Your location"), "", near.lat_e7, near.lon_e7))
+    return maps.layout_map(markers)
+
+
+def _load_listings(catalog: CatalogReader, offers: Iterable[OfferHit]) -> list[ListingView]:
+    return [listing for offer in offers if (listing := catalog.get_listing(offer.member_id, offer.sku)) is not None]
+
+
+def _price_sort_key(listing: ListingView) -> tuple[bool, bool, str, int]:
+    """Sort available listings first, then by price including tax."""
+    price = listing["price"]
+    return (
+        variants.is_sold_out(listing),
+        price is None,
+        "" if price is None else price["currency"],
+        0 if price is None else get_gross_price_minor(listing),
+    )

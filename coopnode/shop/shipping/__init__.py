@@ -1,0 +1,17 @@
+"""Shipping methods and delivery days."""
+
+from coopnode.common.features import Command, Manifest
+
+MANIFEST = Manifest(
+    __name__,
+    operations={"operations": ["shipping", "delivery_days"]},
+    commands={
+        "shipping": Command("cli.shipping:shipping", "Selling", "Manage shipping methods and rates."),
+        "delivery-days": Command(
+            "cli.delivery_days:delivery_days",
+            "Selling",
+            "Offer delivery or pickup on fixed days, with cut-off times and capacity.",
+        ),
+    },
+    admin_routes={"admin": ["/admin/delivery-days", "/admin/shipping"]},
+)

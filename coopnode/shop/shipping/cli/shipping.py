@@ -1,0 +1,130 @@
+"""The `coopnode shipping` commands: shipping methods and rates."""
+
+from __future__ import annotations
+
+import click
+
+from coopnode.common.errors import InvalidInputError, parsing_input
+from coopnode.common.money import format_milli, format_minor, parse_price_input, parse_weight_rate
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, with_examples
+from coopnode.node.cli.operations import add_operation, refuse_dropped_settings, replace_option
+from coopnode.node.cli.option_types import COUNTRY, CURRENCY
+from coopnode.shop.shipping import rpc_schemas
+
+METERS_PER_KM = 1_000
+
+
+@click.group("shipping")
+@with_examples("coopnode shipping set parcel --fee 5.90 --free-from 60", "coopnode shipping list")
+def shipping() -> None:
+    """Manage shipping methods and rates."""
+
+
+@add_command(
+    shipping,
+    "set",
+    "'cargo bike' --fee 3 --minimum 15 --within 8 --days 0-1",
+    "parcel --fee 5.90 --free-from 60 --country DE --country AT",
+    "parcel --fee 4.50 --over 2=6.90 --over 10=12 --max-weight 31.5",
+)
+@click.argument("name")
+@click.option("--fee", required=True, help="Shipping rate per order, such as 5.90; 0 for free shipping.")
+@click.option("--free-from", help="Order value from which shipping is free.")
+@click.option("--minimum", help="Minimum order value.")
+@click.option("--currency", type=CURRENCY, help="Currency of these amounts. Default: the configured currency.")
+@click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Maximum distance in kilometers.")
+@click.option(
+    "--country", "countries", multiple=True, type=COUNTRY, help="Country: its name or two-letter code. Repeatable."
+)
+@click.option("--postcode", "postcodes", multiple=True, help="Deliver only there, such as 79098 or 791*. Repeatable.")
+@click.option("--days", help="Delivery time in days, such as 2 or 1-3.")
+@click.option(
+    "--over", "weight_rates", multiple=True, metavar="KG=FEE", help="Rate for orders heavier than KG. Repeatable."
+)
+@click.option("--max-weight", "max_weight_kg", type=click.FloatRange(0.001, 10**6), help="Maximum weight in kilograms.")
+@click.option("--net", "is_net", is_flag=True, help="The rates exclude tax.")
+@replace_option
+def set_shipping_method(
+    state: CliContext,
+    name: str,
+    *,
+    fee: str,
+    free_from: str | None,
+    minimum: str | None,
+    currency: str | None,
+    within_km: float | None,
+    countries: tuple[str, ...],
+    postcodes: tuple[str, ...],
+    days: str | None,
+    weight_rates: tuple[str, ...],
+    max_weight_kg: float | None,
+    is_net: bool,
+    replace: bool,
+) -> None:
+    """Create or replace the shipping method NAME.
+
+    Rates by weight use the products' weights. A product without one counts as weightless.
+    """
+    currency = currency or state.load_config().currency
+    with parsing_input():
+        rates = tuple(parse_weight_rate(text, currency) for text in weight_rates)
+    request = rpc_schemas.SetShippingMethod(
+        name=name,
+        fee_minor=parse_price_input(fee, currency),
+        currency=currency,
+        free_from_minor=None if free_from is None else parse_price_input(free_from, currency),
+        minimum_minor=None if minimum is None else parse_price_input(minimum, currency),
+        within_m=None if within_km is None else round(within_km * METERS_PER_KM),
+        countries=countries,
+        postcodes=postcodes,
+        days=None if days is None else _parse_days(days),
+        weight_rates=rates,
+        max_weight_g=None if max_weight_kg is None else round(max_weight_kg * 1_000),
+        tax_included=not is_net,
+    )
+    if not replace:
+        refuse_dropped_settings(request, state.execute(rpc_schemas.ListShippingMethods()).shipping_methods)
+    output.print_published(state.execute(request), f"Saved shipping method '{name}'.")
+
+
+def _print_shipping_methods(result: rpc_schemas.ShippingMethodList) -> None:
+    output.print_table(
+        ("method", ">fee", ">free from", ">minimum order", "destinations", "days"),
+        map(_format_row, result.shipping_methods),
+        empty="No shipping methods yet. Add one with `coopnode shipping set`.",
+    )
+    output.print_line(f"Pickup is {'on' if result.offers_pickup else 'off'}.")
+    output.print_publication_status(result.publication)
+
+
+def _format_row(method: rpc_schemas.ShippingTermsView) -> tuple[str, ...]:
+    area = ", ".join((*method.countries, *method.postcodes))
+    if method.within_m is not None:
+        area = f"within {method.within_m / METERS_PER_KM:g} km {area}".rstrip()
+    fees = [format_minor(method.fee_minor, method.currency)]
+    fees += [
+        f"{format_minor(fee, method.currency)} over {format_milli(grams)} kg" for grams, fee in method.weight_rates
+    ]
+    if method.max_weight_g is not None:
+        area = f"{area} up to {format_milli(method.max_weight_g)} kg".lstrip()
+    return (
+        method.name,
+        ", ".join(fees) + ("" if method.tax_included else " plus tax"),
+        "" if method.free_from_minor is None else format_minor(method.free_from_minor, method.currency),
+        format_minor(method.minimum_minor, method.currency) if method.minimum_minor else "",
+        area,
+        "-".join(map(str, dict.fromkeys(method.days or ()))),
+    )
+
+
+def _parse_days(text: str) -> tuple[int, int]:
+    min_days, _, max_days = text.partition("-")
+    if not (min_days.isdecimal() and (max_days or min_days).isdecimal()):
+        raise InvalidInputError("'{text}' is not a valid number of days: use 2 or 1-3.", text=text)
+    return int(min_days), int(max_days or min_days)
+
+
+add_operation(shipping, rpc_schemas.ListShippingMethods, _print_shipping_methods)
+add_operation(shipping, rpc_schemas.RemoveShippingMethod, "Removed '{name}'.", "parcel")
+add_operation(shipping, rpc_schemas.SetPickup, "Saved.", "--off", "--on")

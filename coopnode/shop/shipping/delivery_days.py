@@ -1,0 +1,191 @@
+"""Delivery and pickup days on orders: offer them in quotes, choose one, and book and release places.
+
+The published schedule only serves display. The seller's node decides, by its own clock and in the transaction that
+handles the order, so of two orders for the last place the second gets a new quote.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from datetime import date
+
+import msgspec
+from msgspec.structs import replace
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import format_day
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.records import POLICY
+from coopnode.protocol.orders.bodies import QuoteBody
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.shop.buyers.guests import limits
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.schemas import DeliveryDaysSchema
+from coopnode.shop.shipping.schedules import DeliverySchedule
+from coopnode.shop.shipping.tables import DeliveryBookingTable
+
+DELIVERY_DAYS_KIND = "delivery_days"
+_WITHOUT_PLACE = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.REJECTED, OrderStatus.CANCELED)
+
+
+def load_schedules(terms: SellerTerms) -> dict[str, DeliverySchedule]:
+    """Return a seller's valid schedules by the name of their shipping method."""
+    schedules = {}
+    for record in terms.list_policies(DELIVERY_DAYS_KIND):
+        with suppress(KeyError, msgspec.ValidationError):
+            schedules[record["name"]] = msgspec.convert(record["schedule"], DeliverySchedule)
+    return schedules
+
+
+def list_offered_days(terms: SellerTerms) -> dict[str, DeliveryDaysSchema]:
+    """Return the days that a seller has published as available, by shipping method."""
+    offered = {}
+    for name, schedule in load_schedules(terms).items():
+        days = schedule.list_open_days(terms.now_ms)
+        offered[name] = DeliveryDaysSchema(
+            dates=tuple(map(str, days)),
+            hours=schedule.hours,
+            cutoff_ms=schedule.get_cutoff_ms(days[0]) if days else None,
+            time_zone=schedule.time_zone,
+        )
+    return offered
+
+
+# Reading an order
+
+
+def get_quoted_days(quote: QuoteBody | None, method_index: int) -> DeliveryDaysSchema | None:
+    """Return the days that a quote offers for a shipping method, or None if the method has no fixed days."""
+    rows = (row for row in (quote or {}).get("delivery_dates", ()) if row[0] == method_index)
+    return next((DeliveryDaysSchema(dates=tuple(dates), hours=hours) for _, dates, hours in rows), None)
+
+
+def get_delivery_day(order: OrderState) -> tuple[str, str]:
+    """Return the agreed day as YYYY-MM-DD and its hours; both are empty if there is none."""
+    placement = order.placement or {}
+    days, day = get_quoted_days(order.quote, placement.get("shipping_method", -1)), placement.get("delivery_date")
+    return (str(day), days.hours) if days is not None and day in days.dates else ("", "")
+
+
+# The buyer
+
+
+def choose_date(order: OrderState, method_index: int, chosen: str = "") -> str:
+    """Return the day to order for: *chosen*, else the requested one, else the earliest; "" if the method has no days.
+
+    Raises InvalidInputError if the quote does not offer that day.
+    """
+    days = get_quoted_days(order.quote, method_index)
+    if days is None:
+        return ""
+    if not days.dates:
+        raise InvalidInputError("No day is available for this delivery method. Choose another method.")
+    day = chosen or str((order.request or {}).get("delivery_date", days.dates[0]))
+    if day not in days.dates:
+        raise InvalidInputError(
+            "{day} is not available for this delivery method. Choose another day, such as {next}.",
+            day=format_day(day),
+            next=format_day(days.dates[0]),
+        )
+    return day
+
+
+# The seller
+
+
+def build_quote_fields(tx: Transaction, terms: SellerTerms, methods: Sequence[Mapping[str, object]]) -> QuoteBody:
+    """Return the `delivery_dates` field for a quote's shipping methods, or {} if none has fixed days."""
+    schedules = _load_current_schedules(tx, terms)
+    rows = [
+        [index, list(map(str, schedule.list_open_days(terms.now_ms))), schedule.hours]
+        for index, method in enumerate(methods)
+        if (schedule := schedules.get(str(method["name"]))) is not None
+    ]
+    return {"delivery_dates": rows} if rows else {}
+
+
+def has_place(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether a placed order needs no day, has its place, or could get it now."""
+    if get_quoted_days(order.quote, (order.placement or {})["shipping_method"]) is None:
+        return True
+    tx, booking = mailbox.tx, _get_booking(order)
+    if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:
+        return booking is not None
+    terms = SellerTerms(tx, mailbox.context, mailbox.context.member_id)
+    schedule = _load_current_schedules(tx, terms).get(booking[0])
+    return schedule is None or date.fromisoformat(booking[1]) in schedule.list_open_days(terms.now_ms)
+
+
+def is_within_limit(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether one more unsecured order may take a place on its day.
+
+    Where the share is less than one place, a day's first order gets it, within the share of all offered days together.
+    """
+    tx, booking = mailbox.tx, _get_booking(order)
+    if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:
+        return True
+    (method, day), terms = booking, SellerTerms(tx, mailbox.context, mailbox.context.member_id)
+    schedule, percent = load_schedules(terms).get(method), limits.get_share_percent(tx, thread_id)
+    if schedule is None or not schedule.capacity:
+        return True
+    days = replace(schedule, full=()).list_open_days(terms.now_ms)
+    counts = tx.table(DeliveryBookingTable).count_by_day(method, str(min(days, default=day)), only_unsecured=True)
+    if places := schedule.capacity * percent // 100:
+        return counts.get(day, 0) < places
+    return day not in counts and 100 * sum(counts.values()) < percent * schedule.capacity * len(days)
+
+
+def take_place(tx: Transaction, thread_id: bytes, order: OrderState) -> None:
+    """Book an order's day, if it has one. For an order that is not yet accepted, call `has_place` first."""
+    if (booking := _get_booking(order)) is not None:
+        tx.table(DeliveryBookingTable).save(thread_id, *booking, is_unsecured=limits.is_unsecured(tx, thread_id, order))
+
+
+def sync_booking(tx: Transaction, thread_id: bytes, order: OrderState, status: OrderStatus) -> None:
+    """Release the place of a sale that has ended, and book that of an accepted one, which a restore may have lost."""
+    if status in _WITHOUT_PLACE:
+        tx.table(DeliveryBookingTable).delete(thread_id)
+    elif order.number:
+        take_place(tx, thread_id, order)
+
+
+def publish_full_days(mailbox: MessageBox, order: OrderState) -> None:
+    """After a change to an order with fixed days, publish which days are fully booked."""
+    if "delivery_dates" in (order.quote or {}):
+        tx, context = mailbox.tx, mailbox.context
+        terms = SellerTerms(tx, context, context.member_id)
+        published = load_schedules(terms)
+        for name, schedule in _load_current_schedules(tx, terms).items():
+            if schedule.full != published[name].full:
+                publish_schedule(tx, context, name, schedule)
+
+
+def publish_schedule(tx: Transaction, context: NodeContext, method: str, schedule: DeliverySchedule | None) -> None:
+    """Publish a shipping method's schedule with its currently full days, or remove it. Raises InvalidInputError."""
+    record = None
+    if schedule is not None:
+        body = msgspec.json.decode(msgspec.json.encode(_mark_full_days(tx, method, schedule, context.env.now_ms())))
+        record = {"kind": DELIVERY_DAYS_KIND, "name": method, "schedule": body}
+    key = b"delivery-days/" + hashlib.sha256(method.encode()).hexdigest()[:16].encode()
+    own_records.publish_records(tx, context, [(POLICY, key, record)])
+
+
+def _load_current_schedules(tx: Transaction, terms: SellerTerms) -> dict[str, DeliverySchedule]:
+    return {name: _mark_full_days(tx, name, schedule, terms.now_ms) for name, schedule in load_schedules(terms).items()}
+
+
+def _mark_full_days(tx: Transaction, method: str, schedule: DeliverySchedule, now_ms: int) -> DeliverySchedule:
+    counts = tx.table(DeliveryBookingTable).count_by_day(method, str(schedule.get_today(now_ms)))
+    full = (day for day, count in counts.items() if schedule.capacity and count >= schedule.capacity)
+    return replace(schedule, full=tuple(map(date.fromisoformat, full)))
+
+
+def _get_booking(order: OrderState) -> tuple[str, str] | None:
+    day, _hours = get_delivery_day(order)
+    return (str((order.shipping_method or {})["name"]), day) if day else None

@@ -1,0 +1,195 @@
+"""Admin dashboard, with the tasks that await the member, and health page."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.common.features import find_owner
+from coopnode.common.i18n import _, format_month
+from coopnode.common.permissions import Permission
+from coopnode.common.schemas import Json
+from coopnode.node.catalog import publication_status
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.governance.ballot_status import list_unconfirmed_ballots
+from coopnode.node.governance.members.rpc_schemas import ReconnectToCoop
+from coopnode.node.governance.operator_alerts import get_term_end_warning
+from coopnode.node.governance.procedure.views import iter_pending_amendments
+from coopnode.node.governance.views import GovernanceView
+from coopnode.node.inventory import operations as inventory_operations
+from coopnode.node.inventory.rpc_schemas import ListInventory
+from coopnode.node.runtime import operations as node_operations
+from coopnode.node.runtime.backups.status import build_shop_report
+from coopnode.node.runtime.connectivity import report as connectivity
+from coopnode.node.runtime.liveness import report as liveness
+from coopnode.node.runtime.recovery.destinations import diagnose_destinations
+from coopnode.node.runtime.rpc_schemas import GetStatus
+from coopnode.node.server.monitoring import peer_status
+from coopnode.node.server.monitoring.readiness import READINESS_KEY
+from coopnode.node.state import hooks
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.hooks import MemberTask
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.database import is_storage_failure
+from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.effect_types import list_candidates
+from coopnode.protocol.treasury.models import to_month
+from coopnode.shop.governance.admin import joining
+from coopnode.shop.moderation import decisions
+from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders.rpc_schemas import GetSalesSummary, ListOrders
+from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
+from coopnode.shop.payments.methods import load_payment_methods
+from coopnode.shop.payments.providers import is_test_method
+from coopnode.shop.site import MANIFEST, panels
+from coopnode.shop.site.admin import lists, onboarding
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import FormErrors
+from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.flash import flash
+from coopnode.shop.site.redirects import see_other
+
+MAX_DASHBOARD_ITEMS = 5
+"""Pending items shown on the dashboard. The rest are on their own pages."""
+MAX_STATEMENT_MONTHS = 3
+_RECONNECTED = flash("reconnected", "A member answered there, and the address is saved.")
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the dashboard routes."""
+    node = admin.node
+
+    async def show_dashboard(request: web.Request) -> web.StreamResponse:
+        """Show pending tasks and the shop's status."""
+        if joining.is_waiting(node.context):
+            return see_other(joining.PATH)
+        report = await connectivity.get_report(node)
+        liveness_report = await liveness.get_report(node)
+        period_starts = await lists.get_period_starts(node)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            governance = GovernanceView(tx, node.context, catalog)
+            waiting = ListOrders(needs_action=True, limit=MAX_DASHBOARD_ITEMS)
+            periods = GetSalesSummary([*period_starts.values()])
+            low_stock = ListInventory(MAX_DASHBOARD_ITEMS, stock="low", is_published=True, sort="stock")
+            return {
+                "shop": catalog.get_member(node.context.member_id, include_hidden=True),
+                "moderation": decisions.get_tasks(tx, node.context),
+                "orders": order_operations.list_orders(tx, node.context, waiting),
+                "sales": order_operations.get_sales_summary(tx, node.context, periods),
+                "low_stock": inventory_operations.list_inventory(tx, node.context, low_stock),
+                "polls": [*governance.list_awaiting_ballot(), *governance.list_awaiting_second()],
+                "unconfirmed_ballots": list_unconfirmed_ballots(tx, node.context),
+                "connectivity": report,
+                "liveness": liveness_report,
+                "backup": build_shop_report(tx, node.context),
+                "paused_destinations": diagnose_destinations(tx, node.context),
+                "tasks": list_tasks(tx, node.context),
+                "failed_job_count": sum(tx.jobs.count_failing().values()),
+                "notices": onboarding.get_node_notices(node),
+                "checklist": onboarding.get_checklist(tx, catalog, node, report),
+                "publication": publication_status.get_publication_status(tx, node.context),
+            }
+
+        return await admin.render_page(request, "admin/dashboard.html", build)
+
+    async def load_health(request: web.Request, _form: Form) -> PageValues:
+        """Show connectivity and replication status in non-technical terms."""
+        report = await connectivity.get_report(node)
+        snapshot = peer_status.take_snapshot(node)
+        unready_reasons = await request.app[READINESS_KEY].get_unready_reasons()
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            status = node_operations.get_status(tx, node.context, GetStatus())
+            restrictions = peer_status.format_restrictions(snapshot, node, catalog)
+            return {
+                "members": [member for member in status.members if member.member != status.member],
+                "connected_members": {member.member for member in report.members.connected},
+                "connectivity": report,
+                "publication": status.publication,
+                "warnings": [*unready_reasons, *status.warnings],
+                "faults": status.faults,
+                "restrictions": [*restrictions.throttled, *restrictions.banned],
+                "is_hosted": bool(node.context.config.hosting_url),
+            }
+
+        return build
+
+    async def reconnect(request: web.Request, form: Form) -> web.StreamResponse:
+        """Reconnect to the co-op with another member's address or invitation."""
+        errors = FormErrors()
+        with errors.catch("invitation"):
+            await admin.execute(request, ReconnectToCoop(form.get("invitation", "")))
+        return await health.render(request, form, errors) if errors else see_other(health.path, done=_RECONNECTED)
+
+    yield admin.page_route("/admin", show_dashboard, Permission.ADMIN_ACCESS)
+    health = AdminPage(admin, "/admin/health", "admin/health.html", load_health)
+    yield health.route(GetStatus)
+    yield health.form("/reconnect", reconnect, ReconnectToCoop)
+
+
+def list_tasks(tx: Transaction, context: NodeContext) -> list[MemberTask]:
+    """Return the tasks of the base and the active modules. A source that fails is replaced by a notice."""
+    tasks: list[MemberTask] = []
+    for source in (_iter_base_tasks, _iter_treasury_tasks, *hooks.list_tasks.load(tx.modules.is_active)):
+        try:
+            tasks += (task for task in source(tx, context) if task.total)
+        except Exception as error:
+            if is_storage_failure(error):
+                raise
+            notice = panels.report_failure(find_owner(source) or MANIFEST, "tasks")
+            tasks.append(MemberTask(notice.striptags(), 1, "/admin", "admin:access"))
+    return tasks
+
+
+def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTask]:
+    roster, member_id = context.require_roster(), context.member_id
+    count = tx.table(OrderTable).count(OrderFilter("buyer", needs_action=True))
+    path = "/admin/orders?side=buyer&status=needs_action"
+    yield MemberTask(_("Purchases that need your attention"), count, path, "purchasing:read")
+    count = sum(is_test_method(tx, context, method) for method in load_payment_methods(tx))
+    yield MemberTask(_("Payment methods in test mode"), count, "/admin/payments", "payments:read")
+    applicants = {entry.member_id for entry in tx.gossip_items.list_statements(statements.APPLICATION.encode())}
+    yield MemberTask(
+        _("Applicants"), len(applicants.difference(roster.current)), "/admin/invitations", "governance:vote"
+    )
+    count = roster.is_active(member_id) * sum(
+        entry.supporter_id != member_id and newcomer_id not in roster.objections
+        for newcomer_id, entry in roster.probations.items()
+    )
+    yield MemberTask(_("New members without a vote"), count, "/admin/membership", "governance:read")
+    if roster.members[member_id].status == "dormant":
+        yield MemberTask(_("Restore my voting rights"), 1, "/admin/membership", "governance:vote")
+    if get_term_end_warning(roster, context.env.now_ms()):
+        yield MemberTask(_("A term of office ends soon. Propose an election."), 1, "/admin/propose", "governance:vote")
+    for poll in roster.polls.values():
+        title, path = poll.proposal.fields["title"], f"/votes/{poll.poll_id.hex()}"
+        if context.env.now_ms() < poll.opens_at_ms:
+            amendments = iter_pending_amendments(tx, GovernanceView(tx, context), poll, member_id)
+            count = sum(amendment.can_endorse for amendment in amendments)
+            yield MemberTask(_("Amendments to “{title}”", title=title), count, f"{path}#amendments", "governance:vote")
+        is_nominated = member_id in list_candidates(poll.effect) and context.env.now_ms() < poll.closes_at_ms
+        if is_nominated and member_id not in dict(poll.revisions.responses):
+            text = _("You are nominated in “{title}”. Accept or decline before voting closes.", title=title)
+            yield MemberTask(text, 1, path, "governance:vote")
+
+
+def _iter_treasury_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTask]:
+    if "treasurer" not in context.require_roster().offices:  # nobody could record a payment
+        return
+    from coopnode.shop.treasury import billing_statements, reports, totals
+
+    month = to_month(context.env.now_ms())
+    for _index in range(MAX_STATEMENT_MONTHS):
+        month -= 89 if month % 100 == 1 else 1  # YYYYMM
+        run = billing_statements.load_statements(tx, context, totals.AccountingPeriod(month, month))
+        period = format_month(month)
+        path = f"/admin/treasury/statement?period={period}"
+        count = sum(key[0] == context.member_id and row.outstanding_minor < 0 for key, row in run.statements.items())
+        yield MemberTask(_("Your unpaid statement for {month}", month=period), count, path, "treasury:read")
+        if reports.is_treasurer(tx, context):
+            count = sum(row.outstanding_minor != 0 for row in run.statements.values()) + len(run.discrepancies)
+            yield MemberTask(
+                _("Statements and disputes to settle for {month}", month=period), count, path, "treasury:read"
+            )

@@ -1,0 +1,362 @@
+"""Template rendering: one database snapshot per page, in the visitor's language.
+
+Pages load no third-party resources and work without JavaScript. All user-supplied text is sanitized and autoescaped.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Mapping, MutableMapping, Sequence
+from functools import cache, lru_cache, partial
+from importlib import resources
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote, urlsplit
+
+import jinja2
+from aiohttp import web
+from markupsafe import Markup
+from msgspec import Struct
+
+import coopnode
+from coopnode.common import i18n, regions
+from coopnode.common.branding import BRANDING_PARAMETER, CoopBranding, read_branding
+from coopnode.common.features import Module, get_modules
+from coopnode.common.i18n import get_weekday_names
+from coopnode.common.money import format_money
+from coopnode.common.permissions import Permission
+from coopnode.common.schemas import Json
+from coopnode.node.catalog.listing_views import ListingView
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.governance.operator_alerts import get_alerts
+from coopnode.node.governance.schemas import TECHNICAL_ENTRY_KINDS
+from coopnode.node.runtime import audit
+from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.api import json_ld
+from coopnode.node.server.headers import CACHEABLE_KEY, mark_no_store, mark_private
+from coopnode.node.server.middleware.resubmission import mark_forms
+from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.buyers import sign_in
+from coopnode.shop.discounts.pricing import open_catalog
+from coopnode.shop.governance import filters as governance_filters
+from coopnode.shop.orders import filters as order_filters
+from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
+from coopnode.shop.products import result_lists
+from coopnode.shop.site import audit_descriptions, colors, filters
+from coopnode.shop.site.flash import get_flash_message
+from coopnode.shop.site.frames import get_referral
+from coopnode.shop.site.hooks import page_frame
+from coopnode.shop.site.panels import PanelPage, render_panels
+from coopnode.shop.site.redirects import see_other
+from coopnode.shop.treasury import filters as treasury_filters
+from coopnode.shop.treasury import reports
+from coopnode.shop.users import admin_sessions, users
+
+SESSION_TOKEN_KEY = web.RequestKey("session_token", str)
+"""Request key for a session token that has replaced the one in the cookie."""
+MAX_DASHBOARD_CHANGES = 5
+ACCOUNT_TEMPLATES = frozenset(
+    f"admin/{name}.html"
+    for name in ("login", "confirm", "account", "totp", "recovery_codes", "users", "user_invitation", "audit_log")
+)
+"""Pages that work before the node has a co-op."""
+CART_PATH = "/cart"
+ContextBuilder = Callable[[Transaction, CatalogReader], Json]
+
+
+class PageVisitor(Struct, frozen=True):
+    """The parts of a request that affect how a page is rendered."""
+
+    path: str = "/"
+    """The current URL, used as a return address."""
+    session_token: str = ""
+    """The session cookie's value, not yet validated."""
+    buyer_token: str = ""
+    """Likewise for a buyer's account."""
+
+
+def get_cart_cookie_name(member_id: bytes) -> str:
+    """Return the name of the cart cookie, which is scoped to `CART_PATH`."""
+    return f"cart_{member_id.hex()[:12]}"
+
+
+def get_orders_cookie_name(member_id: bytes) -> str:
+    """Return the name of the cookie with a guest's order history, which is scoped to the cart and the account."""
+    return f"orders_{member_id.hex()[:12]}"
+
+
+def get_buyer_cookie_name(member_id: bytes) -> str:
+    """Return the name of a buyer's session cookie."""
+    return f"buyer_{member_id.hex()[:12]}"
+
+
+def get_return_cookie_name(member_id: bytes) -> str:
+    """Return the name of the session cookie that holds the access token while the buyer is at a payment provider."""
+    return f"pay_{member_id.hex()[:12]}"
+
+
+def get_visitor(request: web.Request, node: NodeRuntime) -> PageVisitor:
+    """Return the request's URL and session token, which pages need for rendering."""
+    path = request.rel_url.raw_path_qs if request.method in ("GET", "HEAD") else "/"
+    cookie = request.cookies.get(admin_sessions.get_session_cookie_name(node.context.member_id), "")
+    buyer_token = request.cookies.get(get_buyer_cookie_name(node.context.member_id), "")
+    return PageVisitor(path, request.get(SESSION_TOKEN_KEY, cookie), buyer_token)
+
+
+def has_permission(tx: Transaction, node: NodeRuntime, visitor: PageVisitor, permission: Permission) -> bool:
+    """Return whether the visitor is logged in and has a permission."""
+    current = admin_sessions.find_session(tx, visitor.session_token, node.context.env.now_ms())
+    return current is not None and current.can(permission)
+
+
+def load_customer_id(tx: Transaction, node: NodeRuntime, visitor: PageVisitor) -> bytes | None:
+    """Return the ID of the member or company that the visitor buys for, or None for a consumer."""
+    business = sign_in.find_business(tx, node.context, visitor.buyer_token)
+    if not (business and business.transfer_path) and has_permission(tx, node, visitor, Permission.PURCHASING_WRITE):
+        return node.context.member_id
+    return None if business is None else business.customer_id
+
+
+class _TemplateEnvironment(jinja2.Environment):
+    def make_globals(self, d: MutableMapping[str, Any] | None) -> MutableMapping[str, Any]:
+        """Return a plain dict. Jinja's ChainMap is slow to iterate, which happens on every import and include."""
+        return {**self.globals, **(d or {})}
+
+
+class _ModuleLoader(jinja2.FileSystemLoader):
+    """Loads a module's templates, and with them the `FILTERS` in its `filters.py`."""
+
+    def __init__(self, module: Module) -> None:
+        super().__init__(module.directory / "templates")
+        self._module = module
+        self._entry_panels = {f"panels/{module.name}/{slot}.html" for slot in module.entry_panels}
+
+    def get_source(self, environment: jinja2.Environment, template: str) -> tuple[str, str, Callable[[], bool]]:
+        source = super().get_source(environment, template)
+        if template not in self._entry_panels and (self._module.directory / "filters.py").exists():
+            environment.filters.update(self._module.load("filters:FILTERS"))
+        return source
+
+
+def _list_module_pages(tx: Transaction, section: str) -> list[tuple[str, str, str]]:
+    """Return the enabled modules' (label, path, permission) for a section of the admin menu."""
+    return [
+        (i18n.translate_message(entry.label), entry.path, entry.permission)
+        for module in get_modules().values()
+        for entry in module.menu
+        if entry.section == section
+        and (
+            not module.has_switch
+            or (tx.modules.is_active if entry.is_for_others_records else tx.modules.is_enabled)(module)
+        )
+    ]
+
+
+def _create_jinja_environment() -> jinja2.Environment:
+    shop_loader = jinja2.FileSystemLoader(sorted(Path(__file__).parents[1].glob("*/templates")))
+    jinja_env = _TemplateEnvironment(
+        loader=jinja2.ChoiceLoader([shop_loader, *map(_ModuleLoader, get_modules().values())]),
+        autoescape=True,
+        auto_reload=False,
+        undefined=jinja2.StrictUndefined,
+        finalize=filters.sanitize_output,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )
+    for module in (filters, governance_filters, order_filters, treasury_filters):
+        jinja_env.filters.update(module.FILTERS)
+    jinja_env.tests["quota"] = lambda name: name.startswith("quota_")
+    jinja_env.tests["has_image"] = filters.get_image_path
+    jinja_env.tests["technical_entry"] = TECHNICAL_ENTRY_KINDS.__contains__
+    jinja_env.tests["installed"] = lambda name: name in get_modules()
+    jinja_env.tests["web"] = lambda text: text.startswith(("https://", "http://"))
+    jinja_env.globals.update(
+        version=coopnode.__version__,
+        languages=i18n.LANGUAGES,
+        static=get_static_url,
+        panels=render_panels,
+        product_data=render_product_json_ld,
+        member_data=render_member_json_ld,
+        _=filters.translate_html,
+        ngettext=filters.translate_html_plural,
+        gettext=i18n._,
+        link=filters.render_link,
+        money=format_money,
+        product_grid=result_lists.render_product_grid,
+        product_card=result_lists.render_product_card,
+        product_image=result_lists.render_product_image,
+        filter_links=result_lists.render_filter_links,
+        read_branding=read_branding,
+        theme_url=colors.get_theme_url,
+        describe_action=audit_descriptions.describe_action,
+        list_countries=regions.list_countries,
+        list_weekdays=get_weekday_names,
+        list_time_zones=regions.list_time_zones,
+        list_currencies=regions.list_currencies,
+        list_languages=regions.list_languages,
+    )
+    return jinja_env
+
+
+def render_product_json_ld(listings: Sequence[ListingView], site_url: str) -> Markup:
+    """Render the JSON-LD for a product and its offers."""
+    return _render_json_ld(json_ld.build_product(listings, site_url))
+
+
+def render_member_json_ld(member: Json, coop: str, site_url: str) -> Markup:
+    """Render the JSON-LD for a member."""
+    return _render_json_ld(json_ld.build_organization(member, site_url, coop=coop))
+
+
+def _render_json_ld(value: Json) -> Markup:
+    # Use JSON escapes for characters that could garble the surrounding HTML source.
+    return Markup(filters.escape_unsafe_json(json_ld.render_script_tag(value)))  # noqa: S704
+
+
+@cache
+def get_static_url(name: str) -> str:
+    """Return a static file's URL. It includes a content hash, so browsers can cache it indefinitely."""
+    return f"/static/{name}?v={hashlib.sha256(read_static_file(name)).hexdigest()[:12]}"
+
+
+def read_static_file(name: str) -> bytes:
+    """Return the contents of a static file."""
+    return (resources.files(__package__) / "static" / name).read_bytes()
+
+
+_TEMPLATES = _create_jinja_environment()
+
+
+async def render_page(
+    node: NodeRuntime,
+    request: web.Request,
+    template: str,
+    build: ContextBuilder | Json,
+    *,
+    status: int = 200,
+    cacheable: bool = False,
+    is_anonymous: bool = False,
+) -> web.Response:
+    """Render a template from one database snapshot, or a placeholder if there is no co-op yet.
+
+    Set `cacheable` if the page depends only on the database, and `is_anonymous` to show what a guest would see.
+    *build* is the template's values, or a function that reads them. A `referral` names the storefront around the page.
+    """
+    visitor = PageVisitor() if is_anonymous else get_visitor(request, node)
+    membership = node.context.membership
+    needs_coop = membership is None and template not in ACCOUNT_TEMPLATES
+    if needs_coop and request.path.startswith("/admin"):
+        return see_other("/admin/coop")
+    if needs_coop:
+        return _render_html(visitor, 200, "no_coop.html", node=node.context.config.name)
+
+    def render(tx: Transaction) -> web.Response:
+        current = admin_sessions.find_session(tx, visitor.session_token, node.context.env.now_ms())
+        is_logged_in = current is not None
+
+        def can(name: str) -> bool:
+            return current is not None and current.can(Permission(name))
+
+        catalog = open_catalog(tx, node.context, node.catalog_cache, load_customer_id(tx, node, visitor))
+        panel_page = PanelPage(tx, node, catalog, request)
+        common = {
+            "coop": node.context.config.name if membership is None else membership.roster.name,
+            "branding": read_branding(membership and membership.roster.policy.get(BRANDING_PARAMETER)),
+            "node": node.context.config.name,
+            "site": node.context.config.public_url.rstrip("/") or node.url,
+            "done": get_flash_message(request.query.get("done", "")) if is_logged_in else "",
+            "request_path": request.path,
+            "request_query": request.rel_url.raw_query_string,
+            "own_member_id": node.context.member_id.hex(),
+            "now_ms": node.context.env.now_ms(),
+            "alerts": get_alerts(tx, node.context, is_public=not can(Permission.ADMIN_ACCESS)),
+            "unranked_count": catalog.unranked_count,
+            "cut_off_since_ms": catalog.version.cut_off_since_ms,
+            "forwards_searches": node.context.config.replica != ReplicaMode.FULL,
+            "images": node.context.config.images,
+            "geocoder_host": urlsplit(node.context.config.geocoder_url).hostname,
+            "map_credit": node.context.config.map_attribution if node.context.config.map_tile_url else None,
+            "sponsors": membership and reports.list_sponsors(tx, node.context, catalog),
+            "is_logged_in": is_logged_in,
+            "business": sign_in.find_business(tx, node.context, visitor.buyer_token),
+            "can": can,
+            "panel_page": panel_page,
+            "module_pages": partial(_list_module_pages, tx),
+            "current_user": None if current is None else users.build_user_view(tx, current.user),
+            "list_security_changes": lambda: audit.list_recent_changes(
+                tx, node.context.env.now_ms(), MAX_DASHBOARD_CHANGES
+            ),
+            "orders_waiting": tx.table(OrderTable).count(OrderFilter(OrderSide.SELLER, needs_action=True))
+            if can(Permission.ORDERS_READ)
+            else 0,
+            "form_token": admin_sessions.get_csrf_token(visitor.session_token) if is_logged_in else "",
+        }
+        values = build(tx, catalog) if callable(build) else build
+        referral = values.get("referral") or get_referral(request, node.context)
+        frame = referral and page_frame.run_until_result(tx, panel_page, referral)
+        if frame and not template.startswith("admin/"):
+            common |= {"frame": frame, "site_name": frame.name}
+        page = _render_html(visitor, status, template, **{"site_name": common["coop"], **common, **values})
+        if is_logged_in or not cacheable:
+            mark_forms(page, node.context.env.random_bytes(16).hex())
+        if is_logged_in or catalog.customer_id:  # any page can then show confidential data
+            mark_private(page)
+        return page
+
+    with i18n.use_zone(node.context.config.zone):
+        response = await node.read(render)
+    if cacheable:
+        response[CACHEABLE_KEY] = True
+    return response
+
+
+def render_standalone_page(
+    request: web.Request, template: str, values: Mapping[str, object], *, status: int = 200
+) -> web.Response:
+    """Render a setup page, which needs neither the database nor a co-op."""
+    response = _render_html(PageVisitor(request.path), status, template, **values)
+    return mark_no_store(response)
+
+
+def render_error_page(status: int, message: i18n.Message | str) -> web.Response:
+    """Render an error page. Needs neither the database nor a co-op."""
+    page = _render_error_page(status, i18n.translate_message(message), i18n.get_locale())
+    return web.Response(body=page.body, status=status, headers=page.headers.copy())
+
+
+@lru_cache(maxsize=32)
+def _render_error_page(status: int, sentence: str, _language: str) -> web.Response:
+    """Render each error once per language. A flood gets thousands of the same one, on the event loop."""
+    return _render_html(PageVisitor(), status, "error.html", code=status, sentence=sentence)
+
+
+def _render_html(visitor: PageVisitor, status: int, template: str, **values: Any) -> web.Response:
+    common: Json = {
+        "branding": CoopBranding(),
+        "frame": None,
+        "panel_page": None,
+        "module_pages": lambda _section: [],
+        "errors": {},
+        "is_logged_in": False,
+        "can": lambda _name: False,
+        "language": i18n.get_locale(),
+        "return_path": quote(visitor.path, safe=""),
+    }
+    text = _TEMPLATES.get_template(template).render({**common, **values})
+    if frame := values.get("frame"):
+        text = frame.rewrite_links(text)
+    # Pages vary by visitor, so shared caches must not store them.
+    headers = {
+        "Cache-Control": "private, no-cache",
+        "Vary": "Accept-Language, Cookie",
+        # Not no-referrer: browsers would then hide the origin of our own form posts.
+        "Referrer-Policy": "same-origin",
+    }
+    return web.Response(text=text, status=status, content_type="text/html", headers=headers)
+
+
+async def find_customer_id(node: NodeRuntime, request: web.Request) -> bytes | None:
+    """Return the ID of the member or company that the visitor buys for, or None for a consumer."""
+    return await node.read(load_customer_id, node, get_visitor(request, node))

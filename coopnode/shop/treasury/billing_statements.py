@@ -1,0 +1,232 @@
+"""Views and CSV export of monthly billing statements: what each member owes the co-op or is owed by it.
+
+Read-only, and computed from replicated records, so every node gets the same result. See protocol/spec/treasury.md.
+"""
+
+from __future__ import annotations
+
+import csv
+import io
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import replace
+from datetime import UTC, datetime
+from functools import partial
+
+from msgspec.structs import asdict
+
+from coopnode.common.i18n import _
+from coopnode.common.money import format_amount
+from coopnode.common.text import escape_csv_formula
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.head import StreamId, decode_head
+from coopnode.protocol.limits import STREAM_MEMBERS
+from coopnode.protocol.treasury import statements
+from coopnode.protocol.treasury.models import to_month
+from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy
+from coopnode.protocol.treasury.statements import StatementDiscrepancy, StatementRun
+from coopnode.shop.orders.treasury_reporting import PUBLISH_INTERVAL_MS
+from coopnode.shop.treasury import reports
+from coopnode.shop.treasury.rpc_schemas import (
+    CurrencyStatementsView,
+    DetailedStatementView,
+    MemberStatementView,
+    StatementItemView,
+    StatementReportView,
+    StatementSectionView,
+    TradeDiscrepancyView,
+    TreasuryBankAccount,
+)
+from coopnode.shop.treasury.tables.sales import TreasurySaleTable
+from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
+
+STATEMENT_AMOUNTS = ("sold", "sales_credits", "bought", "purchase_credits", "fee", "balance", "outstanding", "rebates")
+"""The amount columns of the CSV export."""
+DUE_DAY = 14
+"""A statement is due on this day of the following month."""
+_Discrepancy = AccountDiscrepancy | StatementDiscrepancy
+
+
+def load_statements(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> StatementRun:
+    """Build all members' billing statements for a period."""
+    membership = context.require_membership()
+    ledger = LedgerSnapshot(tx, membership).apply_audits()
+    disputed_months = [trade[0] for trade in ledger.list_disputed_trades(AccountingPeriod(0, period.first))]
+    accounts = ledger.get_accounts(AccountingPeriod(min([period.first, *disputed_months]), period.last))
+    if period.last >= to_month(context.env.now_ms()) and tx.table(TreasurySaleTable).list_unpublished_accounts():
+        # An open month shows this member's fees at once, as the treasury report does.
+        ledger = LedgerSnapshot(tx, membership).add_unpublished_sales(context.member_id).apply_audits()
+    journal = reports.load_journal(tx, context).valid_entries
+    run = statements.build_statements(accounts, ledger.reconcile(period), journal, period.first, period.last)
+    by_member, coop_fees = dict(run.statements), Counter(run.coop_fees)
+    for key, minor in reports.compute_clawback_fees(tx, context, ledger, period).items():
+        by_member.setdefault(key, statements.MemberStatement()).fee_minor += minor
+        coop_fees[key[1]] += minor
+    return replace(run, statements=by_member, coop_fees=coop_fees)
+
+
+def get_due_ms(billed_month: int) -> int:
+    """Return when the statement for a month (YYYYMM) is due."""
+    year, month = divmod(billed_month, 100)
+    due = datetime(min(max(1, year + month // 12), 9999), month % 12 + 1, DUE_DAY, 12, tzinfo=UTC)
+    return int(due.timestamp()) * 1_000
+
+
+def build_statement_report(
+    tx: Transaction, context: NodeContext, period: AccountingPeriod, member_id: bytes
+) -> StatementReportView:
+    """Return one member's billing statements, item by item, plus every member's totals."""
+    run, catalog = load_statements(tx, context, period), CatalogReader(tx, context)
+    rows, account = _build_statement_views(run, catalog), reports.load_journal(tx, context).bank_account
+    prefix = f"{period.last if period.first == period.last else period.last // 100}-{member_id.hex()[:8].upper()}"
+
+    def itemize(row: MemberStatementView) -> DetailedStatementView:
+        is_own, number = member_id == context.member_id, f"{prefix}-{row.currency}"
+        items = (
+            _iter_own_items(tx, context, period, row.currency) if is_own else _iter_public_items(run, member_id, row)
+        )
+        return DetailedStatementView(**asdict(row), number=number, sections=_build_sections(row, items, catalog))
+
+    def describe(trade: StatementDiscrepancy) -> TradeDiscrepancyView:
+        sold, bought = trade.seller_report.net_minor, trade.buyer_report.net_minor
+        return build_discrepancy_view(trade, sold, bought, catalog, is_awaiting=may_be_delayed(tx, context, trade))
+
+    return StatementReportView(
+        first_month=period.first,
+        last_month=period.last,
+        has_ended=period.last < to_month(context.env.now_ms()),
+        is_central_billing_enabled=statements.is_central_billing_enabled(context.require_membership().roster.policy),
+        due_ms=get_due_ms(period.last),
+        account=None if account is None else TreasuryBankAccount(account["name"], account["iban"], account["bic"]),
+        is_treasurer=reports.is_treasurer(tx, context),
+        member=member_id.hex(),
+        member_name=catalog.get_member_name(member_id),
+        statements=[itemize(row) for row in rows if row.member == member_id.hex()],
+        currencies=[
+            CurrencyStatementsView(
+                currency=currency,
+                coop_fees=PriceSchema.from_minor(run.coop_fees.get(currency, 0), currency),
+                members=[row for row in rows if row.currency == currency],
+            )
+            for currency in sorted({row.currency for row in rows})
+        ],
+        discrepancies=list(map(describe, run.discrepancies)),
+    )
+
+
+def export_statements_csv(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> str:
+    """Return all members' billing statements as CSV."""
+    output = io.StringIO()
+    writer = csv.writer(output, lineterminator="\r\n")
+    writer.writerow(("member", "name", "currency", *STATEMENT_AMOUNTS))
+    for row in _build_statement_views(load_statements(tx, context, period), CatalogReader(tx, context)):
+        amounts = (format_amount(getattr(row, name).minor, row.currency) for name in STATEMENT_AMOUNTS)
+        writer.writerow((row.member, escape_csv_formula(row.member_name), row.currency, *amounts))
+    return output.getvalue()
+
+
+def _build_statement_views(run: StatementRun, catalog: CatalogReader) -> list[MemberStatementView]:
+    """Return all billing statements, sorted by currency and member name."""
+    rows = [
+        MemberStatementView(
+            member=member_id.hex(),
+            member_name=catalog.get_member_name(member_id),
+            currency=currency,
+            sold=PriceSchema.from_minor(statement.sold_minor, currency),
+            sales_credits=PriceSchema.from_minor(statement.sales_credits_minor, currency),
+            bought=PriceSchema.from_minor(statement.bought_minor, currency),
+            purchase_credits=PriceSchema.from_minor(statement.purchase_credits_minor, currency),
+            rebates=PriceSchema.from_minor(statement.rebate_minor, currency),
+            fee=PriceSchema.from_minor(statement.fee_minor, currency),
+            balance=PriceSchema.from_minor(statement.balance_minor, currency),
+            outstanding=PriceSchema.from_minor(statement.outstanding_minor, currency),
+        )
+        for (member_id, currency), statement in run.statements.items()
+    ]
+    return sorted(rows, key=lambda row: (row.currency, row.member_name, row.member))
+
+
+_Item = tuple[str, int, bytes | None, int | None, str]
+"""(section, amount owed to the member, counterparty, time, order number)"""
+
+
+def _iter_own_items(tx: Transaction, context: NodeContext, period: AccountingPeriod, currency: str) -> Iterator[_Item]:
+    for _key, sale in tx.table(TreasurySaleTable).list_by_period(period.first, period.last, currency):
+        if sale.seller == context.member_id:
+            details = None if sale.for_guest else sale.buyer, sale.at_ms, sale.order_number
+            yield "commissions_earned" if sale.is_commission else "sales", sale.statement_minor, *details
+            yield "fees", -sale.fee_minor, *details
+        else:
+            section = "commissions_owed" if sale.is_commission else "purchases"
+            yield section, -sale.statement_minor, sale.seller, sale.at_ms, sale.order_number
+
+
+def _iter_public_items(run: StatementRun, member_id: bytes, statement: MemberStatementView) -> Iterator[_Item]:
+    """Yield another member's totals per trading partner. Their orders are known only to the two sides."""
+    for line in run.lines:
+        if (line.currency, line.seller) == (statement.currency, member_id):
+            yield "sales", line.billed.net_minor, line.buyer, None, ""
+        elif (line.currency, line.buyer) == (statement.currency, member_id):
+            yield "purchases", -line.billed.net_minor, line.seller, None, ""
+    yield "fees", -statement.fee.minor, None, None, ""
+
+
+def _build_sections(
+    statement: MemberStatementView, items: Iterator[_Item], catalog: CatalogReader
+) -> list[StatementSectionView]:
+    """Group a statement's items. They add up to its balance, with an adjustment for what does not count yet."""
+    price, rows = partial(PriceSchema.from_minor, currency=statement.currency), list(items)
+    rows.append(("rebates", statement.rebates.minor, None, None, ""))
+    rows.append(("adjustments", statement.balance.minor - sum(row[1] for row in rows), None, None, ""))
+    sections = []
+    titles = {
+        "sales": _("Sales"),
+        "commissions_earned": _("Commissions earned"),
+        "purchases": _("Purchases"),
+        "commissions_owed": _("Commissions owed"),
+        "rebates": _("Supplier rebates"),
+        "fees": _("Fees"),
+        "adjustments": _("Unconfirmed amounts and fee adjustments"),
+    }
+    for kind, title in titles.items():
+        if views := [
+            StatementItemView(at_ms, number, catalog.get_member_name(member_id) if member_id else "", price(minor))
+            for section, minor, member_id, at_ms, number in rows
+            if section == kind and minor
+        ]:
+            sections.append(StatementSectionView(kind, title, price(sum(view.amount.minor for view in views)), views))
+    return sections
+
+
+def may_be_delayed(tx: Transaction, context: NodeContext, trade: _Discrepancy) -> bool:
+    """Return whether one side may not have had its turn to report. Nobody can prolong that beyond the month."""
+    now_ms = context.env.now_ms()
+    since_ms = now_ms - 2 * PUBLISH_INTERVAL_MS
+    states = (tx.catalogs.get_stream(StreamId(side, STREAM_MEMBERS)) for side in (trade.seller, trade.buyer))
+    return to_month(since_ms) <= trade.month <= to_month(now_ms) and any(
+        decode_head(state.head).signed_at_ms > since_ms for state in states if state and state.head
+    )
+
+
+def build_discrepancy_view(
+    trade: _Discrepancy, sold: int | None, bought: int | None, catalog: CatalogReader, *, is_awaiting: bool
+) -> TradeDiscrepancyView:
+    """Format a mismatch between a seller's and a buyer's monthly totals, in minor units; None if unreported."""
+    advice = _(
+        "One of them has left the co-op and can no longer report. To bill the difference, the treasurer must request "
+        "proof of the signed orders."
+    )
+    return TradeDiscrepancyView(
+        month=trade.month,
+        seller=trade.seller.hex(),
+        seller_name=catalog.get_member_name(trade.seller),
+        buyer=trade.buyer.hex(),
+        buyer_name=catalog.get_member_name(trade.buyer),
+        sold=None if sold is None else PriceSchema.from_minor(sold, trade.currency),
+        bought=None if bought is None else PriceSchema.from_minor(bought, trade.currency),
+        advice=advice if catalog.has_left(trade.seller) or catalog.has_left(trade.buyer) else "",
+        is_awaiting_confirmation=is_awaiting,
+    )

@@ -1,0 +1,241 @@
+"""The `coopnode treasury` commands: the co-op's treasury."""
+
+from __future__ import annotations
+
+import click
+
+from coopnode.common.i18n import format_month
+from coopnode.common.money import format_minor
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.cli import output
+from coopnode.node.cli.context import CliContext, add_command, pass_state, with_examples
+from coopnode.node.cli.operations import add_operation
+from coopnode.node.cli.option_types import CURRENCY
+from coopnode.shop.treasury import rpc_schemas
+
+
+@click.group("treasury")
+@with_examples("coopnode treasury show 2026", "coopnode treasury export --format csv")
+def treasury() -> None:
+    """View the co-op's fees, contributions and spending."""
+
+
+def _format_report(amount: PriceSchema | None) -> str:
+    return "nothing" if amount is None else amount.text
+
+
+@add_command(treasury, "record", "contribution 250 --name 'Mill Street Bakery' --description 'for the market hall'")
+@click.argument(
+    "kind",
+    type=click.Choice(
+        [
+            *("fee", "fee_refund", "contribution", "rebate", "expense", "patronage_refund", "payment", "payout"),
+            *("share_payment", "share_repayment"),
+        ]
+    ),
+)
+@click.argument("amount")
+@click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
+@click.option("--member", default="", help="Name or ID of the member who pays or is paid.")
+@click.option("--name", default="", help="Name of the payer or payee, if not a member.")
+@click.option(
+    "--period", default="", help="Month of a fee or statement, or year of a patronage refund: 2026-12 or 2026."
+)
+@click.option("--proposal", default="", help="ID or ID prefix of the proposal that approved the expense.")
+@click.option("--description", default="", help="What the entry is for.")
+@click.option("--date", default="", help="Date of the transaction, such as 2026-12-31. Default: today.")
+@click.option("--until", default="", help="Last day on which the donor is credited publicly, if the policy allows it.")
+@click.option("--url", default="", help="URL of the donor.")
+@click.option("--allow-excess", is_flag=True, help="Record a payment that exceeds what was approved or is due.")
+def record_entry(state: CliContext, /, *, allow_excess: bool, **fields: str) -> None:
+    """Record a journal entry (treasurer only)."""
+    response = state.execute(rpc_schemas.RecordJournalEntry(**fields, allow_excess=allow_excess))
+    output.print_published(response, f"Recorded as {response.id}, visible to all members.")
+
+
+@add_command(treasury, "set-account", "DE02120300000000202051 --name 'Valley Co-op'")
+@click.argument("iban")
+@click.option("--name", required=True, help="Account holder.")
+@click.option("--bic", default="", help="BIC, if the bank needs one.")
+def set_account(state: CliContext, iban: str, *, name: str, bic: str) -> None:
+    """Set the bank account on all statements (treasurer only)."""
+    response = state.execute(rpc_schemas.SetTreasuryAccount(rpc_schemas.TreasuryBankAccount(name, iban, bic)))
+    output.print_published(response, "Saved. The account appears on all statements.")
+
+
+@add_command(treasury, "statement", "", "2026-12 --csv > statements.csv")
+@click.argument("period", required=False, default="")
+@click.option("--member", default="", help="Member ID. Default: your own.")
+@click.option("--csv", "as_csv", is_flag=True, help="Print all members' statements as CSV.")
+def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool) -> None:
+    """Show your monthly statement.
+
+    PERIOD defaults to the last completed month or, if that is empty, to one with an outstanding amount.
+    """
+    if as_csv:
+        click.echo(state.execute(rpc_schemas.ExportStatements(period)).text, nl=False)
+        return
+    response = state.execute(rpc_schemas.GetStatement(period=period, member=member))
+    output.exit_if_json(response)
+    month = format_month(response.last_month) if response.first_month == response.last_month else period
+    output.print_line(f"Statement for {response.member_name}, {month}")
+    if not response.is_central_billing_enabled:
+        output.print_line("Central billing is not enabled: new orders are paid individually.")
+    if not response.has_ended:
+        output.print_line("This month is still open, so the amounts may change.")
+    if not response.statements:
+        output.print_line("The statement is empty.")
+    for statement in response.statements:
+        output.print_line()
+        _print_statement(statement)
+        account = f", to {response.account.name}, {response.account.iban}" if response.account else ""
+        output.print_line(f"Statement {statement.number}, due {output.format_time(response.due_ms)[:10]}{account}")
+        output.print_line(f"Payment reference: {statement.number}")
+        if not account:
+            output.print_line("No account yet: ask the treasurer to run `coopnode treasury set-account`.")
+    for summary in response.currencies:
+        output.print_line()
+        rows = [(row.member_name, row.balance.text, row.outstanding.text) for row in summary.members]
+        output.print_table(("member", ">balance", ">outstanding"), [*rows, ("co-op fees", summary.coop_fees.text, "")])
+    for trade in response.discrepancies:
+        label = "Awaiting confirmation" if trade.is_awaiting_confirmation else "Discrepancy"
+        output.print_line(
+            f"{label}: {trade.seller_name} reports billable sales of {_format_report(trade.sold)} to "
+            f"{trade.buyer_name}, who reports {_format_report(trade.bought)}. Only amounts that both confirm are "
+            f"included. {trade.advice}".rstrip()
+        )
+
+
+@add_command(treasury, "set-cost", "6.50 --description 'small server and its domain'", "0")
+@click.argument("amount")
+@click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
+@click.option("--description", default="", help="What the amount covers.")
+def set_node_cost(state: CliContext, amount: str, *, currency: str, description: str) -> None:
+    """Report your node's monthly cost; 0 removes the report."""
+    response = state.execute(rpc_schemas.SetNodeCost(amount=amount, currency=currency, description=description))
+    message = "Saved. Only members can see it."
+    if not amount.strip("0., "):
+        message = "Your cost report was removed."
+    output.print_published(response, message)
+
+
+@treasury.command("export")
+@click.argument("period", required=False, default="")
+@click.option(
+    "--format",
+    "export_format",
+    type=click.Choice(["hledger", "csv"]),
+    default="hledger",
+    show_default=True,
+    help="Output format.",
+)
+@with_examples("coopnode treasury export 2026 > treasury.journal")
+@pass_state
+def export_journal(state: CliContext, period: str, *, export_format: str) -> None:
+    """Export the journal for plain-text accounting or as CSV."""
+    click.echo(state.execute(rpc_schemas.ExportJournal(format=export_format, period=period)).text, nl=False)
+
+
+def _print_treasury(response: rpc_schemas.TreasuryReportView) -> None:
+    output.print_line(f"The fee is {response.fee_bp / 100:g} % of each sale.")
+    if not response.currencies:
+        output.print_line("No sales or journal entries in this period.")
+    for totals in response.currencies:
+        output.print_line()
+        _print_currency(totals, response.member_count)
+    for trade in response.discrepancies:
+        output.print_line()
+        _print_dispute(trade)
+
+
+def _print_dispute(trade: rpc_schemas.DisputedTradeView) -> None:
+    month = format_month(trade.month)
+    label = "Awaiting confirmation" if trade.is_awaiting_confirmation else "Disputed"
+    output.print_line(f"{label}: sales by {trade.seller_name} to {trade.buyer_name} in {month}")
+    for name, amount, fee in (
+        (trade.seller_name, trade.sold, trade.sold_fee),
+        (trade.buyer_name, trade.bought, trade.bought_fee),
+    ):
+        output.print_line(f"  {name} reports {_format_report(amount)}{f' (fee {fee.text})' if fee else ''}.")
+    if trade.proven is not None and trade.proven_fee is not None:
+        output.print_line(
+            f"  Signed orders prove {trade.proven.text} (fee {trade.proven_fee.text}), which counts here."
+        )
+    elif trade.proof_deadline_ms is not None:
+        output.print_line("  Unproven. Proof has been requested; both members have a week to respond.")
+    elif not trade.is_awaiting_confirmation:
+        advice = trade.advice or "The treasurer can ask for the signed orders:"
+        output.print_line(f"  Unproven: each report binds only its author. {advice}")
+        output.print_line(
+            f"  coopnode treasury request-proof {trade.seller} {trade.buyer} {month} --currency {trade.currency}"
+        )
+
+
+def _print_currency(totals: rpc_schemas.CurrencyReportView, member_count: int) -> None:
+    output.print_line(
+        f"Balance: {totals.balance.text}. Income in this period: {totals.income.text}; expenses: "
+        f"{totals.expenses.text}."
+    )
+    if reporting := totals.node_costs.reporting_members:
+        output.print_line(
+            f"{reporting} of {member_count} members report node costs of {totals.node_costs.total.text} per month."
+        )
+    columns = ("member", ">sold", ">bought", ">guests bought", ">fee", ">paid", ">outstanding", ">patronage refund")
+    rows = []
+    for member in totals.members:
+        amounts = (
+            member.sold,
+            member.bought,
+            member.guest_purchases,
+            member.fee,
+            member.fee_paid,
+            member.fee_outstanding,
+            member.patronage_refund,
+        )
+        rows.append((member.member_name, *(amount.text for amount in amounts)))
+    output.print_table(columns, rows)
+    for row in totals.approvals:
+        output.print_line(f"Approved by vote {row.proposal[:8]}: {row.amount.text}, {row.spent.text} spent.")
+    if entries := [
+        (row.id, row.kind, row.payee, row.amount.text, f"reversed by {row.reversal.id}" if row.reversal else "")
+        for row in totals.entries
+    ]:
+        output.print_table(("entry", "kind", "payer or payee", ">amount", "note"), entries)
+    for entry in totals.excess_entries:
+        output.print_line(f"Exceeds what was approved or is due: {entry.amount.text} to {entry.payee} ({entry.id})")
+
+
+def _print_statement(statement: rpc_schemas.DetailedStatementView) -> None:
+    rows = [
+        (section.title.lower(), item.order_number, item.member_name, item.amount.text)
+        for section in statement.sections
+        for item in section.items
+    ]
+    output.print_table(("item", "order", "member", ">amount"), [*rows, ("balance", "", "", statement.balance.text)])
+    if minor := statement.outstanding.minor:
+        text = format_minor(abs(minor), statement.currency)
+        output.print_line(f"The co-op owes you: {text}" if minor > 0 else f"You owe the co-op: {text}")
+    else:
+        output.print_line("Nothing is outstanding.")
+
+
+add_operation(treasury, rpc_schemas.GetTreasuryReport, _print_treasury, "", "2026-12")
+add_operation(
+    treasury,
+    rpc_schemas.ReverseJournalEntry,
+    "Reversed by {result.id}. Both stay visible.",
+    "5be1c09a --reason 'Wrong amount'",
+)
+add_operation(
+    treasury,
+    rpc_schemas.MarkStatementPaid,
+    "Recorded: {result.amount.text}. The entry is visible to all members.",
+    "4d6afcfd19b20bc182f89c996e5831fe7844954b 2026-12",
+)
+add_operation(
+    treasury,
+    rpc_schemas.RequestProof,
+    "Proof requested. Both nodes respond automatically; `coopnode treasury show` has the result.",
+    "coopnode treasury request-proof 4d6afcfd19b20bc182f89c996e5831fe7844954b "
+    "9c0e51b7a2d84f36e1b05c7d8a94f2036be1d7c5 2026-12",
+)

@@ -1,0 +1,324 @@
+"""RPC operations for viewing the treasury and recording journal entries."""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+
+from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
+from coopnode.common.i18n import Message
+from coopnode.common.inputs import parse_date_ms, parse_last_day_ms
+from coopnode.common.money import format_minor, parse_price_input
+from coopnode.common.schemas import Json
+from coopnode.node.catalog.publication_status import get_publication_status
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.rpc_schemas import PublishResult
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.governance.proposal_builder import resolve_member
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation, parse_member_id, query
+from coopnode.node.storage import Transaction
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.treasury import journal
+from coopnode.protocol.treasury.models import to_month
+from coopnode.protocol.treasury.statements import MemberStatement
+from coopnode.shop.payments.transfers import parse_party
+from coopnode.shop.treasury import audits, billing_statements, journal_export, payouts, reports, views
+from coopnode.shop.treasury.journal_export import FILE_EXTENSIONS
+from coopnode.shop.treasury.rpc_schemas import (
+    ExportJournal,
+    ExportStatements,
+    GetStatement,
+    GetTreasuryReport,
+    MarkStatementPaid,
+    ProofRequestResult,
+    RecordedJournalEntry,
+    RecordJournalEntry,
+    RequestProof,
+    ReverseJournalEntry,
+    SetNodeCost,
+    SetTreasuryAccount,
+    StatementReportView,
+    StatementSettlement,
+    TreasuryExport,
+    TreasuryReportView,
+)
+from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
+
+_PERIOD = re.compile(r"(\d{4})(?:-(\d{2}))?", re.ASCII)
+_MIN_ID_CHARS = 4
+
+
+def get_treasury_report(tx: Transaction, context: NodeContext, request: GetTreasuryReport) -> TreasuryReportView:
+    """Return the treasury report for a year or month."""
+    return views.TreasuryReport(tx, context, parse_period(request.period, context.env.now_ms())).to_view()
+
+
+def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJournalEntry) -> RecordedJournalEntry:
+    """Record a payment to or from the co-op. Raises NodeError if it is invalid or this member is not the treasurer."""
+    require_treasurer(tx, context)
+    entry = _build_journal_entry(tx, context, request)
+    if entry.kind is journal.JournalEntryKind.REBATE:
+        _check_new_rebate(tx, context, entry)
+    if (entry.kind not in journal.INCOME_KINDS or entry.kind in journal.CAPITAL_KINDS) and not request.allow_excess:
+        is_year_open = entry.accounting_month // 100 >= to_month(context.env.now_ms()) // 100
+        if entry.kind is journal.JournalEntryKind.PATRONAGE_REFUND and is_year_open:
+            raise InvalidInputError("A patronage refund is due only after the end of its year. Enter a past year.")
+        remaining_minor = payouts.PayoutCheck(tx, context).get_remaining_minor(entry)
+        if entry.amount_minor > remaining_minor:
+            hint = Message("Check the amount, member, period and vote.")
+            if entry.kind in journal.CAPITAL_KINDS:
+                hint = Message("A member pays the voted price for one share, and gets it back after leaving.")
+            raise InvalidInputError(
+                "Only {amount} is approved or due for this payment. {hint} If the money has really been paid, record "
+                "it as an excess payment.",
+                amount=format_minor(remaining_minor, entry.currency),
+                hint=hint,
+            )
+    return publish_journal_records(tx, context, dict(entry.record))
+
+
+def _check_new_rebate(tx: Transaction, context: NodeContext, rebate: journal.JournalEntry) -> None:
+    def describe(entry: journal.JournalEntry) -> object:
+        texts = [re.sub(r"\W", "", entry.record.get(name, "").casefold()) for name in ("name", "description")]
+        return entry.kind, entry.member_id, entry.amount_minor, entry.currency, texts
+
+    for entry in reports.load_journal(tx, context).valid_entries:
+        if describe(entry) == describe(rebate) and abs(entry.at_ms - rebate.at_ms) < 365 * DAY_MS:
+            raise InvalidInputError(
+                "This rebate is already recorded as {id}. If it is another one, give it its own description.",
+                id=entry.entry_id.hex(),
+            )
+
+
+def reverse_journal_entry(tx: Transaction, context: NodeContext, request: ReverseJournalEntry) -> RecordedJournalEntry:
+    """Void any treasurer's journal entry. Both stay visible. Treasurer only."""
+    require_treasurer(tx, context)
+    prefix, reason = request.entry.strip().lower(), " ".join(request.reason.split())
+    entries = reports.load_journal(tx, context).entries if len(prefix) >= _MIN_ID_CHARS else ()
+    matches = [entry for entry in entries if entry.entry_id.hex().startswith(prefix)]
+    if not matches and any(entry.reversal and entry.reversal.entry_id.hex().startswith(prefix) for entry in entries):
+        raise InvalidInputError("A reversal cannot be reversed. Record the original entry again instead.")
+    if len(matches) != 1:
+        raise InvalidInputError("No single journal entry has the ID '{text}'.", text=truncate_input(request.entry))
+    if matches[0].reversal is not None:
+        raise InvalidInputError("This entry has already been reversed.")
+    if not 0 < len(reason.encode()) <= 500 or not reason.isprintable():
+        raise InvalidInputError("Enter a short reason for the reversal.")
+    return publish_journal_records(
+        tx, context, {"kind": journal.REVERSAL, "reverses": matches[0].entry_id, "description": reason}
+    )
+
+
+def set_treasury_account(tx: Transaction, context: NodeContext, request: SetTreasuryAccount) -> RecordedJournalEntry:
+    """Publish the account into which members pay their statements. Treasurer only."""
+    require_treasurer(tx, context)
+    party = parse_party(request.account.name, request.account.iban, request.account.bic)
+    return publish_journal_records(
+        tx, context, {"kind": journal.BANK_ACCOUNT, "name": party.name, "iban": party.iban, "bic": party.bic}
+    )
+
+
+def publish_journal_records(tx: Transaction, context: NodeContext, *values: Json) -> RecordedJournalEntry:
+    """Add records to the journal, dated now unless they have a date, and return the ID of the first."""
+    now_ms = context.env.now_ms()
+    keys = [f"{now_ms:013}-{index}-{context.env.random_bytes(4).hex()}".encode() for index in range(len(values))]
+    rows = [
+        (journal.JOURNAL_COLLECTION, key, {"at_ms": now_ms} | value) for key, value in zip(keys, values, strict=True)
+    ]
+    own_records.publish_records(tx, context, rows)
+    entry_id = journal.derive_entry_id(context.member_id, keys[0])
+    return RecordedJournalEntry(get_publication_status(tx, context), entry_id.hex())
+
+
+def get_statement(tx: Transaction, context: NodeContext, request: GetStatement) -> StatementReportView:
+    """Return a member's monthly billing statement and every member's balance."""
+    member_id = parse_member_id(request.member) if request.member else context.member_id
+    period = parse_statement_period(request.period, context.env.now_ms())
+    report = billing_statements.build_statement_report(tx, context, period, member_id)
+    if request.period or report.statements or (report.is_treasurer and report.currencies):
+        return report
+    # Rather than an empty statement, show the oldest unsettled one of the past year, or the open month's.
+    ledger = LedgerSnapshot(tx, context.require_membership()).add_unpublished_sales(context.member_id)
+    fees = ledger.reconcile(AccountingPeriod(period.last - 100, to_month(context.env.now_ms()))).fees
+    divisions = filter(None, (entry.division for entry in reports.load_journal(tx, context).valid_entries))
+    for month in sorted({key[0] for key in fees} | {to_month(division.at_ms) for division in divisions}):
+        other = billing_statements.build_statement_report(tx, context, AccountingPeriod(month, month), member_id)
+        if any(row.outstanding.minor for row in other.statements):
+            return other
+    return report
+
+
+def export_statements(tx: Transaction, context: NodeContext, request: ExportStatements) -> TreasuryExport:
+    """Return all members' monthly billing statements as CSV."""
+    period = parse_statement_period(request.period, context.env.now_ms())
+    return TreasuryExport(billing_statements.export_statements_csv(tx, context, period))
+
+
+def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStatementPaid) -> StatementSettlement:
+    """Record the payments that settle a member's monthly billing statement. Treasurer only."""
+    require_treasurer(tx, context)
+    period, member_id = parse_statement_period(request.period, context.env.now_ms()), parse_member_id(request.member)
+    if period.first != period.last:
+        raise InvalidInputError("A statement covers one month. Specify it like 2026-12.")
+    currency = _resolve_currency(context, request.currency)
+    run = billing_statements.load_statements(tx, context, period)
+    statement = run.statements.get((member_id, currency), MemberStatement())
+    if not statement.get_settlement_entries():
+        raise InvalidInputError("This statement has no outstanding balance.")
+    has_left = not context.require_membership().roster.is_member(member_id)  # this node may lack their sales
+    if run.is_reopened(member_id, currency) or (has_left and statement.fee_paid_minor > statement.fee_minor == 0):
+        raise InvalidInputError("This statement has a payment and a discrepancy. Record any further payment by hand.")
+    if request.expected_minor not in (None, statement.outstanding_minor):
+        raise InvalidInputError(
+            "This statement has changed since you viewed it. Nothing was recorded; review it and try again."
+        )
+    fields = {"currency": currency, "member": member_id, "month": period.last}
+    values = [
+        fields | {"kind": kind.value, "amount_minor": minor} for kind, minor in statement.get_settlement_entries()
+    ]
+    publish_journal_records(tx, context, *values)
+    amount = PriceSchema.from_minor(statement.outstanding_minor, currency)
+    return StatementSettlement(get_publication_status(tx, context), amount)
+
+
+def request_proof(tx: Transaction, context: NodeContext, request: RequestProof) -> ProofRequestResult:
+    """Ask two members for the signed orders behind their differing reports. Treasurer only."""
+    if not reports.is_treasurer(tx, context):
+        raise NodeError("Only the treasurer can request proof of a disputed claim.")
+    period = parse_statement_period(request.period, context.env.now_ms())
+    if period.first != period.last:
+        raise InvalidInputError("A dispute concerns one month. Specify it like 2026-12.")
+    mailbox, currency = MessageBox(tx, context), _resolve_currency(context, request.currency)
+    trade = period.last, currency, parse_member_id(request.seller), parse_member_id(request.buyer)
+    return ProofRequestResult(audits.request_proof(mailbox, trade))
+
+
+def set_node_cost(tx: Transaction, context: NodeContext, request: SetNodeCost) -> PublishResult:
+    """Publish or remove what it costs this member per month to run the node."""
+    currency = _resolve_currency(context, request.currency)
+    monthly_minor = parse_price_input(request.amount or "0", currency, "amount")
+    record: Json = {"monthly_minor": monthly_minor, "currency": currency}
+    if description := request.description.strip():
+        record["text"] = description
+    own_records.publish_records(
+        tx, context, [(journal.COST_COLLECTION, journal.COST_KEY, record if monthly_minor else None)]
+    )
+    return PublishResult(get_publication_status(tx, context))
+
+
+def export_journal(tx: Transaction, context: NodeContext, request: ExportJournal) -> TreasuryExport:
+    """Export the co-op's income and expenses for hledger or as CSV."""
+    if request.format not in FILE_EXTENSIONS:
+        raise InvalidInputError("Unknown export format. Choose one of: {formats}.", formats=", ".join(FILE_EXTENSIONS))
+    period = parse_period(request.period, context.env.now_ms())
+    loaded = reports.load_journal(tx, context)
+    entries = [entry for entry in loaded.entries if period.contains(entry.payment_month)]
+    get_payee = partial(reports.get_payee, catalog=CatalogReader(tx, context))
+    text = journal_export.export_journal(entries, request.format, get_payee)
+    invoices = (row for row in loaded.invoices if period.contains(to_month(row["at_ms"])))
+    return TreasuryExport(text + (journal_export.export_vat(invoices) if request.format == "hledger" else ""))
+
+
+def parse_period(text: str, now_ms: int) -> AccountingPeriod:
+    """Parse a year or month. Raises InvalidInputError."""
+    year = to_month(now_ms) // 100
+    if not text:
+        return AccountingPeriod(year * 100 + 1, year * 100 + 12)
+    match = _PERIOD.fullmatch(text.strip())
+    month = int(match[2]) if match and match[2] else 0
+    if match is None or (match[2] and not 1 <= month <= 12):
+        raise InvalidInputError(
+            "'{text}' is not a valid period. Enter a year such as {year} or a month such as {year}-01.",
+            text=truncate_input(text),
+            year=year,
+        )
+    first = int(match[1]) * 100
+    return AccountingPeriod(first + month, first + month) if month else AccountingPeriod(first + 1, first + 12)
+
+
+def require_treasurer(tx: Transaction, context: NodeContext) -> None:
+    """Raise NodeError unless this member is a treasurer."""
+    if not reports.is_treasurer(tx, context):
+        raise NodeError(
+            "Only the treasurer can record journal entries. To elect one, run `coopnode vote propose --elect "
+            "treasurer`."
+        )
+
+
+def parse_statement_period(text: str, now_ms: int) -> AccountingPeriod:
+    """Parse the period of a billing statement; "" means the last complete month. Raises InvalidInputError."""
+    if text:
+        return parse_period(text, now_ms)
+    month = to_month(now_ms)
+    previous = month - 1 if month % 100 > 1 else month - 89  # December of the previous year
+    return AccountingPeriod(previous, previous)
+
+
+def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJournalEntry) -> journal.JournalEntry:
+    """Build the record of a payment to or from the co-op from user input. Raises InvalidInputError."""
+    now_ms, currency = context.env.now_ms(), _resolve_currency(context, request.currency)
+    texts = {"name": request.name, "description": request.description, "url": request.url}
+    record: Json = {"kind": request.kind, "at_ms": now_ms, "currency": currency}
+    if request.amount.strip().startswith("-"):
+        raise InvalidInputError("The amount cannot be negative. To correct an entry, reverse it.")
+    record["amount_minor"] = parse_price_input(request.amount, currency, "amount")
+    record |= {name: text.strip() for name, text in texts.items() if text.strip()}
+    if member := request.member.strip():
+        record["member"] = resolve_member(tx, context, member)
+    elif request.kind in journal.PER_MEMBER_KINDS:
+        raise InvalidInputError("Select a member. Fees, patronage refunds and statements are recorded per member.")
+    if request.period.strip():
+        record["month"] = parse_period(request.period, now_ms).last
+    elif request.kind in journal.PASS_THROUGH_KINDS:
+        raise InvalidInputError("Specify the month of the statement, which may differ from the payment date.")
+    if request.date.strip():
+        if (date_ms := parse_date_ms(request.date, "date")) > now_ms:
+            raise InvalidInputError("The date cannot be in the future.")
+        record["at_ms"] = min(now_ms, date_ms + DAY_MS // 2)
+    if request.until.strip():
+        record["until_ms"] = parse_last_day_ms(request.until, "until")
+    if proposal := request.proposal.strip():
+        record["poll"] = _find_spending_poll(tx, context, proposal)
+    if not record.get("url", "https://").startswith(("https://", "http://")):
+        raise InvalidInputError("The link must start with https://.")
+    if not reports.is_treasurer(tx, context, record["at_ms"]):
+        raise InvalidInputError(
+            "You were not the treasurer on that date. The treasurer at the time must record this entry."
+        )
+    try:
+        return journal.parse_journal_entry(record)
+    except ProtocolError as error:
+        raise InvalidInputError(
+            "Invalid journal entry: {detail}.", detail=error.detail, code=error.reason.value
+        ) from error
+
+
+def _resolve_currency(context: NodeContext, text: str) -> str:
+    return (text.strip() or context.config.currency).upper()
+
+
+def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> bytes:
+    """Return the full ID of a passed spending proposal, given a prefix of the ID. Raises InvalidInputError."""
+    approvals = reports.list_approved_spending(tx, context.require_membership())
+    matches = [approval for approval in approvals if approval.poll_id.hex().startswith(prefix)]
+    if len(matches) != 1:
+        raise InvalidInputError("No approved spending matches this vote ID. Run `coopnode treasury show` to list them.")
+    return matches[0].poll_id
+
+
+OPERATIONS = (
+    query(GetTreasuryReport, get_treasury_report),
+    mutation(RecordJournalEntry, record_journal_entry),
+    mutation(ReverseJournalEntry, reverse_journal_entry),
+    mutation(SetTreasuryAccount, set_treasury_account),
+    query(GetStatement, get_statement),
+    query(ExportStatements, export_statements),
+    mutation(MarkStatementPaid, mark_statement_paid),
+    mutation(RequestProof, request_proof),
+    mutation(SetNodeCost, set_node_cost),
+    query(ExportJournal, export_journal),
+)

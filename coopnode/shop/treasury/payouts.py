@@ -1,0 +1,126 @@
+"""Check money that leaves the treasury against what is due: a vote, a monthly statement or a patronage refund."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from functools import cache
+
+from coopnode.common.i18n import _
+from coopnode.common.money import format_minor
+from coopnode.node.governance import hooks
+from coopnode.node.governance.rpc_schemas import SpendingCover
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.treasury import journal
+from coopnode.protocol.treasury.statements import MemberStatement
+from coopnode.shop.treasury import billing_statements, reports
+from coopnode.shop.treasury.totals import AccountingPeriod
+
+_Claim = tuple[journal.JournalEntryKind, str, bytes, int]
+"""What an outflow pays: (kind, currency, poll or member ID, the statement's month or the refund's year, else 0)."""
+
+
+class PayoutCheck:
+    """Compares the journal's outflows with the amounts due. Computes each statement and refund at most once."""
+
+    def __init__(self, tx: Transaction, context: NodeContext) -> None:
+        self._entries = reports.load_journal(tx, context).valid_entries
+        self._roster = context.require_membership().roster
+        self._approved = reports.list_approved_spending(tx, context.require_membership())
+        self._load_statements = cache(
+            lambda month: billing_statements.load_statements(tx, context, AccountingPeriod(month, month)).statements
+        )
+        self.get_refunds = cache(
+            lambda year, currency: (
+                Counter(reports.compute_refunds(tx, context, year, currency))
+                + reports.compute_clawbacks(tx, context, year, currency)
+            )
+        )
+        """Returns a year's patronage refunds by member, without deducting what statements have taken back."""
+        self._paid = Counter[_Claim]()
+        for entry in self._entries:
+            self._paid[_get_claim(entry)] += entry.amount_minor
+
+    def iter_excess_entries(self, period: AccountingPeriod) -> Iterator[journal.JournalEntry]:
+        """Yield the outflows in or for a period with which more was paid than is due."""
+        paid = Counter[_Claim]()
+        for entry in self._entries:
+            paid[claim := _get_claim(entry)] += entry.amount_minor
+            is_relevant = period.contains(entry.accounting_month) or period.contains(entry.payment_month)
+            if entry.kind not in journal.INCOME_KINDS and is_relevant and paid[claim] > self._get_due_minor(claim):
+                yield entry
+
+    def get_refund_paid_minor(self, member_id: bytes, year: int, currency: str) -> int:
+        """Return the patronage refund paid to a member for a year."""
+        return self._paid[journal.JournalEntryKind.PATRONAGE_REFUND, currency, member_id, year]
+
+    def get_remaining_minor(self, entry: journal.JournalEntry) -> int:
+        """Return the most that an outflow or a share payment may be, less refunds overpaid for other years."""
+        claim = _get_claim(entry)
+        remaining_minor = self._get_due_minor(claim) - self._paid[claim]
+        if entry.kind is journal.JournalEntryKind.PATRONAGE_REFUND:
+            others = [other for other in self._paid if other[:3] == claim[:3] and other != claim]
+            remaining_minor += min(0, sum(self._get_due_minor(other) - self._paid[other] for other in others))
+        return max(0, remaining_minor)
+
+    def _get_due_minor(self, claim: _Claim) -> int:
+        kind, currency, subject, period = claim
+        if kind is journal.JournalEntryKind.EXPENSE:
+            return sum(row.amount_minor for row in self._approved if (row.poll_id, row.currency) == (subject, currency))
+        if kind is journal.JournalEntryKind.PATRONAGE_REFUND:
+            return self.get_refunds(period, currency).get(subject, 0)
+        if kind in journal.CAPITAL_KINDS:
+            price_minor = reports.get_share_price(self._roster)[currency] if self._roster.is_member(subject) else 0
+            if kind is journal.JournalEntryKind.SHARE_PAYMENT:
+                return price_minor + self._paid[journal.JournalEntryKind.SHARE_REPAYMENT, currency, subject, 0]
+            return self._paid[journal.JournalEntryKind.SHARE_PAYMENT, currency, subject, 0] - price_minor
+        statement: MemberStatement = self._load_statements(period).get((subject, currency), MemberStatement())
+        fee_credit_minor = statement.fee_paid_minor - statement.fee_minor
+        if kind is journal.JournalEntryKind.FEE_REFUND:
+            return fee_credit_minor + self._paid[claim]
+        return statement.outstanding_minor - max(0, fee_credit_minor) + self._paid[claim]
+
+
+def _get_claim(entry: journal.JournalEntry) -> _Claim:
+    if entry.kind is journal.JournalEntryKind.EXPENSE:
+        return entry.kind, entry.currency, entry.poll_id or b"", 0
+    period = entry.accounting_month // (100 if entry.kind is journal.JournalEntryKind.PATRONAGE_REFUND else 1)
+    return entry.kind, entry.currency, entry.member_id or b"", 0 if entry.kind in journal.CAPITAL_KINDS else period
+
+
+@hooks.get_spending_cover.implement
+def get_spending_cover(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> SpendingCover:
+    """Compare an unfinished spending proposal with the treasury's funds in its currency. Empty for other proposals.
+
+    Money that is owed to members, or that other votes have approved and is not yet spent, is not available.
+    """
+    membership, effect = context.require_membership(), proposal.effect
+    if effect["kind"] != "spend" or proposal.statement_id in membership.roster.outcomes:
+        return SpendingCover()
+    currency = effect["currency"]
+    approved = {
+        approval.poll_id: (approval.amount_minor, approval.currency)
+        for approval in reports.list_approved_spending(tx, membership)
+    } | {
+        poll.poll_id: (poll.effect["amount_minor"], poll.effect["currency"])
+        for poll in membership.roster.polls.values()
+        if poll.effect["kind"] == "spend" and poll.enact_at_ms is not None and poll.poll_id != proposal.statement_id
+    }
+    summary = journal.summarize_journal(reports.load_journal(tx, context).valid_entries, currency)
+    committed_minor = max(0, summary.pass_through_minor) + sum(
+        max(0, amount_minor - summary.spent_by_poll.get(poll_id, 0))
+        for poll_id, (amount_minor, approved_currency) in approved.items()
+        if approved_currency == currency
+    )
+    text = _(
+        "Treasury balance: {balance}. Already approved for spending or owed to members: {committed}.",
+        balance=format_minor(summary.balance_minor, currency),
+        committed=format_minor(committed_minor, currency),
+    )
+    shortfall_minor = effect["amount_minor"] + committed_minor - summary.balance_minor
+    if shortfall_minor <= 0:
+        return SpendingCover(text)
+    shortfall = format_minor(shortfall_minor, currency)
+    return SpendingCover(text, _("The treasury does not cover this expense: it is {amount} short.", amount=shortfall))

@@ -1,0 +1,192 @@
+"""The treasury's sources: the journal, the treasurers' terms, approved spending, node costs and patronage refunds.
+
+Read-only, and computed from replicated records, so every node gets the same result. See protocol/spec/treasury.md.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+
+from msgspec import Struct
+
+from coopnode.common.money import currency_exponent
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.governance import countersignatures, offices, parameter_history
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.office_records import OfficeTerm
+from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.limits import STREAM_MEMBERS
+from coopnode.protocol.treasury import journal, refunds
+from coopnode.protocol.treasury.journal import COST_COLLECTION, COST_KEY, MAX_MONTH, TREASURER_OFFICE, JournalEntryKind
+from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
+
+
+class ApprovedSpending(Struct, frozen=True):
+    """Spending approved by a vote."""
+
+    poll_id: bytes
+    title: str
+    amount_minor: int
+    currency: str
+
+
+def load_journal(tx: Transaction, context: NodeContext) -> journal.TreasuryJournal:
+    """Return the journal from the records of all current and former treasurers."""
+    terms = get_treasurer_terms(tx, context.require_membership())
+    office = countersignatures.OfficeRecords(tx, context, TREASURER_OFFICE, terms)
+    rows = [(member, key, value) for member in terms for _, key, value in office.get_valid_records(member).values()]
+    return journal.build_journal(rows, terms)
+
+
+def get_payee(entry: journal.JournalEntry, catalog: CatalogReader) -> str:
+    """Return the name of a journal entry's payer or payee, or ""."""
+    return catalog.get_member_name(entry.member_id) if entry.member_id else str(entry.record.get("name", ""))
+
+
+def compute_refunds(
+    tx: Transaction, context: NodeContext, year: int, currency: str, last_month: int = MAX_MONTH
+) -> dict[bytes, int]:
+    """Return each member's patronage refund for a year, under the policy in force when its first one was paid.
+
+    Returns count up to *last_month*, which must not be before the end of the year.
+    """
+    membership, entries = context.require_membership(), load_journal(tx, context).valid_entries
+    period, policy = AccountingPeriod(year * 100 + 1, year * 100 + 12), dict(membership.roster.policy)
+    paid = [row for row in entries if row.kind is JournalEntryKind.PATRONAGE_REFUND]
+    if first := next((row for row in paid if period.contains(row.accounting_month)), None):
+        for name in ("refund_basis", "reserve_bp"):
+            history = parameter_history.get_parameter_history(tx, membership, name, first.at_ms)
+            if history[-1].since_ms > first.at_ms >= history[0].since_ms:
+                policy[name] = [change.value for change in history if change.since_ms <= first.at_ms][-1]
+    if (basis := parameters.get_choice_parameter(policy, "refund_basis")) == "none":
+        return {}
+    ledger, members = LedgerSnapshot(tx, membership).apply_audits(), set(membership.roster.current)
+    summary = journal.summarize_journal(entries, currency, period.first, period.last)
+    unpaid = {
+        member_id: totals.fee_minor - summary.fees_paid[member_id]
+        for (member_id, code), totals in ledger.reconcile(period).totals.items()
+        if code == currency
+    }
+    if first:  # Joining or leaving later must not distribute the same surplus again.
+        members -= {key for key in members - unpaid.keys() if membership.roster.members[key].since_ms > first.at_ms}
+        members |= {row.member_id for row in paid if row.member_id and period.contains(row.accounting_month)}
+    by_kind = summary.totals_by_kind
+    other_minor = by_kind[JournalEntryKind.CONTRIBUTION] + by_kind[JournalEntryKind.REBATE]
+    accounts = ledger.get_accounts(AccountingPeriod(period.first, last_month))
+    other_minor += sum(summary.fees_paid[payer] for payer in summary.fees_paid.keys() - accounts.keys() - members)
+    return refunds.allocate_surplus(
+        refunds.compute_patronage(accounts, year, currency, unpaid),
+        other_minor - by_kind[JournalEntryKind.EXPENSE],
+        members,
+        basis,
+        parameters.get_int_parameter(policy, "reserve_bp"),
+    )
+
+
+def list_paid_refunds(tx: Transaction, context: NodeContext) -> dict[tuple[int, str], list[journal.JournalEntry]]:
+    """Return the journal's patronage refunds by the year that they are for, and by currency."""
+    paid = defaultdict(list)
+    for entry in load_journal(tx, context).valid_entries:
+        if entry.kind is JournalEntryKind.PATRONAGE_REFUND:
+            paid[entry.accounting_month // 100, entry.currency].append(entry)
+    return paid
+
+
+def compute_clawbacks(
+    tx: Transaction, context: NodeContext, year: int, currency: str, last_month: int = MAX_MONTH
+) -> Counter[bytes]:
+    """Return how much of a year's paid patronage refunds each member has lost through returns up to *last_month*."""
+    entries = list_paid_refunds(tx, context).get((year, currency))
+    if not entries or last_month <= (known_month := max(year * 100 + 12, entries[0].payment_month - 1)):
+        return Counter()
+    paid = Counter[bytes]()
+    for entry in entries:
+        paid[entry.member_id or b""] += entry.amount_minor
+    before, after = (Counter(compute_refunds(tx, context, year, currency, last)) for last in (known_month, last_month))
+    return (paid & before) - after
+
+
+def compute_clawback_fees(
+    tx: Transaction, context: NodeContext, ledger: LedgerSnapshot, period: AccountingPeriod
+) -> Counter[tuple[bytes, str]]:
+    """Return what is added to a period's fees, by member and currency, to take back paid patronage refunds.
+
+    Otherwise a member could pay a fee, collect the patronage refund, return the sale and get the whole fee back.
+    """
+    fees = Counter[tuple[bytes, str]]()
+    years = list_paid_refunds(tx, context)
+    sold = (
+        (entry.sold for account in ledger.get_accounts(period).values() for entry in account.values()) if years else ()
+    )
+    if any(total.late_credit_minor or total.fee_minor < 0 for total in sold):
+        for year, currency in years:
+            added = compute_clawbacks(tx, context, year, currency, period.last)
+            added -= compute_clawbacks(tx, context, year, currency, period.first - 1)
+            fees.update({(member_id, currency): minor for member_id, minor in added.items()})
+    return fees
+
+
+def get_share_price(roster: CoopState) -> Counter[str]:
+    """Return the price of a share in minor units, under its currency. Empty if shares are free."""
+    match = re.fullmatch(r"([0-9]{1,12})(?:\.([0-9]+))? ([A-Z]{3})", str(roster.policy.get(parameters.SHARE_PRICE)))
+    if match is None or len(match[2] or "") != currency_exponent(match[3]):
+        return Counter()
+    return +Counter({match[3]: int(match[1] + (match[2] or ""))})
+
+
+def get_treasurer_terms(tx: Transaction, membership: CoopMembership) -> dict[bytes, list[OfficeTerm]]:
+    """Return the periods during which each current or former treasurer held that elected office.
+
+    A former treasurer's journal entries remain valid, but only for dates within those periods.
+    """
+    return offices.get_terms(tx, membership, TREASURER_OFFICE)
+
+
+def is_treasurer(tx: Transaction, context: NodeContext, at_ms: int | None = None) -> bool:
+    """Return whether this member is an elected treasurer at a given time, by default now."""
+    if context.membership is None:
+        return False
+    at_ms = context.env.now_ms() if at_ms is None else at_ms
+    return offices.is_office_holder(get_treasurer_terms(tx, context.membership), context.member_id, at_ms)
+
+
+def iter_node_costs(tx: Transaction, membership: CoopMembership) -> Iterator[tuple[bytes, int, str]]:
+    """Yield (member ID, amount, currency) for what members report paying per month to run their nodes."""
+    for member_id in membership.roster.current:
+        value = tx.catalogs.get(StreamId(member_id, STREAM_MEMBERS), COST_COLLECTION, COST_KEY)
+        if record := records.try_decode_record(COST_COLLECTION, COST_KEY, value):
+            yield member_id, record["monthly_minor"], record["currency"]
+
+
+def list_approved_spending(tx: Transaction, membership: CoopMembership) -> tuple[ApprovedSpending, ...]:
+    """Return all spending that the members have approved by vote."""
+    return tuple(
+        ApprovedSpending(proposal.statement_id, proposal.fields["title"], effect["amount_minor"], effect["currency"])
+        for proposal, _ in offices.list_passed_proposals(tx, membership)
+        for effect in (proposal.effect,)
+        if effect["kind"] == "spend"
+    )
+
+
+# The donors named as sponsors on shop pages, if the members have voted for it.
+
+
+def list_sponsors(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[tuple[str, str]]:
+    """Return (name, URL or "") of today's sponsors in alphabetical order, each once however many gifts they made."""
+    if parameters.get_choice_parameter(context.require_membership().roster.policy, "show_sponsors") != "yes":
+        return []
+    sponsors = {}
+    for entry in catalog.get_or_compute("sponsors", lambda: load_journal(tx, context).valid_entries):
+        is_current = entry.at_ms <= context.env.now_ms() <= entry.record.get("until_ms", 0)
+        if entry.kind is JournalEntryKind.CONTRIBUTION and is_current and (name := get_payee(entry, catalog)):
+            url = entry.record.get("url", "")  # untrusted: the record may come from other software
+            key = "".join(filter(str.isalnum, name.casefold()))
+            sponsors[key] = name, url if url.startswith(("https://", "http://")) else ""
+    return [sponsors[key] for key in sorted(sponsors)]

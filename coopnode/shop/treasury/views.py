@@ -1,0 +1,165 @@
+"""Build the treasury report for the admin pages and the CLI."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from functools import partial
+
+from msgspec.structs import asdict
+
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.governance import parameters, scheduled_effects
+from coopnode.protocol.treasury import journal
+from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy, MemberTotals, TradeKey
+from coopnode.shop.treasury import reports, rpc_schemas
+from coopnode.shop.treasury.billing_statements import build_discrepancy_view, may_be_delayed
+from coopnode.shop.treasury.payouts import PayoutCheck
+from coopnode.shop.treasury.rpc_schemas import (
+    DisputedTradeView,
+    JournalEntryView,
+    MemberTotalsView,
+    ReversalView,
+    TreasuryMonthView,
+)
+from coopnode.shop.treasury.tables.treasury_totals import AuditRow, TreasuryTotalsTable
+from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
+
+
+class TreasuryReport:
+    """The co-op's finances for a period, from all members' records and this member's unpublished sales."""
+
+    def __init__(self, tx: Transaction, context: NodeContext, period: AccountingPeriod) -> None:
+        self._tx, self._context, self._period, self._catalog = tx, context, period, CatalogReader(tx, context)
+        membership = context.require_membership()
+        ledger = LedgerSnapshot(tx, membership).add_unpublished_sales(context.member_id)
+        self._reconciliation = ledger.apply_audits().reconcile(period)
+        self._clawbacks = reports.compute_clawback_fees(tx, context, ledger, period)
+        self._journal, self._payouts = reports.load_journal(tx, context), PayoutCheck(tx, context)
+        self._costs = list(reports.iter_node_costs(tx, membership))
+
+    def to_view(self) -> rpc_schemas.TreasuryReportView:
+        """Return the report, prepared for display."""
+        roster, audits = self._context.require_membership().roster, self._tx.table(TreasuryTotalsTable).get_audits()
+        currencies = {entry.currency for entry in self._journal.entries}
+        currencies |= {code for _, code in self._reconciliation.totals} | {code for _, _, code in self._costs}
+        return rpc_schemas.TreasuryReportView(
+            first_month=self._period.first,
+            last_month=self._period.last,
+            fee_bp=scheduled_effects.get_fee_bp(roster, self._context.env.now_ms()),
+            refund_basis=parameters.get_choice_parameter(roster.policy, "refund_basis"),
+            member_count=len(roster.current),
+            is_treasurer=reports.is_treasurer(self._tx, self._context),
+            currencies=[self._build_currency_view(currency) for currency in sorted(currencies)],
+            discrepancies=[
+                _build_dispute_view(row, audits, self._catalog, is_delayed=may_be_delayed(self._tx, self._context, row))
+                for row in self._reconciliation.discrepancies
+            ],
+        )
+
+    def _build_currency_view(self, currency: str) -> rpc_schemas.CurrencyReportView:
+        price, period = partial(PriceSchema.from_minor, currency=currency), self._period
+        summary = journal.summarize_journal(self._journal.valid_entries, currency, period.first, period.last)
+        by_kind = summary.totals_by_kind
+        income_minor = sum(minor for kind, minor in by_kind.items() if kind in journal.INCOME_KINDS)
+        costs = {member_id: price(minor) for member_id, minor, code in self._costs if code == currency}
+        entries = [
+            row for row in self._journal.entries if row.currency == currency and period.contains(row.payment_month)
+        ]
+        excess = [row for row in self._payouts.iter_excess_entries(period) if row.currency == currency]
+        return rpc_schemas.CurrencyReportView(
+            currency=currency,
+            balance=price(summary.balance_minor),
+            pass_through=price(summary.pass_through_minor),
+            share_capital=price(summary.capital.total()),
+            income=price(income_minor),
+            expenses=price(sum(by_kind.values()) - income_minor),
+            totals_by_kind={kind.value: price(minor) for kind, minor in by_kind.items()},
+            months=list(self._iter_months(entries, currency)),
+            approvals=[
+                rpc_schemas.ApprovedSpendingView(
+                    row.poll_id.hex(), row.title, price(row.amount_minor), price(summary.spent_by_poll[row.poll_id])
+                )
+                for row in reports.list_approved_spending(self._tx, self._context.require_membership())
+                if row.currency == currency
+            ],
+            excess_entries=[_build_entry_view(entry, self._catalog) for entry in excess],
+            entries=[_build_entry_view(entry, self._catalog) for entry in entries],
+            members=sorted(self._iter_members(summary, currency), key=lambda row: (row.member_name, row.member)),
+            node_costs=rpc_schemas.NodeCostsView(
+                len(costs), price(sum(cost.minor for cost in costs.values())), costs.get(self._context.member_id)
+            ),
+        )
+
+    def _iter_months(self, entries: list[journal.JournalEntry], currency: str) -> Iterator[TreasuryMonthView]:
+        """Yield fees due, income and expenses for each month with activity."""
+        rows = {month: [minor, 0, 0] for (month, code), minor in self._reconciliation.fees.items() if code == currency}
+        for entry in entries:
+            if entry.reversal is None and entry.affects_surplus:
+                column = 1 if entry.kind in journal.INCOME_KINDS else 2
+                rows.setdefault(entry.payment_month, [0, 0, 0])[column] += entry.amount_minor
+        for month, amounts in sorted(rows.items()):
+            yield TreasuryMonthView(month, *(PriceSchema.from_minor(minor, currency) for minor in amounts))
+
+    def _iter_members(self, summary: journal.JournalSummary, currency: str) -> Iterator[MemberTotalsView]:
+        price, year = partial(PriceSchema.from_minor, currency=currency), self._period.first // 100
+        shares = self._payouts.get_refunds(year, currency)
+        by_member = {
+            member: totals for (member, code), totals in self._reconciliation.totals.items() if code == currency
+        }
+        for member_id in {*by_member, *summary.fees_paid, *self._context.require_membership().roster.current}:
+            totals, paid_minor = by_member.get(member_id, MemberTotals()), summary.fees_paid[member_id]
+            refunded_minor = self._payouts.get_refund_paid_minor(member_id, year, currency)
+            fee_minor = totals.fee_minor + self._clawbacks[member_id, currency]
+            if member_id in by_member or member_id in shares or fee_minor or paid_minor or refunded_minor:
+                yield MemberTotalsView(
+                    member=member_id.hex(),
+                    member_name=self._catalog.get_member_name(member_id),
+                    sold=price(totals.sold_minor),
+                    guest_sales=price(totals.guest_sales_minor),
+                    bought=price(totals.bought_minor - totals.guest_purchases_minor),
+                    guest_purchases=price(totals.guest_purchases_minor),
+                    fee=price(fee_minor),
+                    fee_paid=price(paid_minor),
+                    fee_outstanding=price(fee_minor - paid_minor),
+                    patronage_refund=price(shares.get(member_id, 0) - refunded_minor),
+                    patronage_refund_paid=price(refunded_minor),
+                )
+
+
+def _build_dispute_view(
+    trade: AccountDiscrepancy, audits: Mapping[TradeKey, AuditRow], catalog: CatalogReader, *, is_delayed: bool
+) -> DisputedTradeView:
+    price = partial(PriceSchema.from_minor, currency=trade.currency)
+    sold, bought = (None if total is None else total.net_minor for total in (trade.sold, trade.bought))
+    audit = audits.get((trade.month, trade.currency, trade.seller, trade.buyer))
+    view = DisputedTradeView(
+        **asdict(build_discrepancy_view(trade, sold, bought, catalog, is_awaiting=is_delayed and audit is None)),
+        currency=trade.currency,
+        sold_fee=None if trade.sold is None else price(trade.sold.fee_minor),
+        bought_fee=None if trade.bought is None else price(trade.bought.fee_minor),
+    )
+    if audit is not None and audit.proven is None:
+        view.proof_deadline_ms = audit.deadline_ms
+    elif audit is not None and audit.proven is not None:
+        view.proven, view.proven_fee = price(audit.proven[0].sold.net_minor), price(audit.proven[0].sold.fee_minor)
+    return view
+
+
+def _build_entry_view(entry: journal.JournalEntry, catalog: CatalogReader) -> JournalEntryView:
+    row, get_name = entry.reversal, catalog.get_member_name
+    return JournalEntryView(
+        id=entry.entry_id.hex(),
+        kind=entry.kind.value,
+        at_ms=entry.at_ms,
+        amount=PriceSchema.from_minor(entry.amount_minor, entry.currency),
+        is_income=entry.kind in journal.INCOME_KINDS,
+        payee=reports.get_payee(entry, catalog),
+        recorded_by=get_name(entry.treasurer_id),
+        month=entry.month if entry.kind in journal.PER_MEMBER_KINDS else 0,
+        description=entry.record.get("description", ""),
+        proposal=None if entry.poll_id is None else entry.poll_id.hex(),
+        reversal=ReversalView(row.entry_id.hex(), row.at_ms, get_name(row.treasurer_id), row.reason) if row else None,
+    )

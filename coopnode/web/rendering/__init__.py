@@ -1,1 +1,0 @@
-"""Server-rendered web pages: templates, filters and static files."""

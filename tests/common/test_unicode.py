@@ -1,0 +1,27 @@
+"""No run of combining marks reaches the interpreter's quadratic sort."""
+
+from __future__ import annotations
+
+import sys
+import unicodedata
+from pathlib import Path
+
+import coopnode
+from coopnode.common.unicode import normalize_unicode
+from coopnode.shop.users.users import normalize_username
+
+
+def test_runs_of_every_combining_mark_are_cut() -> None:
+    chars = map(chr, range(sys.maxunicode + 1))
+    marks = "".join(char for char in chars if unicodedata.combining(unicodedata.normalize("NFKD", char)[0]))
+    assert len(normalize_username("a" + 10 * marks)) < 40
+
+
+def test_long_ordinary_text_is_normalized_as_usual() -> None:
+    text = 100 * "Tiếng Việt ½ 한국어 हिन्दी น้ำตาล ｶﾞｽ"
+    assert normalize_unicode("NFKD", text) == unicodedata.normalize("NFKD", text)
+
+
+def test_no_other_module_normalizes_directly() -> None:
+    paths = Path(coopnode.__file__).parent.rglob("*.py")
+    assert [path.name for path in paths if b"unicodedata.normalize(" in path.read_bytes()] == ["unicode.py"]

@@ -1,0 +1,199 @@
+"""What the admin API does. An order is 3 flour at 2.50 and 2 salt at 1.00, with tax included and free shipping."""
+
+from __future__ import annotations
+
+import asyncio
+from decimal import Decimal
+from typing import Any
+
+import pytest
+
+from coopnode.client.admin import AdminClient
+from coopnode.common.errors import NodeError
+from coopnode.modules.admin_api import schemas
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.inventory.rpc_schemas import AddListing, GetInventoryItem, UpdateProducts
+from coopnode.protocol.catalog import records
+from coopnode.shop.invoices.rpc_schemas import VoidInvoice
+from coopnode.shop.orders.rpc_schemas import EraseCustomerData
+from tests.shop.webhooks.shop import ApiShop, read_database, serve_shop
+from tests.support.order_environment import OrderEnvironment
+
+
+async def get_quantities(shop: ApiShop) -> dict[str, Any]:
+    return {level["sku"]: level["quantity"] for level in (await shop.json("GET /stock"))["levels"]}
+
+
+def test_api_knows_every_listing_field() -> None:
+    set_otherwise = {"images", "image_alts", "regular_price_minor"}
+    assert {*schemas.ListingFields.__struct_fields__, *set_otherwise} == {"title", *records._LISTING_OPTIONAL}
+
+
+async def test_put_replaces_and_patch_merges_but_both_keep_images(market: OrderEnvironment) -> None:
+    listing = {"title": "Oats", "price_minor": 300, "currency": "EUR", "price_tiers": [[10, 250]], "brand": "Mill"}
+    async with serve_shop(market) as shop:
+        assert (await shop.call("PATCH /products/a%2Fb", listing)).status == 404
+        assert (await shop.json("PUT /products/a%2Fb", listing))["listing"] == listing
+        images = {"images": [b"\7" * 32], "image_urls": ["https://mill.example/a"], "image_alts": ["Bag", "Field"]}
+        await shop.server.node.execute(AddListing("a/b", listing | images))
+        await shop.server.node.execute(UpdateProducts(["a/b"], "unpublish"))
+        patched = await shop.json("PATCH /products/a%2Fb", {"price_minor": 320, "brand": None, "image_urls": None})
+        replaced = await shop.json("PUT /products/a%2Fb", {"title": "Rye"})
+        assert (await shop.server.node.execute(GetInventoryItem("a/b"))).listing["image_alts"] == ["Bag"]
+        misspelled = await shop.call("PATCH /products/a%2Fb", {"price": 1})
+        untitled = await shop.call("PUT /products/a%2Fb", {"brand": "Mill"})
+    assert patched["listing"] == {"title": "Oats", "price_minor": 320, "currency": "EUR", "price_tiers": [[10, 250]]}
+    assert (replaced["listing"], replaced["images"], replaced["is_published"]) == ({"title": "Rye"}, ["07" * 32], False)
+    assert (misspelled.status, untitled.status) == (400, 400)
+    assert "unknown field `price`" in misspelled.json()["detail"]
+
+
+async def test_stock_batch_is_all_or_nothing(market: OrderEnvironment) -> None:
+    async with serve_shop(market) as shop:
+        await shop.json("PUT /products/tea", {"title": "Tea"})
+        for second, status, code in (
+            ({"sku": "salt", "delta": -51}, 409, "insufficient_stock"),
+            ({"sku": "tea", "delta": 1}, 409, "untracked_stock"),
+            ({"sku": "nothing", "delta": 1}, 404, "not_found"),
+            ({"sku": "salt", "delta": 1, "quantity": 1}, 400, "bad_input"),
+            ({"sku": "salt"}, 400, "bad_input"),
+            ({"sku": "salt", "quantity": -1}, 400, "record_value"),
+            *(({"sku": "salt", "delta": text}, 400, "bad_input") for text in ("0.0001", "NaN", "1e9999999", "sNaN")),
+        ):
+            response = await shop.call("POST /stock", {"changes": [{"sku": "flour", "delta": -1}, second]})
+            assert (response.status, response.json()["type"].rpartition(":")[2]) == (status, code), second
+        assert await get_quantities(shop) == {"flour": 50, "salt": 50, "tea": None}
+        changes = [{"sku": "flour", "delta": -0.35}, {"sku": "salt", "delta": -51}, {"sku": "flour", "delta": "-1"}]
+        result = await shop.json("POST /stock", {"changes": changes, "stop_at_zero": True})
+    assert result["levels"] == [
+        {"sku": "flour", "quantity": "48.65", "available": True},
+        {"sku": "salt", "quantity": 0, "available": False},
+    ]
+
+
+async def test_concurrent_sales_are_each_counted_once(market: OrderEnvironment) -> None:
+    sale = {"changes": [{"sku": "flour", "delta": -1}]}
+    async with serve_shop(market) as shop:
+        keys = [f"receipt-{number % 10}" for number in range(30)]
+        responses = await asyncio.gather(*(shop.call("POST /stock", sale, Idempotency_Key=key) for key in keys))
+        assert (await get_quantities(shop))["flour"] == 40
+    assert sum("Idempotent-Replayed" in response.headers for response in responses) == 20
+    assert len({(key, response.text) for key, response in zip(keys, responses, strict=True)}) == 10
+
+
+async def test_idempotency_key_belongs_to_one_successful_request_of_one_token(market: OrderEnvironment) -> None:
+    def sell(count: int) -> dict[str, Any]:
+        return {"changes": [{"sku": "flour", "delta": -count}]}
+
+    async with serve_shop(market) as shop:
+        other = await shop.add_token("other", role="catalog")
+        statuses = [
+            (await shop.call(route, body, **{"Idempotency-Key": "k"} | options)).status
+            for route, body, options in (
+                ("POST /stock", sell(99), {}),
+                ("POST /stock", sell(1), {"Accept": "text/csv"}),
+                ("POST /stock", sell(1), {"Idempotency-Key": "two words"}),
+                ("POST /stock", sell(1), {}),
+                ("POST /stock", {"changes": [{"delta": -1, "sku": "flour"}]}, {}),
+                ("POST /stock", sell(2), {}),
+                ("DELETE /products/flour", None, {}),
+                ("POST /stock", sell(4), {"token": other}),
+            )
+        ]
+        assert statuses == [409, 406, 400, 200, 200, 422, 422, 200]
+        assert (await get_quantities(shop))["flour"] == 45
+        market.net.clock.tick(minutes=7 * 24 * 60 + 1)
+        assert (await shop.json("POST /stock", sell(2), Idempotency_Key="k"))["levels"][0]["quantity"] == 43
+
+
+async def test_replay_does_not_outlive_erasure(market: OrderEnvironment) -> None:
+    order = market.buy()
+    market.send_event("anna", order, "accept")
+    async with serve_shop(market) as shop:
+        first = await shop.json(f"POST /orders/{order}/shipments", {}, Idempotency_Key="Clara")
+        await shop.server.node.execute(EraseCustomerData(order))
+        replay = await shop.json(f"POST /orders/{order}/shipments", {}, Idempotency_Key="Clara")
+        assert "Clara" not in read_database(market)
+    assert (first["customer"]["name"], replay["customer"], len(replay["shipments"])) == ("Clara Muster", {}, 1)
+
+
+async def test_paging_misses_no_order_that_changes_meanwhile(market: OrderEnvironment) -> None:
+    orders = sorted(market.buy() for _ in range(3))  # all in the same millisecond
+    market.buy(price_limit=None)  # only a quote
+    async with serve_shop(market) as shop:
+        page = await shop.json("GET /orders?limit=2")
+        market.net.clock.tick(minutes=1)
+        accepted = await shop.json(f"POST /orders/{orders[0]}/accept", {})
+        rest = await shop.json(f"GET /orders?limit=2&cursor={page['next_cursor']}")
+        changed = await shop.json(f"GET /orders?updated_since_ms={accepted['updated_at_ms']}")
+        for query in ("cursor=x", "cursor=Ingi", "cursor=%C3%A4", "status=late", "limit=101"):
+            assert (await shop.call(f"GET /orders?{query}")).status == 400, query
+        assert (await shop.call(f"GET /orders/{orders[0][:31]}")).status == 404, "a prefix could name another order"
+        stale = await shop.call("POST /orders/2027-00001/cancel", {"expected_version": accepted["version"] - 1})
+    assert [order["id"] for order in page["orders"] + rest["orders"]] == [*orders, orders[0]]
+    assert (rest["next_cursor"], changed["orders"]) == (None, [accepted])
+    assert stale.json()["type"] == "urn:coopnode:problem:version_conflict"
+
+
+async def test_python_client_takes_an_order_from_acceptance_to_refund(market: OrderEnvironment) -> None:
+    order, unwanted = market.buy(), market.buy()
+
+    def sell(client: AdminClient) -> None:
+        assert client.reject_order(unwanted, "Closed").status == "rejected"
+        assert [sale.id for sale in client.list_orders(status="open", limit=1)] == [order]
+        number = client.accept_order(order).number
+        canceled = schemas.CancelOrderInput(lines=[schemas.LineInput(line=1, quantity=1)])
+        assert client.cancel_order(number, canceled).total == PriceSchema.from_minor(850, "EUR")
+        shipped = client.create_shipment(number, schemas.ShipmentInput(tracking_number="123"), idempotency_key="s")
+        assert (shipped.status, shipped.shipments[0].tracking_number) == ("shipped", "123")
+        assert client.record_payment(number, schemas.PaymentInput(amount_minor=1_000)).payment.status == "refund_due"
+        assert client.record_refund(number).refunded == PriceSchema.from_minor(150, "EUR")
+        assert client.issue_invoice(number).invoices[0].total.minor == 850
+        assert client.get_order(number).payment.status == "paid"
+
+    def keep_books(client: AdminClient) -> None:
+        invoice, credit_note = client.list_invoices()
+        assert (invoice.kind, credit_note.kind, invoice.order) == ("invoice", "credit_note", order)
+        assert list(client.list_invoices(invoice.issued_ms + 1)) == [credit_note]
+        assert client.download_invoice(invoice).startswith(b"%PDF")
+        assert b"<CreditNote" in client.download_invoice(credit_note, "ubl")
+
+    def manage_products(client: AdminClient) -> None:
+        for number in range(26):
+            client.put_product(f"n{number:02}", schemas.ListingFields(title="Nail"))
+        client.delete_product("n00")
+        assert client.update_product("n01", schemas.ListingFields(brand="Forge")).listing.title == "Nail"
+        assert [product.sku for product in client.list_products()] == [
+            "flour",
+            *(f"n{n:02}" for n in range(1, 26)),
+            "salt",
+        ]
+        client.set_stock("n01", 4)
+        assert client.adjust_stock({"n01": Decimal("-0.5")})[0].quantity == Decimal("3.5")
+        with pytest.raises(NodeError, match="not in your inventory"):
+            client.get_product("n00")
+
+    async with serve_shop(market) as shop:
+        client = AdminClient(shop.server.url, shop.token)
+        await asyncio.to_thread(sell, client)
+        market.net.clock.tick(minutes=1)
+        await shop.server.node.execute(VoidInvoice(order))
+        await asyncio.to_thread(keep_books, client)
+        await asyncio.to_thread(manage_products, client)
+
+
+async def test_import_needs_confirmation_and_its_undo_deducts_untracked_sales(market: OrderEnvironment) -> None:
+    order = market.buy()
+    body = {"content": "sku,title,available,status_code\nflour,Flour,yes,H2\n"}
+    async with serve_shop(market) as shop:
+        before = await get_quantities(shop)
+        refused = await shop.call("POST /imports", body)
+        assert (refused.status, refused.json()["type"]) == (409, "urn:coopnode:problem:confirmation_required")
+        assert (await shop.call("POST /imports", {"content": "sku,title,price\na,b,c\n"})).status == 400
+        assert await get_quantities(shop) == before
+        result = await shop.json("POST /imports", body | {"confirm": True})
+        assert (result["changed"], result["unread_columns"], len(result["warnings"])) == (1, ["status_code"], 1)
+        assert result["samples"][0]["cells"]["status_code"] == "H2"
+        await shop.json(f"POST /orders/{order}/accept", {})
+        await shop.json("POST /imports/undo")
+        assert int((await get_quantities(shop))["flour"]) == int(before["flour"]) - 3

@@ -1,0 +1,153 @@
+"""Invoice numbers, short payments and top-ups. The default order is 7.50 EUR at 7 % tax and 2.00 EUR at 19 %."""
+
+from __future__ import annotations
+
+from typing import Any
+from xml.etree import ElementTree
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.modules.bank.rpc_schemas import CreditBankTransaction, ReopenBankTransaction, SettleBankTransaction
+from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
+from tests.modules.bank.test_service import REVERSAL, assign, buy, import_files, list_transactions, to_camt
+from tests.modules.trade_accounts.trade_environment import get_balances, load_invoice_file, set_terms, ship_orders
+from tests.shop.payments.test_recording import get_state
+from tests.support.bank_files import bank_csv, camt, camt_entry
+from tests.support.order_environment import ADDRESS, OrderEnvironment
+from tests.support.rpc import rpc
+
+PAID, UNPAID = ("paid", 0), ("unpaid", 950)
+
+
+def invoice(shop: OrderEnvironment, order: str, **fields: Any) -> str:
+    return str(shop.send_event("anna", order, "invoice", **fields)["invoices"][-1]["number"])
+
+
+def decide(shop: OrderEnvironment, request: Any, transaction: Any, **fields: Any) -> Any:
+    return shop.post.execute("anna", rpc(request), transaction=transaction["id"], **fields)
+
+
+def lose_import_history(shop: OrderEnvironment) -> None:
+    for table in ("bank_transactions", "bank_allocations"):
+        shop.net["anna"].context.write(lambda tx, name: tx.connection.execute(f"DELETE FROM {name}"), table)
+
+
+@pytest.mark.parametrize("separator", ["-", " ", ""])
+def test_invoice_number_and_amount_are_recorded_once(shop: OrderEnvironment, separator: str) -> None:
+    order = shop.buy()
+    entry = 950, f"Invoice{invoice(shop, order).lower().replace('-', separator)}, thanks"
+    assert import_files(shop, bank_csv(entry)) == {"matched": 1}
+    assert import_files(shop, to_camt(entry)) == {"duplicate": 1}
+    lose_import_history(shop)
+    assert import_files(shop, bank_csv(entry)) == {"matched": 1, "outcomes": ["duplicate"]}
+    assert import_files(shop, camt(camt_entry(*entry, day="2027-01-25"))) == {"review": 1}
+    assert get_state(shop, order) == PAID
+
+
+def test_doubtful_invoice_numbers_are_never_recorded(shop: OrderEnvironment) -> None:
+    order, other = shop.buy(), shop.buy()
+    number = invoice(shop, order)
+    entries = (
+        camt_entry(949, number),
+        camt_entry(951, number),
+        camt_entry(-950, number),
+        camt_entry(950, number, currency="CHF"),
+        camt_entry(950, number, more=REVERSAL),
+        camt_entry(950, f"{number}7"),
+        camt_entry(950, f"{number} order {shop.view_order('anna', other)['number']}"),
+        camt_entry(950, f"{number} {invoice(shop, other)}"),
+    )
+    assert import_files(shop, camt(*entries)) == {"review": len(entries)}
+    assert get_state(shop, order) == get_state(shop, other) == UNPAID
+
+
+def test_typo_does_not_pay_a_neighbors_invoice(shop: OrderEnvironment) -> None:
+    number = invoice(shop, shop.buy(customer={"name": "Ada", "shipping_address": {"name": "Ada"} | ADDRESS}))
+    shop.buy()
+    assert import_files(shop, to_camt((950, number))) == {"review": 1}
+
+
+@pytest.mark.parametrize("is_ambiguous", [False, True])
+def test_invoice_number_never_pays_another_order(shop: OrderEnvironment, is_ambiguous: bool) -> None:
+    shop.net.run_operation("anna", rpc(SetInvoiceSettings), prefix="R-")
+    other, order = shop.buy(), shop.buy()
+    number = invoice(shop, order)
+    if is_ambiguous:
+        sql = "UPDATE orders SET number = ? WHERE thread = ?"
+        shop.net["anna"].context.write(lambda tx: tx.connection.execute(sql, (number, bytes.fromhex(other))))
+        assert import_files(shop, to_camt((950, number))) == {"review": 1}
+        with pytest.raises(InvalidInputError, match="fits several orders"):
+            assign(shop, list_transactions(shop)[0], number)
+    else:
+        import_files(shop, to_camt((950, "Thanks")))
+        assign(shop, list_transactions(shop)[0], number)
+    assert (get_state(shop, other), get_state(shop, order)) == (UNPAID, UNPAID if is_ambiguous else PAID)
+
+
+@pytest.mark.parametrize("text", ["{0}, {1}", "{reference} {1}", "Both"])
+def test_one_transfer_pays_several_invoices(shop: OrderEnvironment, text: str) -> None:
+    (first, reference), second = buy(shop), shop.buy(("salt", 1))
+    numbers = invoice(shop, first), invoice(shop, second)
+    for _ in range(2):
+        import_files(shop, to_camt((1_050, text.format(*numbers, reference=reference))))
+        if text == "Both":
+            assign(shop, list_transactions(shop)[0], ", ".join(numbers))
+        assert (get_state(shop, first), get_state(shop, second), list_transactions(shop)) == (PAID, PAID, [])
+        lose_import_history(shop)
+
+
+@pytest.mark.parametrize("amount_minor", [1_500, 1_470])
+def test_monthly_invoice_number_pays_all_its_orders(shop: OrderEnvironment, amount_minor: int) -> None:
+    set_terms(shop, credit_limit="100", monthly_invoice=True)
+    orders = ship_orders(shop, [("flour", 2)], [("flour", 4)])
+    (number,) = shop.post.execute("anna", rpc(IssueMonthlyInvoice), customer="bert")["numbers"]
+    import_files(shop, to_camt((amount_minor, number)))
+    if amount_minor < 1_500:
+        settled = decide(shop, SettleBankTransaction, list_transactions(shop)[0])
+        assert [item["amount"]["minor"] for item in settled["allocations"]] == [490, 980]
+    assert [get_state(shop, order) for order in orders] == [PAID, PAID]
+
+
+@pytest.mark.parametrize("automatic", [False, True])
+@pytest.mark.parametrize("status", ["matched", "review"])
+def test_short_payment_is_settled_with_a_credit_note(shop: OrderEnvironment, status: str, automatic: bool) -> None:
+    shop.net.run_operation("anna", rpc(SetInvoiceSettings), automatic=automatic)
+    order, reference = buy(shop)
+    number = invoice(shop, order)
+    import_files(shop, to_camt((931, reference if status == "matched" else number)))
+    (transaction,) = list_transactions(shop, status)
+    assert transaction["shortfall"]["minor"] == 19
+    with pytest.raises(InvalidInputError, match="has changed"):
+        decide(shop, SettleBankTransaction, transaction, expected_minor=18)
+    assert decide(shop, SettleBankTransaction, transaction)["status"] == "matched"
+    with pytest.raises(InvalidInputError, match="not a small short payment"):
+        decide(shop, SettleBankTransaction, transaction)
+    note = ElementTree.fromstring(load_invoice_file(shop, "bert", order, "credit-note"))
+    assert (note.findtext(".//{*}PayableAmount"), note.findtext("{*}TaxTotal/{*}TaxAmount")) == ("0.19", "0.02")
+    assert get_state(shop, order) == PAID
+
+
+def test_installment_is_no_short_payment(shop: OrderEnvironment) -> None:
+    import_files(shop, to_camt((854, buy(shop)[1])))
+    with pytest.raises(InvalidInputError, match="not a small short payment"):
+        decide(shop, SettleBankTransaction, list_transactions(shop, "matched")[0])
+
+
+def test_top_up_counts_once_and_can_be_undone_until_it_is_used(shop: OrderEnvironment) -> None:
+    set_terms(shop)
+    import_files(shop, camt(camt_entry(50_000, "Top-up", currency="CHF")))
+    with pytest.raises(InvalidInputError, match="no account in CHF"):
+        decide(shop, CreditBankTransaction, list_transactions(shop)[0], customer="bert")
+    for _ in range(2):
+        lose_import_history(shop)
+        import_files(shop, to_camt((50_000, "Top-up")))
+        transaction = decide(shop, CreditBankTransaction, list_transactions(shop)[0], customer="bert")
+        assert (transaction["status"], get_balances(shop)["prepaid"]) == ("matched", 50_000)
+    decide(shop, ReopenBankTransaction, transaction)
+    assert get_balances(shop)["prepaid"] == 0
+    decide(shop, CreditBankTransaction, transaction, customer="bert")
+    shop.buy()
+    with pytest.raises(InvalidInputError, match="already used"):
+        decide(shop, ReopenBankTransaction, transaction)

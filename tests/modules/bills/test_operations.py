@@ -1,0 +1,285 @@
+"""Anna sells 200.00 net through bert's storefront: 23.80 commission, and a fee of 11.90. Cara is the treasurer."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from io import BytesIO
+from pathlib import Path
+from typing import Any
+from xml.etree import ElementTree
+from zipfile import ZipFile
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.modules.bank import operations as bank
+from coopnode.modules.bank.csv_reader import CsvLayout
+from coopnode.modules.bank.reader import read_statements
+from coopnode.modules.bank.rpc_schemas import (
+    AssignBankTransaction,
+    ImportBankStatements,
+    ListBankTransactions,
+    ReopenBankTransaction,
+)
+from coopnode.modules.bills import operations, service
+from coopnode.modules.bills.rpc_schemas import ExportBill, IssueBill, ListBills, SetCoopDetails
+from coopnode.modules.bills.tables import BillKey, BillRecord, BillTable
+from coopnode.modules.books.operations import export_books
+from coopnode.modules.books.rpc_schemas import ExportBooks, GetBookReport
+from coopnode.modules.ownership.rpc_schemas import DivideRebate
+from coopnode.modules.storefronts.rpc_schemas import GrantLicense, MarkCommissionsPaid
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.guests.emails import decode_email
+from coopnode.shop.invoices.emails import iter_attachments
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
+from coopnode.shop.orders import buyer_automation
+from coopnode.shop.treasury.rpc_schemas import ExportJournal, GetStatement, RecordJournalEntry, SetTreasuryAccount
+from tests.node.p2p.messaging.test_recovery import back_up, restore
+from tests.shop.treasury.test_reports import FLOUR, appoint_treasurer, publish_all_accounts, set_policy
+from tests.support.bank_files import camt, camt_entry
+from tests.support.order_environment import INVOICE_SETTINGS, OrderEnvironment, create_environment
+from tests.support.rpc import rpc
+
+MONTH, COOP_IBAN = "2027-01", "DE02120300000000202051"
+PARTY = {"name": "Mill GmbH", "address": "Elm 3", "postcode": "10115", "city": "Berlin", "country": "DE"}
+CONTACT = {"vat_id": "DE136695976", "email": "office@example.org", "phone": "+49 30 123456"}
+
+
+def open_coop(directory: Path) -> OrderEnvironment:
+    env = create_environment(directory, others=("cara",))
+    set_policy(env.net, "fee_bp", 595)
+    appoint_treasurer(env.net, "cara")
+    env.post.execute("anna", rpc(AddListing), sku="rye", listing=FLOUR, quantity_milli=100_000)
+    env.post.execute("anna", rpc(GrantLicense), commission_bp=1_190)
+    env.post.execute("bert", rpc(SetInvoiceSettings), **INVOICE_SETTINGS | CONTACT)
+    env.post.execute("cara", rpc(SetTreasuryAccount), account={"name": "Co-op", "iban": COOP_IBAN, "bic": ""})
+    env.post.execute("cara", rpc(SetCoopDetails), **PARTY | CONTACT | {"name": "Valley eG", "address": "Hall 1"})
+    return env
+
+
+@pytest.fixture
+def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    yield (coop := open_coop(tmp_path))
+    coop.net.close()
+
+
+def sell(env: OrderEnvironment, *, is_direct: bool = True) -> str:
+    def place_order(tx: Transaction, context: NodeContext) -> str:
+        via, limit = (
+            {"referrer": {"member": env.net["bert"].member_id, "storefront": "corner"}},
+            buyer_automation.PriceLimit(30_000, "EUR"),
+        )
+        return buyer_automation.request_quote(
+            MessageBox(tx, context),
+            env.net["anna"].member_id,
+            [("rye", 20)],
+            via,
+            {},
+            bytes(16),
+            seat=0,
+            price_limit=limit,
+        ).hex()
+
+    env.send_event("anna", order := env.post.execute("cara", place_order), "shipment")
+    env.send_event("cara", order, "receive")
+    if is_direct:
+        env.send_event("anna", order, "confirm_payment")
+    publish_all_accounts(env.post)
+    return str(order)
+
+
+def get_bill(env: OrderEnvironment, name: str) -> Any:
+    return env.post.execute(name, rpc(ListBills), period=MONTH)["bills"][0]
+
+
+def issue(env: OrderEnvironment, issuer: str, **fields: Any) -> str:
+    (number,) = env.post.execute(issuer, rpc(IssueBill), reference=get_bill(env, issuer)["reference"], **fields)[
+        "numbers"
+    ]
+    return str(number)
+
+
+def download(env: OrderEnvironment, name: str, number: str, file_format: Any = "ubl") -> bytes:
+    context, request = env.net[name].context, ExportBill(number, file_format)
+    return context.database.read(lambda tx: operations.export_bill(tx, context, request)).content
+
+
+def read_totals(env: OrderEnvironment, number: str) -> list[str | None]:
+    root = ElementTree.fromstring(download(env, "anna", number))
+    return [root.findtext(f".//{{*}}{name}") for name in ("TaxExclusiveAmount", "TaxAmount", "PayableAmount")]
+
+
+def pay(env: OrderEnvironment, name: str, minor: int, text: str, account: str = "") -> None:
+    account = account or (COOP_IBAN if name == "cara" else INVOICE_SETTINGS["iban"])
+    request = ImportBankStatements(read_statements(camt(camt_entry(minor, text), account=account), CsvLayout()))
+    env.post.execute(name, lambda tx, context: bank.import_statements(tx, context, request))
+
+
+def test_commission_is_invoiced_emailed_paid_booked_and_credited(env: OrderEnvironment) -> None:
+    order, anna, bert = sell(env), env.net["anna"].context, env.net["bert"].context
+    anna.config = replace(anna.config, smtp_server="smtp://localhost")
+    for fields, message in ((PARTY, "Enter the tax"), ({"tax": "19"}, "billing details")):
+        with pytest.raises(InvalidInputError, match=message):
+            issue(env, "bert", **fields)
+    assert (number := issue(env, "bert", tax="19", **PARTY)) == "COM-27-00001"
+    assert read_totals(env, number) == ["20.00", "3.80", "23.80"]
+    (job,) = anna.database.read(lambda tx: tx.jobs.list_latest(9, kind="email"))
+    files = anna.database.read(
+        lambda tx: list(iter_attachments(MessageBox(tx, anna), job.subject_id, decode_email(job).event_id))
+    )
+    assert files == [("invoice-COM-27-00001.pdf", download(env, "bert", number, "pdf"))]
+    pay(env, "bert", 2_380, "com 27 00001")
+    env.send_event("anna", order, "receive_return", lines=[[0, 10]])
+    assert read_totals(env, issue(env, "bert")) == ["10.00", "1.90", "11.90"]
+    tables = env.post.execute("bert", rpc(GetBookReport), period=MONTH)["tables"]
+    sums = [[price["minor"] for price in tables[name]["rows"][0]["amounts"]] for name in ("tax", "payments", "balance")]
+    assert sums == [[1_000, 190], [2_380], [-1_190]]
+    file = bert.database.read(lambda tx: export_books(tx, bert, ExportBooks(MONTH, format="zip")))
+    assert ZipFile(BytesIO(file.content)).read(files[0][0]) == files[0][1]
+    assert (
+        b"20.00,3.80"
+        in anna.database.read(lambda tx: export_books(tx, anna, ExportBooks(MONTH, format="purchases"))).content
+    )
+
+
+def test_fee_is_invoiced_once_in_the_name_of_the_coop(env: OrderEnvironment) -> None:
+    sell(env)
+    reference = get_bill(env, "cara")["reference"]
+    with pytest.raises(NotFoundError):
+        env.post.execute("bert", rpc(IssueBill), reference=reference)
+    with pytest.raises(NodeError, match="Only the treasurer"):
+        env.post.execute("bert", rpc(SetCoopDetails), city="Rome")
+    issue(env, "cara", tax="7", **PARTY)
+    assert read_totals(env, issue(env, "cara", void=True, tax="19")) == ["11.12", "0.78", "11.90"]
+    assert read_totals(env, number := issue(env, "cara", tax="19")) == ["10.00", "1.90", "11.90"]
+    assert all(text in download(env, "anna", number).decode() for text in ("Valley eG", "Hall 1", COOP_IBAN, reference))
+    assert (
+        "Fees  1.90 EUR\n    Liabilities:VAT" in env.post.execute("bert", rpc(ExportJournal), format="hledger")["text"]
+    )
+    offices: Any = env.net["bert"].context.require_membership().roster.offices
+    offices["treasurer"] += ((env.net["bert"].member_id, 2**50),)
+    with pytest.raises(InvalidInputError, match="nothing to invoice"):
+        env.post.execute("bert", rpc(IssueBill), reference=reference, tax="19", **PARTY)
+
+
+def test_treasurer_invoices_their_own_fee(env: OrderEnvironment) -> None:
+    sell(env)
+    offices: Any = env.net["anna"].context.require_membership().roster.offices
+    offices["treasurer"] += ((env.net["anna"].member_id, 2**50),)
+    result = env.post.execute("anna", rpc(IssueBill), reference=get_bill(env, "cara")["reference"], tax="19", **PARTY)
+    assert read_totals(env, *result["numbers"]) == ["10.00", "1.90", "11.90"]
+
+
+@pytest.mark.parametrize(("name", "minor"), [("bert", 2_380), ("cara", 1_190)])
+def test_only_an_exact_transfer_is_booked_unaided(env: OrderEnvironment, name: str, minor: int) -> None:
+    sell(env)
+    pay(env, name, 500, reference := get_bill(env, name)["reference"])
+    pay(env, name, minor, reference, COOP_IBAN if name == "bert" else INVOICE_SETTINGS["iban"])
+    pay(env, name, -minor, reference)
+    ids = {row["review_reason"]: row["id"] for row in env.post.execute(name, rpc(ListBankTransactions))["transactions"]}
+    assert ids.keys() == {"other_amount", "other_account", "unexpected_debit"}
+    env.post.execute(name, rpc(AssignBankTransaction), transaction=ids["other_amount"], order=reference)
+    pay(env, name, minor - 500, reference.lower().replace("-", " "))
+    assert get_bill(env, name)["outstanding"]["minor"] == 0
+    env.post.execute(name, rpc(ReopenBankTransaction), transaction=ids["other_amount"])
+    assert get_bill(env, name)["outstanding"]["minor"] == 500
+
+
+def test_central_billing_asks_for_no_second_payment(env: OrderEnvironment) -> None:
+    set_policy(env.net, "central_billing", "yes")
+    sell(env, is_direct=False)
+    for name in ("bert", "cara"):
+        assert b">97</cbc:PaymentMeansCode>" in download(env, "anna", issue(env, name, tax="19", **PARTY))
+    pay(env, "cara", 21_400, env.post.execute("cara", rpc(GetStatement), period=MONTH)["statements"][0]["number"])
+    assert env.post.execute("cara", rpc(GetStatement), period=MONTH)["statements"][0]["outstanding"]["minor"] == 0
+
+
+def test_invoices_and_payments_survive_a_restore(env: OrderEnvironment) -> None:
+    sell(env)
+    back_up(env, "bert")
+    pdf = download(env, "bert", number := issue(env, "bert", tax="19", **PARTY), "pdf")
+    pay(env, "bert", 2_380, number)
+    restore(env, "bert")
+    pay(env, "bert", 2_380, number)
+    assert [get_bill(env, "bert")[name]["minor"] for name in ("uninvoiced", "outstanding")] == [0, 0]
+    assert env.post.execute("bert", rpc(ListBankTransactions))["transactions"] == []
+    assert download(env, "bert", number, "pdf") == pdf
+
+
+def test_claims_change_no_debt(env: OrderEnvironment) -> None:
+    sell(env)
+    env.post.execute("anna", rpc(MarkCommissionsPaid), member="bert", owed=True)
+    assert get_bill(env, "bert")["outstanding"]["minor"] == 2_380
+
+    def forge(tx: Transaction, context: NodeContext) -> None:
+        for charge in ("fee", "commission"):
+            key = BillKey(charge, context.member_id, env.net["cara"].member_id, 202701, "EUR")
+            service.send_record(MessageBox(tx, context), BillRecord(key, "document", "1", context.env.now_ms(), 999))
+
+    env.post.execute("bert", forge)
+    assert env.net["cara"].context.database.read(lambda tx: tx.table(BillTable).list_all()) == []
+
+
+def test_invoice_is_paid_as_issued_after_the_commission_has_grown(env: OrderEnvironment) -> None:
+    env.send_event("anna", order := sell(env, is_direct=False), "confirm_payment", amount_minor=5_350)
+    number = issue(env, "bert", tax="19", **PARTY)
+    env.send_event("anna", order, "confirm_payment", amount_minor=16_050)
+    for text in (number, f"{number} again"):
+        pay(env, "bert", 595, text)
+        assert get_bill(env, "bert")["outstanding"]["minor"] == 1_785
+    assert read_totals(env, issue(env, "bert")) == ["15.00", "2.85", "17.85"]
+
+
+@pytest.mark.parametrize("euros", [5, 30])
+def test_fee_invoice_is_paid_as_issued_after_a_rebate(env: OrderEnvironment, euros: int) -> None:
+    sell(env)
+    number = issue(env, "cara", tax="19", **PARTY)
+    entry = env.post.execute(
+        "cara", rpc(RecordJournalEntry), kind="rebate", amount=str(euros), currency="EUR", name="Works"
+    )
+    env.post.execute("cara", rpc(DivideRebate), rebate=entry["id"], report="anna,10", total="10")
+    pay(env, "cara", 1_190, number)
+    (statement,) = env.post.execute("anna", rpc(GetStatement), period=MONTH)["statements"]
+    assert statement["outstanding"]["minor"] == 100 * euros
+
+
+def test_voiding_leaves_earlier_months_alone(env: OrderEnvironment) -> None:
+    def bill(month: str, **fields: Any) -> list[str]:
+        reference = get_bill(env, "cara")["reference"].replace("202701", month, 1)
+        return list(
+            env.post.execute("cara", rpc(IssueBill), reference=reference, tax="19", **PARTY, **fields)["numbers"]
+        )
+
+    for month in ("202701", "202702"):
+        order = sell(env)
+        bill(month)
+        env.net.clock.tick(25 * 24 * 60)
+    env.send_event("anna", order, "refund", amount_minor=10_700)
+    publish_all_accounts(env.post)
+    bill("202703")
+    assert [read_totals(env, number)[2] for number in bill("202702", void=True)] == ["5.95"]
+
+
+def test_partial_credit_notes_add_up_to_the_invoice(env: OrderEnvironment) -> None:
+    order, parts = sell(env), []
+    assert read_totals(env, issue(env, "bert", tax="21", **PARTY)) == ["19.67", "4.13", "23.80"]
+    for quantity in (1, 1, 1, 17):  # rounded one by one, the tax would be 3 * 0.21 + 3.51 = 4.14
+        env.send_event("anna", order, "receive_return", lines=[[0, quantity]])
+        parts.append([int(str(text).replace(".", "")) for text in read_totals(env, issue(env, "bert"))])
+    assert list(map(sum, zip(*parts, strict=True))) == [1_967, 413, 2_380]
+
+
+@pytest.mark.parametrize(("name", "minor"), [("bert", 2_380), ("cara", 1_190)])
+def test_transfer_from_before_a_restore_waits(env: OrderEnvironment, name: str, minor: int) -> None:
+    sell(env)
+    back_up(env, name)
+    restore(env, name)
+    appoint_treasurer(env.net, "cara")
+    pay(env, name, minor, reference := get_bill(env, name)["reference"])
+    (row,) = env.post.execute(name, rpc(ListBankTransactions))["transactions"]
+    env.post.execute(name, rpc(AssignBankTransaction), transaction=row["id"], order=reference, not_assigned_before=True)
+    assert (row["review_reason"], get_bill(env, name)["outstanding"]["minor"]) == ("before_restore", 0)

@@ -1,0 +1,233 @@
+"""Receipts, document numbers and dates, and the month end. Amounts are worked out by hand."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Iterator
+from dataclasses import replace
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+from zipfile import ZipFile
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.inputs import parse_date_ms
+from coopnode.modules.books.operations import export_books
+from coopnode.modules.books.rpc_schemas import CloseBooks, ExportBooks, GetBookReport, IssueMissingDocuments
+from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.shop.invoices.rpc_schemas import CheckInvoice, IssueInvoice, SetInvoiceSettings, VoidInvoice
+from coopnode.shop.orders.rpc_schemas import CreateOrder, EraseCustomerData
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from coopnode.shop.taxes.rpc_schemas import RemoveTaxRate, SetTaxRate
+from tests.modules.trade_accounts.trade_environment import load_invoice_file, set_terms, ship_orders
+from tests.node.p2p.messaging.test_recovery import back_up, restore
+from tests.shop.invoices.en16931_rules import find_violations
+from tests.shop.orders.test_daily_work import run
+from tests.support.order_environment import ADDRESS, OrderEnvironment, create_environment
+
+LISTINGS: dict[str, dict[str, Any]] = {
+    "PAN": {"price_minor": 1_190, "tax_bp": 1_900},
+    "FLOUR": {"price_minor": 1_070, "tax_bp": 700},
+    "FIT": {"price_minor": 11_900, "tax_bp": 1_900, "fulfillment": "service"},
+    "GIFT": {"price_minor": 2_000, "tax_category": "O"},
+    "MILK": {"price_minor": 149, "tax_bp": 700, "deposit_minor": 25},
+    "CHEESE": {"price_minor": 2_490, "tax_bp": 700, "unit": "KGM", "weight_tolerance_bp": 1_000},
+}
+PARIS = {"name": "Cèdre", "street": "1 rue Haute", "postcode": "75001", "city": "Paris", "country": "FR"}
+BERLIN = PARIS | {"postcode": "10115", "city": "Berlin", "country": "DE"}
+
+
+def open_shop(directory: Path) -> OrderEnvironment:
+    """Return a shop in Berlin on 1 March 2027."""
+    env = create_environment(directory)
+    env.net["anna"].context.config = replace(env.net["anna"].context.config, time_zone="Europe/Berlin")
+    set_time(env, "2027-03-01T08:00Z")
+    for sku, fields in LISTINGS.items():
+        run(env, AddListing, sku=sku, listing={"title": sku, "currency": "EUR"} | fields, quantity_milli=10**8)
+    run(env, SetShippingMethod, name="parcel", fee_minor=595, currency="EUR", countries=["DE", "FR", "CH"])
+    run(env, SetInvoiceSettings, vat_id="DE136695976", tax_free_eu_sales="goods")
+    run(env, SetTaxRate, destination="FR", percent="20")
+    return env
+
+
+@pytest.fixture
+def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    yield (shop := open_shop(tmp_path))
+    shop.net.close()
+
+
+def set_time(env: OrderEnvironment, time: str) -> None:
+    minutes = int(datetime.fromisoformat(time).timestamp() // 60) - env.net["anna"].context.env.now_ms() // 60_000
+    assert minutes >= 0
+    env.net.clock.tick(minutes)
+
+
+def sell_for_cash(env: OrderEnvironment, **fields: Any) -> str:
+    items = [{"sku": "PAN", "quantity": 2}, {"sku": "FLOUR", "quantity": 1}]
+    return str(run(env, CreateOrder, **{"items": items, "is_paid": True, "is_handed_over": True} | fields)["id"])
+
+
+def report(env: OrderEnvironment, table: str, period: str = "2027-03") -> list[tuple[Any, ...]]:
+    rows = run(env, GetBookReport, period=period)["tables"][table]["rows"]
+    return [(*row["labels"], *(amount["minor"] for amount in row["amounts"])) for row in rows]
+
+
+def export(env: OrderEnvironment, file_format: str, period: str = "2027-03") -> bytes:
+    context, request = env.net["anna"].context, ExportBooks(period, file_format, consultant=1_001, client=7)
+    return context.database.read(export_books, context, request).content
+
+
+def complete(env: OrderEnvironment, period: str = "2027-03") -> None:
+    for order in run(env, GetBookReport, period=period)["undocumented"]:
+        run(env, IssueMissingDocuments, order=order, period=period)
+
+
+def test_report_warns_of_an_advance_payment_until_it_is_invoiced(env: OrderEnvironment) -> None:
+    order = sell_for_cash(env, is_handed_over=False)
+    assert "due on receipt" in str(run(env, GetBookReport, period="2027-03")["warnings"])
+    run(env, IssueInvoice, order=order)
+    assert run(env, GetBookReport, period="2027-03")["warnings"] == []
+
+
+@pytest.mark.parametrize("automatic", [False, True])
+def test_cash_sale_counts_once_when_an_invoice_replaces_its_receipt(env: OrderEnvironment, automatic: bool) -> None:
+    run(env, SetInvoiceSettings, automatic=automatic)
+    order = sell_for_cash(env)
+    if not automatic:
+        run(env, IssueInvoice, order=order)
+    taxes = [("DE", "S", "19", 2_000, 380), ("DE", "S", "7", 1_000, 70)]
+    assert (report(env, "tax"), report(env, "payments")) == (taxes, [("cash", 3_450)])
+    with pytest.raises(NotFoundError, match="only as a PDF"):
+        load_invoice_file(env, "anna", order)
+    assert "street" in run(env, CheckInvoice, order=order)["gaps"]["buyer"]
+    with pytest.raises(InvalidInputError, match="billing details"):
+        run(env, IssueInvoice, order=order, billing={"address": {"city": "Berlin"}})
+    run(env, IssueInvoice, order=order, billing={"address": BERLIN})
+    assert find_violations(load_invoice_file(env, "anna", order).decode()) == []
+    assert (report(env, "tax"), report(env, "balance")) == (taxes, [])
+    assert sorted(ZipFile(io.BytesIO(export(env, "zip"))).namelist()) == [
+        *("credit-note-INV-27-00002.pdf", "invoice-INV-27-00001.pdf"),
+        *("invoice-INV-27-00003.pdf", "invoice-INV-27-00003.xml", "sales.csv"),
+    ]
+
+
+def test_invoice_number_finds_only_its_own_order(env: OrderEnvironment) -> None:
+    first, second = env.buy(), env.buy()
+    number = env.send_event("anna", second, "invoice")["invoices"][0]["number"]
+    assert env.view_order("anna", number.lower())["id"] == second
+    assert [row["id"] for row in env.list_orders("anna", query=number)["orders"]] == [second]
+    for taken in (number, "2027-00002"):
+        with pytest.raises(InvalidInputError, match="already in use"):
+            env.send_event("anna", first, "invoice", number=taken)
+    set_terms(env, credit_limit="100", monthly_invoice=True)
+    ship_orders(env, [("PAN", 1)], [("PAN", 1)])
+    with pytest.raises(InvalidInputError, match="is a monthly invoice"):
+        env.view_order("anna", run(env, IssueMonthlyInvoice, customer="bert")["numbers"][0])
+
+
+def test_dates_are_the_shops_and_a_payment_has_its_own(env: OrderEnvironment) -> None:
+    order = env.buy(("PAN", 1))
+    set_time(env, "2027-12-31T23:30Z")
+    env.send_event("anna", order, "invoice")
+    assert b"<cbc:IssueDate>2028-01-01<" in load_invoice_file(env, "bert", order)
+    assert b">20280101<" in load_invoice_file(env, "bert", order, file_format="cii")
+    assert report(env, "documents", "2028-Q1")[0][:2] == ("INV-28-00001", "2028-01-01")
+    with pytest.raises(InvalidInputError, match="future"):
+        env.send_event("anna", order, "confirm_payment", paid_ms=parse_date_ms("2028-01-02"))
+    env.send_event("anna", order, "confirm_payment", paid_ms=parse_date_ms("2027-11-30"))
+    assert report(env, "payments", "2027-11") == [("transfer", 1_785)]
+
+
+@pytest.mark.parametrize("steps", [[[[0, 1]], [[1, 1]], []], [[]], [[[1, 1]], [], []]])
+def test_goods_outside_vat_get_their_own_invoice(env: OrderEnvironment, steps: list[Any]) -> None:
+    order = env.buy(("GIFT", 1), ("PAN", 1))
+    for lines in steps:
+        view = env.send_event("anna", order, "invoice", **{"lines": lines} if lines else {})
+        assert find_violations(load_invoice_file(env, "anna", order).decode()) == []
+    assert sum(invoice["total"]["minor"] for invoice in view["invoices"]) == 3_785
+    assert report(env, "tax") == [("DE", "O", "0", 2_000, 0), ("DE", "S", "19", 1_500, 285)]
+
+
+def test_closed_month_has_every_sale_and_never_changes(env: OrderEnvironment) -> None:
+    cash, unpaid = sell_for_cash(env, is_handed_over=False), env.buy(("PAN", 1))
+    env.send_event("anna", unpaid, "shipment")
+    env.send_event("anna", env.buy(), "shipment", status="ready")  # not a sale yet
+    with pytest.raises(InvalidInputError, match="only after"):
+        run(env, CloseBooks, period="2027-03")
+    set_time(env, "2027-04-03T10:00Z")
+    with pytest.raises(InvalidInputError, match="books: 2"):
+        run(env, CloseBooks, period="2027-03")
+    complete(env)
+    closed, files = run(env, CloseBooks, period="2027-03"), (export(env, "journal"), export(env, "zip"))
+    assert (report(env, "sales", ""), report(env, "balance")) == ([("EUR", 4_500, 735, 0, 5_235)], [("EUR", 1_785)])
+
+    env.send_event("anna", unpaid, "confirm_payment", paid_ms=parse_date_ms("2027-03-20"))
+    env.send_event("anna", cash, "refund", amount_minor=345)
+    run(env, VoidInvoice, order=unpaid)
+    complete(env, "2027-04")
+    run(env, EraseCustomerData, order=unpaid)
+    assert (run(env, GetBookReport), (export(env, "journal"), export(env, "zip"))) == (closed, files)
+    assert report(env, "payments", "2027-04") == [("cash", -345), ("transfer", 1_785)]
+    assert (report(env, "sales", "2027-04"), report(env, "balance", "2027")) == ([("EUR", -300, -45, 0, -345)], [])
+
+
+@pytest.mark.parametrize(("percent", "oss"), [("20", (992, 198)), ("19", (1_000, 190))])
+def test_oss_and_ec_sales_follow_each_line(env: OrderEnvironment, percent: str, oss: tuple[int, int]) -> None:
+    run(env, SetShippingMethod, name="parcel", fee_minor=0, currency="EUR", countries=["FR"])
+    run(env, SetTaxRate, destination="FR", percent=percent)
+    customer = {"name": "Cèdre", "shipping_address": PARIS}
+    orders = [env.buy(("PAN", 1), ("FIT", 1), customer=customer | more) for more in ({}, {"vat_id": "FR40303265045"})]
+    env.send_event("anna", orders[1], "accept")
+    run(env, RemoveTaxRate, destination="FR")
+    for order in (*orders, env.buy(("PAN", 1), customer=customer)):  # the last is taxed at home
+        env.send_event("anna", order, "invoice")
+    assert report(env, "oss") == [("FR", percent, *oss)]
+    assert report(env, "tax")[0] == ("DE", "S", "19", 11_000, 2_090)
+    assert report(env, "ec_sales") == [("FR40303265045", "AE", 10_000), ("FR40303265045", "K", 1_000)]
+
+
+def test_datev_has_the_published_layout_and_guesses_no_account(env: OrderEnvironment) -> None:
+    run(env, IssueInvoice, order=sell_for_cash(env), billing={"address": ADDRESS | {"name": '=Mül";ler'}})
+    header, *rows = (line.split(";") for line in export(env, "datev").decode("cp1252").splitlines())
+    assert (header[:5], len(header)) == (['"EXTF"', "700", "21", '"Buchungsstapel"', "13"], 31)
+    assert header[10:16] == ["1001", "7", "20270101", "4", "20270301", "20270331"]
+    assert {len(row) for row in rows} == {125}
+    assert [";".join(row[:14]) for row in rows[1:]] == [
+        '34,50;"S";;;;;1000;10000;;0103;"2027-00001";;;"2027-00001"',
+        '10,70;"S";;;;;10000;8300;;0103;"INV-27-00001";;;"Mül ler"',
+        '23,80;"S";;;;;10000;8400;;0103;"INV-27-00001";;;"Mül ler"',
+    ]
+    set_terms(env, credit_limit="100", exemption_reason="Diplomatic mission")
+    env.send_event("anna", env.buy(), "invoice")
+    with pytest.raises(InvalidInputError, match="revenue:E"):
+        export(env, "datev")
+
+
+@pytest.mark.parametrize("loses_a_sale", [False, True])
+def test_closing_survives_a_restore(env: OrderEnvironment, loses_a_sale: bool) -> None:
+    set_time(env, "2027-03-31T10:00Z")
+    back_up(env, "anna")
+    env.send_event("anna", order := env.buy(("PAN", 1)), "shipment")
+    if loses_a_sale:
+        sell_for_cash(env)  # no other member has a copy
+    set_time(env, "2027-04-01T10:00Z")
+    complete(env)
+    run(env, CloseBooks, period="2027-03")
+    journal = export(env, "journal")
+    env.net.clock.tick(1)
+    env.send_event("anna", order, "confirm_payment", paid_ms=parse_date_ms("2027-03-31"))
+    restore(env, "anna")
+    result = run(env, GetBookReport)
+    assert (result["closed_until"], "Not all entries" in str(result["warnings"])) == ("2027-03-31", loses_a_sale)
+    assert (export(env, "journal") != journal) == loses_a_sale
+    assert (report(env, "payments"), report(env, "payments", "2027-04")) == ([], [("transfer", 1_785)])
+
+
+def test_receivable_with_only_a_receipt_names_the_customer(env: OrderEnvironment) -> None:
+    sell_for_cash(env, is_paid=False, customer={"name": "Bo Other"})
+    complete(env)
+    assert [(row[2], row[-1]) for row in report(env, "receivables")] == [("Bo Other", 3_450)]
+    assert b"Bo Other" not in export(env, "journal")

@@ -1,0 +1,161 @@
+"""A company's pages: registration, invitations, checkout, approval, spend, and what happens when a user leaves."""
+
+from __future__ import annotations
+
+import csv
+import io
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.modules.shopping.models import ShoppingList, encode_list_link
+from coopnode.shop.cart import checkout_service
+from coopnode.shop.orders.rpc_schemas import ListOrders
+from tests.modules.shopping.builders import create_default_coop, product_records
+from tests.shop.orders.test_pages import run_retention
+from tests.shop.products.test_catalog import parse_page
+from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.buyer_browser import BuyerBrowser, enable_email, find_path, take_emails
+from tests.support.guest_browser import hidden_fields, input_elements
+from tests.support.web_harness import LocalCoop, RunningNode, running_node
+
+ADA, RITA, PATH = "ada@canteen.example", "rita@canteen.example", "/account/company"
+DETAILS = {
+    "billing_name": "Harbor Canteen GmbH",
+    "billing_street": "Quay 1",
+    "billing_postcode": "10115",
+    "billing_city": "Berlin",
+    "billing_country": "DE",
+    "currency": "EUR",
+}
+
+
+@pytest.fixture
+def coop(tmp_path: Path) -> Iterator[LocalCoop]:
+    local_coop = create_default_coop(tmp_path)
+    yield local_coop
+    local_coop.close()
+
+
+@pytest.fixture
+async def shop(coop: LocalCoop, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
+    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
+    async with running_node(coop.shops[0]) as node:
+        enable_email(node)
+        yield node
+
+
+async def set_up_company(shop: RunningNode) -> tuple[BuyerBrowser, BuyerBrowser]:
+    """Ada registers the company and invites Rita, all of whose orders need approval."""
+    ada, rita = BuyerBrowser(shop), BuyerBrowser(shop)
+    await ada.sign_in(ADA)
+    assert "Register a company" in (await ada.page(PATH)).text
+    assert "DE1" in parse_page(await ada.submit(f"{PATH}/register", **DETAILS, vat_id="DE1"), 400).text
+    assert (await ada.submit(f"{PATH}/register", **DETAILS)).status == 303
+    assert (await ada.submit(f"{PATH}/cost-centers", name="Kitchen", budget="500")).status == 303
+    assert (await ada.submit(f"{PATH}/users", email=RITA, roles="1", order_limit="0")).status == 303
+    (invitation,) = await take_emails(shop)
+    assert invitation["To"] == RITA
+    await rita.sign_in(RITA)
+    assert (await rita.post(f"{PATH}/register", hidden_fields(await rita.page(PATH)))).status == 303
+    return ada, rita
+
+
+async def open_checkout(browser: BuyerBrowser) -> dict[str, str]:
+    await browser.add_to_cart((browser.shop.node.context.member_id.hex(), "w1", 2))
+    return hidden_fields(await browser.page("/cart/checkout")) | {"cost_center": "Kitchen"}
+
+
+async def test_request_is_approved_and_shows_in_the_spend(coop: LocalCoop, shop: RunningNode) -> None:
+    ada, rita = await set_up_company(shop)
+    form = await open_checkout(rita) | {"purchase_order_number": "=4500"}
+    assert "Request approval" in (await rita.page("/cart/checkout")).text
+    for _ in range(2):
+        assert (await rita.post("/cart/checkout", form)).headers["Location"].startswith(f"{PATH}/orders/1?")
+    (email,) = await take_emails(shop)
+    assert (email["To"], email["Subject"]) == (ADA, "Approval needed: =4500")
+    path = find_path(email, PATH)
+    assert "Over the limit per order" in (await ada.page(path)).text
+    for price_minor, amount, is_dearer in ((170, "€3.40", True), (160, "€3.20", False)):
+        await shop.publish(*product_records("w1", "Wheat flour, 1 kg", price_minor, None))
+        text = (await ada.page(path)).text
+        assert (amount in text, "Prices or stock have changed" in text) == (True, is_dearer)
+    assert (await rita.submit(path, decision="ordered")).status == 403
+    assert (await ada.submit(path, decision="ordered")).status == 303
+    assert "already been decided" in parse_page(await ada.submit(path, decision="ordered"), 409).text
+    assert "Approved: =4500" in [email["Subject"] for email in await take_emails(shop) if email["To"] == RITA]
+    (sale,) = (await shop.node.execute(ListOrders())).orders
+    assert (sale.status, sale.customer_name) == ("accepted", "Harbor Canteen GmbH")
+
+    for tab in ("", "/spend", "/users", f"/users?edit={RITA}", "/sites", "/cost-centers", "/settings"):
+        assert "Harbor Canteen GmbH" in (await ada.page(PATH + tab)).text
+    for tab in ("/spend", "/spend.csv", "/invoices.zip", "/users", "/sites", "/cost-centers"):
+        assert (await rita.get(PATH + tab)).status == 403
+    assert (await rita.submit(f"{PATH}/users", email=RITA, roles="8")).status == 403
+    (row,) = csv.DictReader(io.StringIO((await ada.get(f"{PATH}/spend.csv")).text.lstrip("\ufeff")))
+    assert (row["purchase_order_number"], row["cost_center"], row["approver"]) == ("'=4500", "Kitchen", ADA)
+
+    order_path = f"/order/{form['access_token']}"
+    assert f"{sale.id}/withdraw" not in (await rita.get(order_path)).text, "only consumers can withdraw"
+    assert (await rita.post(f"{order_path}/erase", {})).status == 400
+    assert (await BuyerBrowser(shop).get(order_path)).headers["Location"].startswith("/account/sign-in")
+    assert (await shop.request("GET", f"/api/v1/orders/{form['access_token']}")).status == 404
+
+    assert (await rita.submit("/account/delete")).status == 303
+    assert "needs an administrator" in parse_page(await ada.submit("/account/delete"), 400).text
+    coop.clock.ahead_ms += 800 * 86_400_000
+    await run_retention(shop)
+    await ada.sign_in(ADA)
+    assert RITA in (await ada.page(path)).text
+    assert (await ada.get(order_path)).status == 200
+
+
+async def test_user_removed_in_mid_checkout_orders_nothing(shop: RunningNode) -> None:
+    ada, rita = await set_up_company(shop)
+    form = await open_checkout(rita)
+    assert (await ada.submit(f"{PATH}/users/remove", user=RITA)).status == 303
+    assert "Nothing was ordered" in parse_page(await rita.post("/cart/checkout", form), 403).text
+    assert (await shop.node.execute(ListOrders())).orders == []
+    assert "Register a company" in (await rita.page(PATH)).text
+    assert ADA in (await (await log_in_admin(shop)).get("/admin/guests")).text
+    assert (await ada.submit(f"{PATH}/settings/close")).status == 303
+    assert "Register a company" in (await ada.page(PATH)).text
+
+
+async def test_shared_lists_are_seen_by_colleagues_and_private_ones_are_not(shop: RunningNode) -> None:
+    ada, rita = await set_up_company(shop)
+    encoded = encode_list_link(ShoppingList("2 kg flour"))
+    await rita.submit("/account/lists", name="Weekly", list=encoded, shared="1")
+    await rita.submit("/account/lists", name="Birthday", list=encoded)
+    seen = (await ada.page("/account/lists")).text
+    assert ("Weekly" in seen, "Birthday" in seen) == (True, False)
+    await ada.submit(f"{PATH}/users", email=RITA, roles="2")
+    assert (await rita.submit("/account/lists/delete", name="Weekly", shared="1")).status == 403
+    await ada.submit("/account/lists/delete", name="Weekly", shared="1")
+    seen = (await rita.page("/account/lists")).text
+    assert ("Weekly" in seen, "Birthday" in seen) == (False, True)
+
+
+async def test_cart_is_quoted_by_the_seller_and_ordered(shop: RunningNode) -> None:
+    (ada, _rita), seller, mill = await set_up_company(shop), await log_in_admin(shop), shop.node.context.member_id.hex()
+    await ada.add_to_cart((mill, "w1", 10))
+    item = "10 x Wheat flour, 1 kg [w1]"
+    assert item in (await ada.get("/cart/rfq")).text
+    sent = await ada.submit(f"{PATH}/rfqs", title="Spring", items=f"{item}\r\n1 mixer", members=mill, days="7")
+    (order,) = (await shop.node.execute(ListOrders(side="seller"))).orders
+    assert "Send quote" in parse_page(await seller.get(f"/admin/orders/{order.id}?side=seller")).text
+    assert 'value="1.60"' in (await seller.get(f"/admin/orders/{order.id}/quote")).text
+    answer = {"sku1": "w1", "price1": "1.20", "price2": "", "shipping_fee": "3", "days": "14"}
+    assert (await seller.post_form(f"/admin/orders/{order.id}/quote", **answer | {"price1": "x"})).status == 400
+    assert (await seller.post_form(f"/admin/orders/{order.id}/quote", **answer)).status == 303
+    assert 'value="1.20"' in (await seller.get(f"/admin/orders/{order.id}/quote")).text
+    assert [email["Subject"] for email in await take_emails(shop)] == ["New quote"]
+    page = await ada.page(sent.headers["Location"])
+    assert "Not offered" in page.text
+    (quote,) = [str(row["value"]) for row in input_elements(page) if row.get("name") == "quote"]
+    ordered = await ada.submit(sent.headers["Location"], quote=quote, cost_center="Kitchen")
+    page = await ada.page(ordered.headers["Location"])
+    assert "€15.00" in page.text
+    assert hidden_fields(page)["add"] == f"{mill}:10:w1"
+    assert "1 of 1 quoted" in (await ada.page(f"{PATH}/rfqs")).text

@@ -1,0 +1,108 @@
+"""Tests for co-op brands, which every node shows on a product only while its license is valid."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.modules.guides.brands import operations as brands
+from coopnode.modules.guides.brands.rpc_schemas import (
+    GrantBrandLicense,
+    ListBrands,
+    RemoveBrand,
+    RevokeBrandLicense,
+    SetBrand,
+)
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.inventory.rpc_schemas import AddListing
+from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
+
+pytestmark = [pytest.mark.slow, pytest.mark.batch]
+
+LOAF = {"title": "Loaf", "brand": "valley bread", "category": ["Food", "Bread"]}
+
+
+@pytest.fixture
+def coop(net: InMemoryCoop) -> InMemoryCoop:
+    """Return a co-op in which anna is the steward, bert sells bread and cara is an observer."""
+    net.create_coop("anna", "bert", "cara")
+    for shop in net.members.values():
+        offices: Any = shop.context.require_membership().roster.offices
+        offices["steward"] = ((net["anna"].member_id, 2**50),)
+    net.run_operation("bert", rpc(AddListing), sku="loaf", listing=LOAF)
+    net.run_operation("anna", rpc(SetBrand), name="Valley Bread", description="Baked here.")
+    return net
+
+
+def get_logo_visibility(net: InMemoryCoop) -> list[bool]:
+    """Return whether each node shows the brand logo on bert's loaf."""
+
+    def is_logo_shown(name: str) -> bool:
+        context = net[name].context
+
+        def read(tx: Any) -> Any:
+            catalog = CatalogReader(tx, context)
+            return brands.get_listing_brand(
+                tx, context, catalog, catalog.get_listing(net["bert"].member_id, "loaf") or {}
+            )
+
+        return bool(context.database.read(read).is_licensed)
+
+    return [is_logo_shown(name) for name in net.get_online_names()]
+
+
+def grant_license(net: InMemoryCoop, **arguments: Any) -> None:
+    net.clock.tick()
+    net.run_operation(
+        "anna", rpc(GrantBrandLicense), brand="Valley Bread", member=net["bert"].member_id.hex(), **arguments
+    )
+
+
+def test_logo_is_shown_while_license_is_valid(coop: InMemoryCoop) -> None:
+    assert get_logo_visibility(coop) == [False] * 3
+    grant_license(coop)
+    assert get_logo_visibility(coop) == [True] * 3
+    coop.run_operation("anna", rpc(RevokeBrandLicense), brand="valley bread", member=coop["bert"].member_id.hex())
+    assert get_logo_visibility(coop) == [False] * 3
+    with pytest.raises(NotFoundError, match="no license"):
+        coop.run_operation("anna", rpc(RevokeBrandLicense), brand="valley bread", member=coop["bert"].member_id.hex())
+
+
+def test_license_expires_and_is_limited_to_its_category(coop: InMemoryCoop) -> None:
+    grant_license(coop, category="Tools")
+    assert get_logo_visibility(coop) == [False] * 3
+    grant_license(coop, category="Food > Bread", until="2027-01-16")  # The test clock starts one day earlier.
+    assert get_logo_visibility(coop) == [True] * 3
+    coop.clock.tick(2 * 24 * 60)
+    assert get_logo_visibility(coop) == [False] * 3
+
+
+def test_removing_brand_removes_its_licenses(coop: InMemoryCoop) -> None:
+    grant_license(coop)
+    coop.run_operation("anna", rpc(SetBrand), name="Valley Bread", logo_url="https://valley.example/mark.png")
+    (brand,) = coop.run_operation("cara", rpc(ListBrands))["brands"]
+    assert (brand["description"], brand["logo_url"]) == ("Baked here.", "https://valley.example/mark.png")
+    assert [grant["member"] for grant in brand["licenses"]] == [coop["bert"].member_id.hex()]
+    coop.run_operation("anna", rpc(RemoveBrand), brand="Valley Bread")
+    assert coop.run_operation("cara", rpc(ListBrands))["brands"] == []
+
+
+def test_only_stewards_can_manage_brands(coop: InMemoryCoop) -> None:
+    for run, arguments in (
+        (rpc(SetBrand), {"name": "Mine"}),
+        (rpc(RemoveBrand), {"brand": "Valley Bread"}),
+        (rpc(GrantBrandLicense), {"brand": "Valley Bread", "member": "bert"}),
+        (rpc(RevokeBrandLicense), {"brand": "Valley Bread", "member": "bert"}),
+    ):
+        action: Any = run
+        with pytest.raises(NodeError, match="Only a steward"):
+            coop.run_operation("bert", action, **arguments)
+
+
+@pytest.mark.parametrize("arguments", [{"name": "!"}, {"name": "x" * 41}, {"name": "Mine", "logo_url": "javascript:x"}])
+def test_invalid_brand_is_rejected(coop: InMemoryCoop, arguments: dict[str, str]) -> None:
+    with pytest.raises(InvalidInputError):
+        coop.run_operation("anna", rpc(SetBrand), **arguments)

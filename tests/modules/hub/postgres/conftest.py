@@ -1,0 +1,3 @@
+from tests.node.storage.conftest import engine
+
+__all__ = ["engine"]

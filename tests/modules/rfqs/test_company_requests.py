@@ -1,0 +1,140 @@
+"""Requests for quotation to several sellers: answers, comparison, and the order, for companies and members."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.modules.companies.tables import PurchaseStatus
+from coopnode.modules.rfqs import company_requests as rfqs
+from coopnode.modules.rfqs import service as requests
+from coopnode.modules.rfqs.rpc_schemas import CloseRfq, ListRfqQuotes, QuoteRfq, RfqView, SendRfq
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.shop.cart import guest_retention
+from tests.modules.companies.company_environment import ABE, ADMIN, RITA, CompanyEnvironment, create_company_environment
+from tests.support.module_hooks import list_obligations
+from tests.support.order_environment import ADDRESS
+from tests.support.rpc import rpc
+
+ITEMS = ["10 kg flour", "Oven setup"]
+FLOUR_LINE = {"item": 1, "sku": "flour", "unit_price": "2.14"}
+SETUP_LINE = {"item": 2, "sku": "", "unit_price": "50", "tax_rate": "19"}
+
+
+@pytest.fixture
+def env(tmp_path: Path) -> Iterator[CompanyEnvironment]:
+    env = create_company_environment(tmp_path, ("cleo",))
+    yield env
+    env.shop.net.close()
+
+
+def send(env: CompanyEnvironment) -> str:
+    sellers = [env.shop.net[name].member_id for name in ("anna", "cleo")]
+    return env.act(rfqs.send_rfq, env.user_ids[RITA], SendRfq((), "Spring", ITEMS), sellers, 0).hex()
+
+
+def quote(env: CompanyEnvironment, seller: str, *lines: dict[str, Any], **terms: Any) -> Any:
+    (received,) = env.shop.net.run_operation(seller, rpc(ListRfqQuotes))["received"]
+    return env.shop.post.execute(seller, rpc(QuoteRfq), order=received["id"], lines=list(lines), **terms)
+
+
+def view(env: CompanyEnvironment, rfq: str, account_id: int | None = None) -> RfqView:
+    return env.call(
+        lambda tx, context: requests.load_rfq(MessageBox(tx, context), account_id or env.company.account_id, rfq)
+    )
+
+
+def get_quote_id(env: CompanyEnvironment, rfq: str) -> str:
+    answer = view(env, rfq).answers[0]
+    assert answer.quote is not None
+    return answer.quote.id
+
+
+def test_quotes_are_compared_and_one_is_ordered_after_approval(env: CompanyEnvironment) -> None:
+    rfq = send(env)
+    (request,) = env.shop.list_orders("anna", side="seller", needs_action=True)["orders"]
+    assert (request["next_action"], request["title"]) == ("quote", "Spring")
+    quote(env, "anna", FLOUR_LINE, SETUP_LINE, shipping_fee="0")
+    other = {"item": 1, "sku": "", "unit_price": "2.10", "tax_rate": "7"}
+    quote(env, "cleo", other, SETUP_LINE, shipping_fee="5", currency="EUR")
+    answers = view(env, rfq).answers
+    assert [(answer.quote and answer.quote.total.minor, answer.is_lowest) for answer in answers] == [
+        (2_140 + 5_950, True),
+        (2_247 + 5_950 + 500, False),
+    ]
+    assert [item and item.net_amount.minor for item in answers[0].quote.items] == [2_000, 5_000]  # type: ignore[union-attr]
+
+    purchase, again = (
+        env.act(rfqs.accept_quote, env.user_ids[name], rfq, get_quote_id(env, rfq)) for name in (RITA, ADMIN)
+    )
+    assert (purchase.status, again) == (PurchaseStatus.PENDING, purchase)
+    env.act(rfqs.close_rfq, env.user_ids[RITA], rfq)
+    env.decide(ABE, purchase)
+    sales = {sale["status"]: sale for sale in env.list_sales()}
+    assert sales.keys() == {"accepted", "canceled"}
+    assert (sales["accepted"]["total"]["minor"], sales["accepted"]["purchase_order_number"]) == (8_090, "PO-00001")
+    assert env.shop.net.run_operation("cleo", rpc(ListRfqQuotes))["received"] == []
+
+
+def test_replaced_or_expired_quote_is_never_ordered(env: CompanyEnvironment) -> None:
+    rfq = send(env)
+    quote(env, "anna", FLOUR_LINE)
+    first = get_quote_id(env, rfq)
+    pending = env.act(rfqs.accept_quote, env.user_ids[RITA], rfq, first)
+    quote(env, "anna", FLOUR_LINE | {"unit_price": "2.20"}, days=1)
+    env.decide(ABE, pending)
+    assert sorted(sale["status"] for sale in env.list_sales()) == ["quoted", "rejected"]
+    with pytest.raises(NodeError, match="changed or expired"):
+        env.act(rfqs.accept_quote, env.user_ids[ADMIN], rfq, first)
+    env.shop.net.clock.tick(25 * 60)
+    with pytest.raises(NodeError, match="changed or expired"):
+        env.act(rfqs.accept_quote, env.user_ids[ADMIN], rfq, get_quote_id(env, rfq))
+    with pytest.raises(NotFoundError):
+        view(env, rfq, requests.MEMBER_ACCOUNT)
+
+
+def test_invalid_answers_send_nothing(env: CompanyEnvironment) -> None:
+    rfq = send(env)
+    for lines, message in [
+        ([FLOUR_LINE | {"quantity": "51"}], "enough stock of flour"),
+        ([FLOUR_LINE | {"sku": "nope"}], "no product"),
+        ([FLOUR_LINE | {"item": 3}], "no item 3"),
+        ([FLOUR_LINE, SETUP_LINE | {"tax_rate": ""}], "tax rate"),
+        ([], "at least one"),
+    ]:
+        with pytest.raises(InvalidInputError, match=message):
+            quote(env, "anna", *lines)
+    assert [answer.status for answer in view(env, rfq).answers] == ["requested", "requested"]
+    env.shop.send_event("anna", view(env, rfq).answers[0].order, "reject", reason="Not this spring")
+    assert [answer.messages for answer in view(env, rfq).answers] == [["Not this spring"], []]
+
+
+def test_member_orders_a_quote_and_closes_the_others(env: CompanyEnvironment) -> None:
+    shop = env.shop
+    rfq = shop.post.execute(
+        "bert", rpc(SendRfq), members=["anna", "cleo"], title="Spring", items=ITEMS, shipping_address=ADDRESS
+    )
+    quote(env, "anna", FLOUR_LINE, shipping_fee="3")
+    assert shop.send_event("bert", rfq["answers"][0]["order"], "place_order")["total"]["minor"] == 2_440
+    closed = shop.post.execute("bert", rpc(CloseRfq), rfq=rfq["id"])
+    assert [answer["status"] for answer in closed["answers"]] == ["accepted", "canceled"]
+
+
+def test_open_request_is_an_obligation_and_its_quote_is_retained(
+    env: CompanyEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    rfq, seller, home = send(env), env.shop.net["anna"].context, env.shop.net["bert"].context
+    assert list_obligations(seller, "rfqs") == ["Open requests: 1"]
+    assert list_obligations(home, "rfqs") == ["Open requests: 2"]
+    quote(env, "anna", FLOUR_LINE)
+    monkeypatch.setattr(guest_retention, "get_cutoffs_ms", lambda _: (2**60, 2**60))
+    env.act(lambda tx, _: guest_retention.purge_expired_guests(MessageBox(tx, home)))
+    assert [answer.status for answer in view(env, rfq).answers] == ["quoted"]
+    env.act(rfqs.close_rfq, env.user_ids[RITA], rfq)
+    assert list_obligations(seller, "rfqs") == list_obligations(home, "rfqs") == []
+    env.act(lambda tx, _: guest_retention.purge_expired_guests(MessageBox(tx, home)))
+    assert env.call(lambda tx, _: requests.list_rfqs(MessageBox(tx, home), env.company.account_id)) == []

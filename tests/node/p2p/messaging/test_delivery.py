@@ -1,0 +1,67 @@
+"""Tests for the delivery loop against a misbehaving relay."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, TypeVar, cast
+
+from coopnode.node.p2p.host import PeerHost
+from coopnode.node.p2p.messaging.delivery import RELAY_FETCH_PATH, MessageDeliveryService
+from coopnode.node.p2p.peer_client import PeerClient, TunnelResponse
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.peers import PeerAddressRow
+from coopnode.protocol.messaging import envelopes
+from tests.node.p2p.messaging import builders
+from tests.support.order_environment import OrderEnvironment
+
+T = TypeVar("T")
+
+
+class FakeHost:
+    """A node without threads or peer connections."""
+
+    def __init__(self, context: NodeContext) -> None:
+        self.context = context
+
+    def get_connections(self) -> Mapping[bytes, Any]:
+        return {}
+
+    async def read(self, function: Callable[..., T], *args: Any, **kwargs: Any) -> T:
+        return self.context.database.read(function, *args, **kwargs)
+
+    async def run_action(self, action: Callable[[Transaction], T]) -> T:
+        return self.context.write(action)
+
+    async def write_without_sync(self, function: Callable[[Transaction], T]) -> T:
+        return self.context.write(function)
+
+
+class RepeatingRelayClient(PeerClient):
+    """Simulates a relay that returns the same envelopes forever."""
+
+    def __init__(self, context: NodeContext, posted: list[bytes]) -> None:
+        super().__init__(context)
+        self.posted = posted
+        self.calls = 0
+
+    async def request_member(
+        self, member_id: bytes, addresses: Iterable[PeerAddressRow], path: str, body: bytes | None = None, **_: Any
+    ) -> TunnelResponse:
+        assert path == RELAY_FETCH_PATH, "only relay fetch requests are expected"
+        self.calls += 1
+        if self.calls > 100:
+            raise asyncio.CancelledError
+        return TunnelResponse(200, envelopes.encode_packet_batch(self.posted))
+
+
+async def test_fetch_stops_when_relay_repeats_a_message(market: OrderEnvironment) -> None:
+    anna, bert = market.net["anna"], market.net["bert"]
+    body = {"event": "request_quote", "items": [["flour", 1]]}
+    message = builders.make_message(bert, anna, None, body)
+    client = RepeatingRelayClient(anna.context, [builders.make_envelope(message, bert, anna)])
+    delivery = MessageDeliveryService(cast(PeerHost, FakeHost(anna.context)), client)
+    assert not await delivery._fetch_from_relay(bert.member_id, (), 0)
+    assert client.calls == 2
+    assert market.list_orders("anna")["total"] == 1

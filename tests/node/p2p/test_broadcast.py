@@ -1,0 +1,273 @@
+"""Tests for co-ops too large for a full mesh: broadcast trees, anti-entropy and peer rotation."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+import pytest_asyncio
+
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.environment import Environment
+from coopnode.node.p2p import anti_entropy
+from coopnode.node.p2p.anti_entropy import AntiEntropy
+from coopnode.node.p2p.connection import PeerConnection
+from coopnode.node.state.consensus.catch_up import TellerCatchUp
+from coopnode.node.state.context import NodeContext, open_context
+from coopnode.protocol.p2p import overlay, session
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.p2p.messages import (
+    ChangesRequest,
+    GraftMessage,
+    HaveMessage,
+    PingMessage,
+    PruneMessage,
+    PushMessage,
+    WireMessage,
+)
+from tests.support.network import LiveCluster, LiveNode, connect_peer, honest_responder, run_cluster, wait_until
+
+pytestmark = pytest.mark.slow
+
+NAMES = ("anna", "bert", "cora", "dora", "emil", "fred", "gina", "hugo")
+
+
+@pytest_asyncio.fixture
+async def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[LiveCluster]:
+    """Yield a cluster in which four nodes exceed the full mesh limit and random visits are disabled."""
+    monkeypatch.setattr(overlay, "FULL_MESH_MEMBERS", 3)
+    monkeypatch.setattr(overlay, "MIN_CONNECTIONS", 3)
+    monkeypatch.setattr(overlay, "MIN_OUTBOUND_CONNECTIONS", 1)
+    monkeypatch.setattr(anti_entropy, "ANTI_ENTROPY_INTERVAL_MS", 10**9)
+    async with run_cluster(tmp_path) as running:
+        yield running
+
+
+async def wait_for_convergence(*nodes: LiveNode) -> None:
+    def has_converged() -> bool:
+        return (
+            len({tuple(sorted(node.get_roots().items())) for node in nodes})
+            == 1
+            == len({node.get_frontier() for node in nodes})
+        )
+
+    await wait_until(has_converged, "for convergence")
+
+
+def get_connection(node: LiveNode, other: LiveNode) -> PeerConnection | None:
+    return node.node.gossiper.get_connections().get(other.context.member_id)
+
+
+async def test_broadcast_reaches_all_nodes_without_full_mesh(cluster: LiveCluster) -> None:
+    nodes = await cluster.create_coop(*NAMES)
+    await wait_until(lambda: all(len(node.node.gossiper.get_neighbors()) >= 3 for node in nodes), "for connections")
+    for number in range(5):
+        for node in nodes:
+            await node.add_listing(f"article-{number}", f"of {node.name}")
+    await wait_for_convergence(*nodes)
+    assert all(len(node.get_roots()) == len(NAMES) for node in nodes)
+    connection_count = sum(len(node.node.gossiper.get_connections()) for node in nodes)
+    assert connection_count < len(NAMES) * (len(NAMES) - 1), "unexpected full mesh"
+    lazy = [
+        connection for node in nodes for connection in node.get_open_connections() if not is_eager(node, connection)
+    ]
+    assert lazy, "no connection was pruned to lazy mode"
+    assert [node.get_rejections() for node in nodes] == [{}] * len(nodes)
+
+
+def is_eager(node: LiveNode, connection: PeerConnection) -> bool:
+    state = node.node.gossiper.broadcaster.get_stats(connection)
+    return state is not None and state.eager
+
+
+async def test_unconnected_nodes_sync_through_a_visit(cluster: LiveCluster) -> None:
+    anna, bert = (await cluster.create_coop("anna", "bert", "cora", "dora"))[:2]
+    await wait_for_convergence(*cluster.nodes.values())
+    for node, other in ((anna, bert), (bert, anna)):
+        connection = get_connection(node, other)
+        if connection is not None:
+            connection.close(None, "apart")
+    for node in (anna, bert):
+        assert node.node._dialer is not None
+        node.node._dialer.dial_missing_peers = lambda: None  # type: ignore[method-assign]  # prevent new connections
+    await wait_until(
+        lambda: get_connection(anna, bert) is None and get_connection(bert, anna) is None, "for the disconnect"
+    )
+    for node in list(cluster.nodes.values())[2:]:
+        await cluster.stop(node.name)
+    await anna.add_listing("flour", "while nobody is linked")
+    await bert.add_listing("rye", "while nobody is linked")
+    assert anna.get_frontier() != bert.get_frontier()
+    dialer = anna.node._dialer
+    assert dialer is not None
+    await wait_until(lambda: dialer.visit(bert.context.member_id), "for a dialable address")
+    await wait_until(lambda: get_connection(anna, bert) is not None, "for the visit")
+    visit = get_connection(anna, bert)
+    assert visit is not None
+    await wait_for_convergence(anna, bert)
+    assert visit not in anna.node.gossiper.broadcaster
+    assert anna.node.gossiper.get_neighbors() == {}
+    await wait_until(lambda: not visit.is_open, "for the visitor to leave")
+    assert not anna.get_rejections()
+    assert not bert.get_rejections()
+
+
+async def test_waiting_node_visits_teller_candidates_that_are_no_neighbors(
+    cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, bert = await cluster.create_coop("anna", "bert")
+    visit = Mock()
+    anti_entropy = AntiEntropy(bert.context, Mock(get_connections=dict), visit)
+    with monkeypatch.context() as patch:
+        patch.setattr("coopnode.node.p2p.anti_entropy.is_full_mesh", lambda _: False)
+        catch_up = TellerCatchUp(bert.context.member_id, bert.context.is_clock_ahead)
+        patch.setattr(bert.context.consensus, "catch_up", catch_up)
+        await anti_entropy.visit_awaited_peer()
+        catch_up.record_peer(anna.context.member_id)
+        await anti_entropy.visit_awaited_peer()
+    visit.assert_called_once_with(anna.context.member_id)
+
+
+async def test_anti_entropy_covers_neighbors_and_other_members(
+    cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna = (await cluster.create_coop("anna", "bert", "cora", "dora"))[0]
+    visited: list[bytes] = []
+    caught_up: list[PeerConnection] = []
+    monkeypatch.setattr(anna.node.gossiper, "schedule_catch_up", caught_up.append)
+
+    def visit(member_id: bytes) -> bool:
+        visited.append(member_id)
+        return True
+
+    anti_entropy = AntiEntropy(anna.context, anna.node.gossiper, visit)
+    linked = set(anna.node.gossiper.get_connections())
+    others = {node.context.member_id for node in cluster.nodes.values()} - {anna.context.member_id}
+    for _ in range(60):
+        anti_entropy.sync_with_random_peer()
+    assert set(visited) == others - linked
+    assert {connection.peer for connection in caught_up} == linked
+    unable_to_dial = AntiEntropy(anna.context, anna.node.gossiper, lambda _: False)
+    caught_up.clear()
+    for _ in range(10):
+        unable_to_dial.sync_with_random_peer()
+    assert len(caught_up) == 10, "falls back to a neighbor if no one can be dialed"
+
+
+@pytest.mark.parametrize("mute", [True, False])
+async def test_outbound_peer_that_relays_nothing_is_dropped(
+    cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch, mute: bool
+) -> None:
+    nodes = await cluster.create_coop("anna", "bert", "cora", "dora")
+    await wait_for_convergence(*nodes)
+    anna, ours = next(
+        (node, connection) for node in nodes for connection in node.get_open_connections() if connection.url is not None
+    )
+    other = next(node for node in nodes if node.context.member_id == ours.peer)
+    if mute:
+        for connection in other.get_open_connections():
+            monkeypatch.setattr(connection, "_next_message", lambda _link: None)
+    monkeypatch.setattr(overlay, "ROTATE_AFTER_ITEMS", 2)
+    monkeypatch.setattr(overlay, "ROTATE_AFTER_MS", 0)
+    anna.node.gossiper.broadcaster.reset_stats(ours)
+    publisher = next(node for node in nodes if node not in (anna, other))
+    for number in range(6):
+        await publisher.add_listing(f"article-{number}", "news")
+        await wait_until(
+            lambda: anna.get_roots()[publisher.context.member_id] == publisher.get_roots()[publisher.context.member_id],
+            "for the new head",
+        )
+    broadcaster = anna.node.gossiper.broadcaster
+
+    def count_relayed() -> int:
+        state = broadcaster.get_stats(ours)
+        return 0 if state is None else state.items_relayed
+
+    if not mute:
+        # The peer may have received everything from us, so make it relay an old item.
+        back = get_connection(other, anna)
+        assert back is not None
+        heads = other.context.database.read(
+            lambda tx: tx.gossip_items.list_by_kind(ItemKind.HEAD, publisher.context.member_id)
+        )
+        back.send(PushMessage([heads[0].data], [], []))
+        await wait_until(count_relayed, "for the peer to relay an item")
+    anti_entropy = AntiEntropy(anna.context, anna.node.gossiper, lambda _: False)
+    anti_entropy.rotate_unproductive_peer()
+    assert ours.is_open is not mute
+    if not mute:
+        assert count_relayed() == 0, "a new evaluation period starts"
+
+
+@pytest_asyncio.fixture
+async def node_and_peer(cluster: LiveCluster) -> AsyncIterator[tuple[LiveNode, NodeContext]]:
+    """Yield a running node and the context of an offline member."""
+    anna, bert = await cluster.create_coop("anna", "bert")
+    await wait_for_convergence(anna, bert)
+    await cluster.stop("bert")
+    context, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
+    yield anna, context
+    context.database.close()
+    lock.release()
+
+
+async def test_inbound_connections_are_refused_at_the_limit(
+    node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, context = node_and_peer
+    monkeypatch.setattr(overlay, "MAX_PEER_CONNECTIONS", 0)
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
+        await wait_until(lambda: anna.node.gossiper.get_connections() != {}, "for the connection")
+        await peer.send(PingMessage(1))
+        assert peer.session.state is session.SessionState.OPEN, "a full mesh accepts every member"
+    monkeypatch.setattr(overlay, "FULL_MESH_MEMBERS", 0)
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
+        await wait_until(lambda: peer.close_reason, "for the Bye message")
+        assert peer.close_reason == "leaving"
+    assert not anna.get_rejections()
+
+
+async def test_silent_peer_is_suspected_until_it_responds(
+    node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, context = node_and_peer
+    monkeypatch.setattr(session, "PING_INTERVAL_MS", 100)
+    monkeypatch.setattr(session, "SUSPECT_AFTER_MS", 50)
+    async with connect_peer(context, anna, honest_responder(context)) as peer:
+        peer_id = context.member_id
+        await wait_until(lambda: peer_id in anna.node.gossiper.get_neighbors(), "for the connection")
+        monkeypatch.setattr(peer.session, "data_to_send", list)  # stop sending pongs
+        await wait_until(
+            lambda: anna.node.gossiper.get_neighbors()[peer_id].is_unresponsive, "for the peer to be suspected"
+        )
+        assert anna.node.gossiper.get_connections(), "it may only be slow"
+        monkeypatch.undo()
+        await peer.send(PingMessage(7))
+        await wait_until(
+            lambda: not anna.node.gossiper.get_neighbors()[peer_id].is_unresponsive, "for the suspicion to clear"
+        )
+
+
+async def test_own_items_are_pushed_after_prune_and_have_triggers_graft(
+    node_and_peer: tuple[LiveNode, NodeContext],
+) -> None:
+    anna, context = node_and_peer
+    received: list[WireMessage] = []
+
+    def reply(message: WireMessage) -> WireMessage | None:
+        received.append(message)
+        return honest_responder(context)(message)
+
+    async with connect_peer(context, anna, reply) as peer:
+        await wait_until(lambda: any(isinstance(entry, ChangesRequest) for entry in received), "for the connection")
+        await peer.send(PruneMessage())
+        await peer.send(PingMessage(1))
+        await asyncio.sleep(0)
+        await anna.add_listing("flour", "an own word goes whole to all")
+        await wait_until(lambda: any(isinstance(entry, PushMessage) for entry in received), "for a head")
+        assert not any(isinstance(entry, HaveMessage) for entry in received)
+        await peer.send(HaveMessage(bytes(8)))
+        await wait_until(lambda: GraftMessage(bytes(8)) in received, "for the Graft")

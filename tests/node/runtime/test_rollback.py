@@ -1,0 +1,124 @@
+"""This version works on the database and settings of the next one, and keeps what it does not know."""
+
+from __future__ import annotations
+
+import signal
+import sqlite3
+import subprocess
+import sys
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from coopnode.common import config
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import NodeError
+from coopnode.modules.hub.cli import migrate_database
+from coopnode.node.storage import StorageError, open_database, salvage, snapshot
+from coopnode.node.storage.migrations import _create_migration, is_additive
+from tests.node.storage.test_versions import KILLED_MIGRATION_SCRIPT, ROOT
+from tests.support import postgres
+from tests.support.migrations import pending_migrations
+
+pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+NEXT_MIGRATIONS = (
+    _create_migration("diary.v001_baseline", "CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT) STRICT;"),
+    _create_migration("diary.v002_index", "CREATE INDEX notes_by_text ON notes (text);"),
+)
+
+
+@pytest.fixture(params=["sqlite", pytest.param("postgresql", marks=pytest.mark.slow)])
+def url(request: pytest.FixtureRequest, tmp_path: Path) -> str:
+    return "" if request.param == "sqlite" else postgres.get_server().url(tmp_path / "node.db")
+
+
+def upgrade_and_write_note(path: Path, url: str = "") -> None:
+    open_database(path, url).close()
+    with pending_migrations(*NEXT_MIGRATIONS), closing(open_database(path, url)) as database:
+        database.write(lambda tx: tx.connection.execute("INSERT INTO notes (text) VALUES ('kept')"))
+
+
+def assert_next_version_has_note(path: Path, url: str = "") -> None:
+    open_database(path, url).close()
+    with pending_migrations(*NEXT_MIGRATIONS), closing(open_database(path, url)) as database:
+        assert database.read(lambda tx: tx.connection.execute("SELECT text FROM notes").fetchall()) == [("kept",)]
+
+
+def test_newer_tables_survive_rollback_and_backup(tmp_path: Path, url: str) -> None:
+    upgrade_and_write_note(tmp_path / "node.db", url)
+    with closing(open_database(tmp_path / "node.db", url)) as database:
+        database.read(snapshot.create_snapshot, tmp_path / "copy.db")
+    if url:
+        from coopnode.modules.hub.postgres.database import open_reader_database
+
+        open_reader_database(tmp_path / "node.db", url).close()
+    assert_next_version_has_note(tmp_path / "node.db", url)
+    assert_next_version_has_note(tmp_path / "copy.db")
+
+
+def test_newer_tables_survive_repair(tmp_path: Path) -> None:
+    upgrade_and_write_note(tmp_path / "node.db")
+    salvage.salvage_database(tmp_path / "node.db", tmp_path / "repaired.db")
+    assert_next_version_has_note(tmp_path / "repaired.db")
+
+
+def test_newer_tables_are_not_dropped_by_a_transfer(tmp_path: Path) -> None:
+    upgrade_and_write_note(tmp_path / "node.db")
+    with pytest.raises(StorageError, match="Run this command with that version"):
+        migrate_database(DataDirectory(tmp_path), "postgresql://db.example/shop", replace=True)
+
+
+def test_either_version_starts_after_a_killed_upgrade(tmp_path: Path, url: str) -> None:
+    path = tmp_path / "node.db"
+    open_database(path, url).close()
+    command = [sys.executable, "-c", KILLED_MIGRATION_SCRIPT, str(path), url]
+    assert subprocess.run(command, cwd=ROOT, check=False, timeout=60).returncode == -signal.SIGKILL
+    upgrade_and_write_note(path, url)
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "ALTER TABLE orders ADD COLUMN note TEXT",
+        "CREATE TABLE notes (a TEXT); DROP TABLE jobs",
+        "CREATE UNIQUE INDEX one_value ON meta (value)",
+        "CREATE TABLE notes (name TEXT references meta (name))",
+        "INSERT INTO jobs SELECT * FROM jobs",
+        "UPDATE meta SET value = x''",
+    ],
+)
+def test_migration_that_affects_existing_tables_prevents_rollback(tmp_path: Path, sql: str) -> None:
+    assert not is_additive(sql)
+    with pending_migrations(_create_migration("v900_next", sql)):
+        open_database(tmp_path / "node.db").close()
+    with pytest.raises(StorageError, match="newer version"):
+        open_database(tmp_path / "node.db")
+
+
+def test_forged_definitions_are_refused(tmp_path: Path) -> None:
+    upgrade_and_write_note(tmp_path / "node.db")
+    with closing(sqlite3.connect(tmp_path / "node.db")) as connection, connection:
+        connection.execute("UPDATE _sqlite_migration_definitions SET statements = 'ATTACH other AS other'")
+    with pytest.raises(StorageError, match="newer version"):
+        open_database(tmp_path / "node.db")
+
+
+def test_edited_migration_is_refused(tmp_path: Path) -> None:
+    upgrade_and_write_note(tmp_path / "node.db")
+    edited = _create_migration("diary.v001_baseline", "CREATE TABLE entries (text TEXT)")
+    with pending_migrations(edited), pytest.raises(StorageError, match="does not know and cannot upgrade"):
+        open_database(tmp_path / "node.db")
+
+
+def test_newer_settings_are_kept_and_typos_are_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    path = tmp_path / "config.toml"
+    path.write_text('motto = "Fresh"\n')
+    (tmp_path / "known-settings").write_text("motto\npublic_urls\nunused")
+    monkeypatch.setenv("COOPNODE_PUBLIC_URLS", "https://shop.example")
+    config.update_setting(path, "name", "Mill")
+    assert config.load_config(path).name == "Mill"
+    assert config.list_ignored_settings(path) == ["motto", "public_urls"]
+    path.write_text("prot = 1")
+    with pytest.raises(NodeError, match="Did you mean 'port'"):
+        config.load_config(path)

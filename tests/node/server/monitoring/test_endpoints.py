@@ -1,0 +1,142 @@
+"""The liveness, readiness and metrics endpoints."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+from aiohttp import HttpVersion11, web
+from aiohttp.test_utils import make_mocked_request
+
+from coopnode.common.config import parse_networks
+from coopnode.node.governance.operator_alerts import get_alerts
+from coopnode.node.server.middleware.rate_limit import TRUSTED_PROXIES_KEY, detect_untrusted_proxy
+from coopnode.node.server.monitoring import readiness
+from coopnode.node.server.monitoring.metrics import MetricsCollector
+from coopnode.node.server.monitoring.readiness import ReadinessChecker
+from coopnode.node.server.monitoring.request_metrics import RequestMetrics
+from coopnode.node.state.publisher import HaltReason, PublisherPhase
+from coopnode.node.storage import StorageUnavailableError
+from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
+
+
+@pytest.fixture
+async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
+    """A shop with three listings in a two-member co-op."""
+    coop = LocalCoop(tmp_path)
+    shop, _ = coop.create("Anna", "Ben")
+    shop.publish_records([listing_record(f"s{number}", f"Nail {number} mm") for number in range(3)])
+    async with running_node(shop) as server:
+        yield server
+    coop.close()
+
+
+async def read_metrics(node: RunningNode) -> dict[str, float]:
+    """Return metric values keyed by name and labels."""
+    response = await node.get("/metrics")
+    assert response.status == 200, response.text
+    lines = (line.rpartition(" ") for line in response.text.splitlines() if not line.startswith("#"))
+    return {name: float(value) for name, _, value in lines}
+
+
+async def test_healthy_node_is_live_and_ready(node: RunningNode) -> None:
+    for path, expected in (("/healthz", "ok\n"), ("/readyz", "ready\n")):
+        response = await node.get(path)
+        assert (response.status, response.text) == (200, expected)
+
+
+async def test_readiness_lists_failure_reasons(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(node.node.context.publisher.state, "phase", PublisherPhase.HALTED)
+    node.node.context.publisher.state.halt_reason = HaltReason.DUPLICATE_NODE
+    monkeypatch.setattr(node.node.context.database, "write_error", "The disk is full: free some space for /home/anna.")
+    monkeypatch.setattr(node.node.indexer, "_is_broken", True)
+    response = await node.get("/readyz")
+    assert response.status == 503
+    for text in ("is not writable", "search index", "stopped publishing"):
+        assert text in response.text
+    assert "anna" not in response.text
+    assert (await read_metrics(node))["coopnode_ready"] == 0
+
+
+async def test_write_failure_names_disk_or_database(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    """With PostgreSQL, the node's own disk is not the cause."""
+    context = node.node.context
+    # A plain attribute would be cleared by the next write of a background job.
+    lasting_error = property(lambda _: "The PostgreSQL database of this node does not answer.", lambda *_: None)
+    monkeypatch.setattr(type(context.database), "write_error", lasting_error, raising=False)
+    for database, named, other in (("", "disk", "database"), ("postgresql://coopnode@/hub", "database", "disk")):
+        context.config = replace(context.config, database_url=database)
+        (alert,) = await node.node.read(get_alerts, context)
+        (reason,) = await ReadinessChecker(node.node).get_unready_reasons()
+        for text in (alert.text, reason):
+            assert named in text
+            assert other not in text
+
+
+async def test_node_with_failed_task_is_not_live(node: RunningNode) -> None:
+    assert node.node.failed is not None
+    node.node.failed.set_exception(RuntimeError("the task 'look' ended"))
+    assert node.node.failed.exception() is not None
+    assert (await node.get("/healthz")).status == 503
+    assert "stopping" in (await node.get("/readyz")).text
+    node.node.failed = None
+    assert "starting" in (await node.get("/readyz")).text
+
+
+async def test_stopping_node_is_live_but_not_ready(node: RunningNode) -> None:
+    probe = ReadinessChecker(node.node)
+    probe.is_shutting_down = True
+    assert probe.is_alive
+    assert await probe.get_unready_reasons() == ["This node is stopping."]
+
+
+async def test_idle_node_probes_its_disk(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    probe = ReadinessChecker(node.node)
+    assert await probe.get_unready_reasons() == []
+    monkeypatch.setattr(readiness, "PROBE_INTERVAL_MS", 0)
+    before = node.node.context.database.version
+    assert await probe.get_unready_reasons() == []
+    assert node.node.context.database.version > before
+
+    async def fail(*_: Any) -> None:
+        raise StorageUnavailableError("full")
+
+    await probe.get_unready_reasons()
+    monkeypatch.setattr(node.node, "write", fail)
+    assert len(await probe.get_unready_reasons()) == 1
+    assert len(await probe.get_unready_reasons()) == 1, "the probe is not repeated immediately"
+
+
+def request_from(remote: str, *, version: Any = HttpVersion11, **headers: str) -> Any:
+    """Return a mock request from a remote address."""
+    headers.setdefault("Host", "127.0.0.1:8420")
+    return make_mocked_request("GET", "/metrics", headers, version=version, app=web.Application()).clone(remote=remote)
+
+
+async def test_untrusted_proxy_is_detected() -> None:
+    """Otherwise all buyers behind it share one rate limit, and a single client can lock out the rest."""
+    forwarded = {"X-Forwarded-For": "198.51.100.7"}
+    assert detect_untrusted_proxy(request_from("10.88.0.1", **forwarded)) == "10.88.0.1"
+    for remote, headers in {"10.88.0.1": {}, "127.0.0.1": forwarded, "1.1.1.1": forwarded, "": forwarded}.items():
+        assert detect_untrusted_proxy(request_from(remote, **headers)) == ""
+    named = request_from("10.88.0.1", **forwarded)
+    named.app[TRUSTED_PROXIES_KEY] = parse_networks(("10.88.0.0/16",))
+    assert detect_untrusted_proxy(named) == ""
+
+
+async def test_untrusted_proxy_is_reported_to_the_operator(node: RunningNode) -> None:
+    traffic, probe = RequestMetrics(), ReadinessChecker(node.node)
+    traffic.untrusted_proxy = "10.88.0.1"
+    (reason,) = await MetricsCollector(node.node, traffic, probe).list_warnings()
+    assert "proxy at 10.88.0.1" in reason
+    assert await probe.get_unready_reasons() == [], "the public readiness check does not mention it"
+
+
+async def test_event_loop_lag_is_measured(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("coopnode.node.server.monitoring.request_metrics.LAG_SAMPLE_INTERVAL_S", 0.001)
+    while not (await read_metrics(node))["coopnode_event_loop_lag_seconds_count"]:
+        pass  # each request yields to the event loop
+    assert (await read_metrics(node))["coopnode_event_loop_lag_seconds_sum"] >= 0

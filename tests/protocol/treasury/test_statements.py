@@ -1,0 +1,158 @@
+"""Tests that monthly statements balance, whatever members report and in whatever order."""
+
+from __future__ import annotations
+
+import hashlib
+from typing import Any
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from coopnode.protocol.treasury import journal, sales_reports, statements
+from coopnode.protocol.treasury.journal import JournalEntry, JournalEntryKind
+from coopnode.protocol.treasury.models import RecognizedSale
+from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, BilledAmounts
+from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementRun
+from tests.protocol.builders import FAST_SETTINGS
+from tests.support.reconciliation import reconcile_accounts
+
+ANNA, BERT, CARA = MEMBERS = tuple(name * 20 for name in (b"a", b"b", b"c"))
+NOVEMBER_MS = 1_795_000_000_000
+MONTH = 202611
+Ledgers = dict[bytes, dict[AccountKey, AccountEntry]]
+
+
+def make_sale(number: int, seller: bytes, buyer: bytes, billed_minor: int, currency: str = "EUR") -> RecognizedSale:
+    sale_id = hashlib.sha256(str(number).encode()).digest()
+    billed_minor = 0 if seller == buyer else billed_minor
+    return RecognizedSale(sale_id, seller, buyer, seller == buyer, NOVEMBER_MS, currency, 900, 18, billed_minor)
+
+
+def make_ledgers(*sales: RecognizedSale) -> Ledgers:
+    return {member_id: sales_reports.build_account(member_id, sales) for member_id in MEMBERS}
+
+
+def run_billing(ledgers: Ledgers, *journal_entries: JournalEntry) -> StatementRun:
+    return statements.build_statements(ledgers, reconcile_accounts(ledgers), journal_entries, MONTH, MONTH)
+
+
+def make_journal_entry(
+    kind: JournalEntryKind, amount_minor: int, member: bytes = ANNA, **overrides: Any
+) -> JournalEntry:
+    fields = {"kind": kind.value, "amount_minor": amount_minor, "member": member, "currency": "EUR", "month": MONTH}
+    return journal.parse_journal_entry({"at_ms": NOVEMBER_MS, **fields, **overrides})
+
+
+sales_lists = st.lists(
+    st.tuples(
+        st.sampled_from(MEMBERS), st.sampled_from(MEMBERS), st.integers(-5_000, 50_000), st.sampled_from(["EUR", "CHF"])
+    ),
+    max_size=20,
+).map(lambda rows: [make_sale(number, *row) for number, row in enumerate(rows)])
+
+
+@FAST_SETTINGS
+@given(sales_lists, sales_lists, st.permutations(MEMBERS))
+def test_balances_and_fees_sum_to_zero_despite_false_reports(
+    sales: list[RecognizedSale], invented_sales: list[RecognizedSale], order: list[bytes]
+) -> None:
+    ledgers = make_ledgers(*sales)
+    ledgers[BERT] = sales_reports.build_account(BERT, invented_sales)
+    result = run_billing({member_id: ledgers[member_id] for member_id in order})
+    assert result == run_billing(ledgers), "the result must not depend on member order"
+    for currency in ("EUR", "CHF"):
+        balances = [
+            statement.balance_minor
+            for (_, row_currency), statement in result.statements.items()
+            if row_currency == currency
+        ]
+        assert sum(balances) + result.coop_fees.get(currency, 0) == 0
+
+
+@FAST_SETTINGS
+@given(sales_lists)
+def test_honest_statements_have_no_discrepancies_and_can_be_settled(sales: list[RecognizedSale]) -> None:
+    ledgers = make_ledgers(*sales)
+    result = run_billing(ledgers)
+    assert result.discrepancies == ()
+    journal_entries = [
+        make_journal_entry(kind, minor, member, currency=currency)
+        for (member, currency), statement in result.statements.items()
+        for kind, minor in statement.get_settlement_entries()
+    ]
+    after = run_billing(ledgers, *journal_entries)
+    assert all(
+        statement.outstanding_minor == 0 and not statement.get_settlement_entries()
+        for statement in after.statements.values()
+    )
+    for currency in ("EUR", "CHF"):
+        totals = journal.summarize_journal(journal_entries, currency)
+        assert (totals.balance_minor, totals.fees_paid.total(), totals.pass_through_minor) == (
+            result.coop_fees.get(currency, 0),
+        ) * 2 + (0,)
+
+
+def test_statement_has_agreed_amounts_and_reports_the_remainder() -> None:
+    sales = [make_sale(1, ANNA, BERT, 1_000), make_sale(2, ANNA, BERT, 500), make_sale(3, ANNA, BERT, -200)]
+    ledgers = make_ledgers(*sales)
+    ledgers[BERT] = sales_reports.build_account(BERT, sales[:1])
+    result = run_billing(ledgers)
+    assert [line.billed for line in result.lines] == [BilledAmounts(1_000, 0)]
+    (remainder,) = result.discrepancies
+    assert (remainder.seller, remainder.seller_report, remainder.buyer_report) == (
+        ANNA,
+        BilledAmounts(1_500, 200),
+        BilledAmounts(1_000, 0),
+    )
+    assert run_billing(make_ledgers(*sales)).statements[BERT, "EUR"].balance_minor == -1_300
+
+
+def test_journal_entries_settle_only_their_month_and_member() -> None:
+    ledgers = make_ledgers(make_sale(1, ANNA, BERT, 1_000))
+    others = [
+        make_journal_entry(JournalEntryKind.PAYOUT, 7, month=202612),
+        make_journal_entry(JournalEntryKind.CONTRIBUTION, 7),
+        journal.parse_journal_entry({"kind": "fee", "at_ms": NOVEMBER_MS, "amount_minor": 7, "currency": "EUR"}),
+    ]
+    statement = run_billing(ledgers, *others).statements[ANNA, "EUR"]
+    assert (statement.balance_minor, statement.outstanding_minor) == (982, 982)
+    assert statement.get_settlement_entries() == [(JournalEntryKind.FEE, 18), (JournalEntryKind.PAYOUT, 1_000)]
+    paid = run_billing(
+        ledgers, make_journal_entry(JournalEntryKind.FEE, 30), make_journal_entry(JournalEntryKind.PAYMENT, 5)
+    ).statements[ANNA, "EUR"]
+    assert (paid.outstanding_minor, paid.get_settlement_entries()) == (
+        1_017,
+        [(JournalEntryKind.FEE_REFUND, 12), (JournalEntryKind.PAYOUT, 1_005)],
+    ), "the overpayment is paid back"
+
+
+def test_billed_amounts_round_trip_through_record() -> None:
+    ((_, entry),) = make_ledgers(make_sale(1, ANNA, BERT, 1_000), make_sale(2, BERT, ANNA, -300))[ANNA].items()
+    assert (entry.billed_sales, entry.billed_purchases) == (BilledAmounts(1_000, 0), BilledAmounts(0, 300))
+    assert sales_reports.parse_account_entry(entry.to_value()) == entry
+
+
+def test_central_billing_is_off_until_voted_for() -> None:
+    assert not statements.is_central_billing_enabled({})
+    assert statements.is_central_billing_enabled({"central_billing": "yes"})
+
+
+def test_buyer_cannot_omit_a_charge_and_collect_its_reversal() -> None:
+    seller, buyer = b"s" * 20, b"b" * 20
+    accounts = {
+        seller: {
+            AccountKey(202611, "EUR", buyer): AccountEntry(billed_sales=BilledAmounts(900, 0)),
+            AccountKey(202612, "EUR", buyer): AccountEntry(billed_sales=BilledAmounts(50, 900)),
+        },
+        buyer: {AccountKey(202612, "EUR", seller): AccountEntry(billed_purchases=BilledAmounts(50, 900))},
+    }
+    run = statements.build_statements(accounts, reconcile_accounts({}), [], 202612, 202612)
+    assert (run.statements[seller, "EUR"].balance_minor, run.discrepancies) == (50, ())
+
+
+@pytest.mark.parametrize(("paid_minor", "expected"), [(-100, True), (100, False), (0, False)])
+def test_missing_report_reopens_only_a_payout_that_it_would_undo(paid_minor: int, expected: bool) -> None:
+    missing = StatementDiscrepancy(202701, "EUR", b"seller", b"buyer", BilledAmounts(100, 0), BilledAmounts(0, 0))
+    run = StatementRun({(b"seller", "EUR"): MemberStatement(net_paid_minor=paid_minor)}, (), (missing,), {})
+    assert run.is_reopened(b"seller", "EUR") is expected

@@ -1,0 +1,245 @@
+"""Buyer accounts: sign-in links, sessions, order history, saved details, export and deletion."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.common.logging import redact_text
+from coopnode.modules.shopping.models import ShoppingList, encode_list_link
+from coopnode.shop.buyers.guests.rpc_schemas import EraseGuestData
+from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
+from coopnode.shop.cart import checkout_service
+from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
+from coopnode.shop.users import admin_sessions
+from tests.modules.shopping.builders import create_default_coop
+from tests.shop.orders.test_pages import run_retention
+from tests.shop.products.test_catalog import parse_page
+from tests.support.buyer_browser import BuyerBrowser, enable_email, find_path, get_text, take_emails
+from tests.support.guest_browser import hidden_fields, input_elements
+from tests.support.web_harness import LocalCoop, RunningNode, running_node
+
+pytestmark = pytest.mark.slow
+
+GIL, EVE = "gil@example.org", "eve@example.org"
+MINUTE_MS, DAY_MS = 60_000, 86_400_000
+ADDRESS = {
+    "shipping_name": "Gil at work",
+    "shipping_street": "Quay 1",
+    "shipping_postcode": "10115",
+    "shipping_city": "Berlin",
+    "shipping_country": "DE",
+}
+
+
+@pytest.fixture
+def coop(tmp_path: Path) -> Iterator[LocalCoop]:
+    local_coop = create_default_coop(tmp_path)
+    yield local_coop
+    local_coop.close()
+
+
+@pytest.fixture
+async def shop(coop: LocalCoop, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
+    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
+    async with running_node(coop.shops[0]) as node:
+        enable_email(node)
+        yield node
+
+
+async def buy_flour(browser: BuyerBrowser, email: str) -> str:
+    await browser.add_to_cart((browser.shop.node.context.member_id.hex(), "w1", 2))
+    return str((await browser.check_out(email=email)).headers["Location"]).partition("?")[0]
+
+
+async def list_order_paths(browser: BuyerBrowser) -> list[str]:
+    links = (await browser.page("/account")).attribute_values("a", "href")
+    return [link for link in links if link.startswith("/order/") and "#" not in link]
+
+
+async def get_checkout_values(browser: BuyerBrowser, query: str = "") -> dict[str | None, str | None]:
+    return {row.get("name"): row.get("value") for row in input_elements(await browser.page(f"/cart/checkout{query}"))}
+
+
+async def test_link_works_once_and_only_by_a_click(coop: LocalCoop, shop: RunningNode) -> None:
+    gil, scanner = BuyerBrowser(shop), BuyerBrowser(shop)
+    link = await gil.request_link("Gil@Example.org", "//evil.example")
+    token = link.rpartition("/")[2]
+    assert token not in redact_text(f"GET {link}")
+    assert f"Sign in as {GIL} on this device?" in (await scanner.page(link)).text
+    assert not await scanner.is_signed_in()
+    assert (await scanner.post(link[:-32] + "0" * 32, {})).status == 404
+    assert (await gil.post(link, {}, Origin="https://evil.example")).status == 403
+
+    response = await gil.post(link, {})
+    assert (response.status, response.headers["Location"]) == (303, "/")
+    assert await gil.is_signed_in()
+    assert "has expired or was already used" in parse_page(await scanner.post(link, {}), 404).text
+    cookies = [text for text in response.headers.getall("Set-Cookie") if text.startswith("buyer_")]
+    assert sorted(text.partition("Path=")[2].partition(";")[0] for text in cookies) == ["/"]
+    assert all("HttpOnly" in text and "SameSite=Lax" in text for text in cookies)
+    secrets = [token[32:].encode(), cookies[0].partition("=")[2][:64].encode()]
+    files = [path.read_bytes() for path in shop.node.context.data_dir.path.rglob("*") if path.is_file()]
+    assert not [secret for secret in secrets for data in files if secret in data]
+
+    link = await scanner.request_link(GIL)
+    coop.clock.ahead_ms += 16 * MINUTE_MS
+    assert (await scanner.post(link, {})).status == 404
+    coop.clock.ahead_ms += 30 * DAY_MS
+    assert not await gil.is_signed_in()
+
+
+async def test_requests_for_links_are_limited_and_reveal_no_account(coop: LocalCoop, shop: RunningNode) -> None:
+    await BuyerBrowser(shop).sign_in(GIL)
+    stranger = BuyerBrowser(shop)
+    responses = [await stranger.post("/account/sign-in", {"email": email}) for email in (GIL, EVE) for _ in range(4)]
+    assert len({(page.status, page.text.replace(EVE, GIL)) for page in responses}) == 1
+    assert [email["To"] for email in await take_emails(shop)].count(EVE) == 3
+    coop.clock.ahead_ms += 61 * MINUTE_MS
+    for email in (GIL, GIL, GIL, EVE):
+        await stranger.post("/account/sign-in", {"email": email})
+    assert [email["To"] for email in await take_emails(shop)] == [GIL, GIL], "a stranger cannot lock out the owner"
+
+    coop.clock.ahead_ms += DAY_MS
+    await stranger.post("/account/sign-in", {"email": EVE})
+    (message,) = await take_emails(shop)
+    await stranger.post(find_path(message, "/email/unsubscribe/"), {})
+    await stranger.post("/account/sign-in", {"email": EVE})
+    assert await take_emails(shop) == []
+    assert (await stranger.post("/account/sign-in", {"email": f"{GIL}\nBcc: {EVE}"})).status == 400
+
+
+async def test_site_without_email_says_what_to_do(coop: LocalCoop) -> None:
+    async with running_node(coop.shops[0]) as shop:
+        assert "Order as a guest and bookmark your order page" in (await BuyerBrowser(shop).page("/account")).text
+        assert (await BuyerBrowser(shop).post("/account/sign-in", {"email": GIL})).status == 503
+
+
+async def test_account_takes_over_only_its_own_orders(coop: LocalCoop, shop: RunningNode) -> None:
+    laptop, phone = BuyerBrowser(shop), BuyerBrowser(shop)
+    own, other = await buy_flour(laptop, GIL), await buy_flour(laptop, EVE)
+    await laptop.sign_in(GIL)
+    await phone.sign_in(GIL)
+    assert await list_order_paths(laptop) == [own, other]
+    assert await list_order_paths(phone) == [own], "a shared browser may hold someone else's orders"
+    await laptop.submit("/account/orders/add")
+    assert await list_order_paths(phone) == [other, own]
+    assert own in (await phone.get("/cart/withdraw")).text
+    await laptop.submit("/account/sign-out")
+    assert await list_order_paths(laptop) == []
+
+    await phone.post("/cart", {"add": hidden_fields(await phone.page("/account"))["add"]})
+    assert "Wheat flour, 1 kg" in (await phone.page("/cart")).text
+    values = await get_checkout_values(phone)
+    assert [values[name] for name in ("name", "email")] == ["Gil Guest", GIL]
+    await phone.post(f"{other}/erase", {})
+    assert await list_order_paths(phone) == [own]
+
+    await phone.post(own, {"order": hidden_fields(await phone.page(own))["order"], "action": "cancel"})
+    coop.clock.ahead_ms += 729 * DAY_MS
+    await run_retention(shop)
+    assert (await phone.get(own)).status == 200, "an account keeps its orders"
+    coop.clock.ahead_ms += 2 * DAY_MS
+    await run_retention(shop)
+    assert (await phone.get(own)).status == 404
+    assert await shop.node.read(lambda tx: tx.table(BuyerUserTable).find(GIL)) is None
+
+
+async def test_only_the_accounts_own_address_needs_no_confirmation(shop: RunningNode) -> None:
+    gil = BuyerBrowser(shop)
+    await gil.sign_in(GIL)
+    path = await buy_flour(gil, GIL)
+    (email,) = await take_emails(shop)
+    assert find_path(email, "/order/") == path
+    assert await list_order_paths(gil) == [path]
+    await buy_flour(gil, EVE)
+    (email,) = await take_emails(shop)
+    assert "/order/" not in get_text(email)
+    assert find_path(email, "/email/confirm/")
+
+
+async def test_addresses_and_lists_belong_to_one_account(shop: RunningNode) -> None:
+    gil, eve, encoded = BuyerBrowser(shop), BuyerBrowser(shop), encode_list_link(ShoppingList("2 kg flour\nsoap"))
+    assert hidden_fields(parse_page(await gil.post("/account/lists/new", {"list": encoded})))["next"].endswith(encoded)
+    await gil.sign_in(GIL)
+    await eve.sign_in(EVE)
+    rejected = await gil.submit("/account/addresses", **ADDRESS | {"shipping_postcode": "1"})
+    assert "Quay 1" in parse_page(rejected, 400).text
+    await gil.submit("/account/addresses", **ADDRESS)
+    await gil.submit("/account/addresses", **ADDRESS | {"shipping_city": "Spandau"}, is_default="1")
+    await gil.submit("/account/addresses?id=2", **ADDRESS | {"shipping_city": "Pankow"})
+    assert (await gil.submit("/account/lists", name="Weekly", list="junk")).status == 400
+    await gil.submit("/account/lists", name="Weekly", list=encoded)
+    await eve.submit("/account/addresses/delete?id=1")
+    await eve.submit("/account/lists/delete", name="Weekly")
+    assert "Quay 1" not in (await eve.get("/account/addresses?id=1")).text
+
+    assert "Weekly 2 kg flour, soap" in (await gil.page("/account/lists")).text
+    await gil.add_to_cart((shop.node.context.member_id.hex(), "w1", 1))
+    assert (await get_checkout_values(gil))["shipping_city"] == "Pankow"
+    assert (await get_checkout_values(gil, "?id=1"))["shipping_city"] == "Berlin"
+    await gil.submit("/account/addresses/delete?id=2")
+    assert (await get_checkout_values(gil))["shipping_city"] == "Berlin"
+
+
+async def test_choice_for_a_list_line_is_remembered_for_one_account(shop: RunningNode) -> None:
+    gil, eve, form = BuyerBrowser(shop), BuyerBrowser(shop), {"text": "zorbled flour"}
+    await gil.sign_in(GIL)
+    await eve.sign_in(EVE)
+    number = (await gil.post("/list", form)).text.partition('name="pick0" value="')[2].partition('"')[0]
+    await gil.post("/list", form | {"pick0": number})
+    assert "1 of 1 item found" in (await gil.post("/list", form)).text
+    assert "Which one do you mean?" in (await eve.post("/list", form)).text
+
+
+async def test_forms_need_the_token_and_sensitive_ones_a_recent_sign_in(coop: LocalCoop, shop: RunningNode) -> None:
+    gil, phone = BuyerBrowser(shop), BuyerBrowser(shop)
+    await gil.sign_in(GIL)
+    await phone.sign_in(GIL)
+    assert (await gil.post("/account/delete", {"form": "0" * 64})).status == 403
+    token = next(value for (name, _), value in gil.jar.items() if name.startswith("buyer_"))
+    cookie = f"{admin_sessions.get_session_cookie_name(shop.node.context.member_id)}={token}"
+    assert (await shop.get("/admin", headers={"Cookie": cookie})).headers["Location"].startswith("/login")
+
+    coop.clock.ahead_ms += 16 * MINUTE_MS
+    for path in ("/account/delete", "/account/passkeys", "/account/passkeys/remove"):
+        assert (await gil.submit(path)).headers["Location"].startswith("/account/sign-in?")
+    assert await phone.is_signed_in()
+    await gil.submit("/account/sign-out", everywhere="1")
+    assert not await phone.is_signed_in()
+
+
+async def test_export_and_deletion(shop: RunningNode) -> None:
+    gil = BuyerBrowser(shop)
+    await gil.sign_in(GIL)
+    finished = await buy_flour(gil, GIL)
+    (order,) = (await shop.node.execute(ListOrders())).orders
+    await shop.node.execute(SubmitOrderAction(order.id, "cancel", side="seller"))
+    still_open = await buy_flour(gil, GIL)
+    await gil.submit("/account/settings", name="Gil G.", phone="041 1")
+    await gil.submit("/account/addresses", **ADDRESS)
+    await gil.submit("/account/lists", name="Weekly", list=encode_list_link(ShoppingList("soap")))
+
+    response = await gil.get("/account/export")
+    export = response.json()
+    assert (export["email"], export["name"], export["shopping_lists"]) == (GIL, "Gil G.", {"Weekly": "soap"})
+    assert [address["street"] for address in export["addresses"]] == ["Quay 1"]
+    assert [order["total"]["minor"] for order in export["orders"]] == [320, 0]
+    assert still_open.rpartition("/")[2] not in response.text
+
+    await gil.submit("/account/delete")
+    assert not await gil.is_signed_in()
+    assert await list_order_paths(gil) == [still_open]
+    assert (await gil.get(finished)).status == 404
+    for table in ("users", "sessions", "addresses", "checkouts", "lists"):
+        sql = f"SELECT count(*) FROM buyer_{table}"
+        assert shop.node.context.database.read(lambda tx, sql=sql: tx.connection.execute(sql).fetchone()[0]) == 0  # type: ignore[misc]
+
+
+async def test_operator_can_erase_an_account(shop: RunningNode) -> None:
+    gil = BuyerBrowser(shop)
+    await gil.sign_in(GIL)
+    await shop.node.execute(EraseGuestData(GIL))
+    assert not await gil.is_signed_in()

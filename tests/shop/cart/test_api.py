@@ -1,0 +1,212 @@
+"""Cart estimates, checkout and order tracking over the API."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.node.storage import Transaction
+from coopnode.shop.cart import checkout as cart_checkout
+from coopnode.shop.cart import checkout_service
+from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.orders import buyer_automation
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
+from coopnode.shop.orders.rpc_schemas import ListOrders
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from coopnode.shop.users import admin_sessions
+from tests.modules.shopping.builders import create_default_coop
+from tests.support.guest_browser import member_ids
+from tests.support.rpc import rpc
+from tests.support.web_harness import RunningNode, running_node
+
+MILL, HARDWARE, CORNER = "The Mill", "Bolts and More", "Corner Shop"
+ORDER_TOKEN = "A" * 28
+
+
+@pytest.fixture
+async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
+    """The mill's node; the other two nodes are offline."""
+    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
+    coop = create_default_coop(tmp_path)
+    async with running_node(coop.shops[0]) as node:
+        yield node
+    coop.close()
+
+
+async def post_json(shop: RunningNode, path: str, body: Any, status: int = 200) -> Any:
+    response = await shop.request("POST", f"/api/v1/{path}", json=body)
+    assert response.status == status, response.text
+    return response.json()
+
+
+def checkout_body(seller_id: str, sku: str, quantity: int, **extra: Any) -> dict[str, Any]:
+    return {
+        "customer": {"name": "Gil"},
+        "orders": [{"member": seller_id, "items": [{"sku": sku, "quantity": quantity}], **extra}],
+    }
+
+
+async def test_cart_estimate(shop: RunningNode) -> None:
+    members = await member_ids(shop)
+    items = [
+        {"member": members[MILL], "sku": "w1", "quantity": 2},
+        {"member": members[CORNER], "sku": "tin", "quantity": 30},
+        {"member": members[CORNER], "sku": "gone", "quantity": 1},
+    ]
+    result = await post_json(shop, "cart/estimate", {"items": items})
+    assert [total["text"] for total in result["totals"]] == ["19.00 EUR"]
+    mill, corner = result["seller_carts"]
+    assert (mill["member_name"], mill["total"]["minor"], mill["shipping_methods"][0]["kind"]) == (MILL, 320, "pickup")
+    assert [(line["quantity"], line["unavailable_reason"]) for line in corner["lines"]] == [
+        (20, "limited_stock"),
+        (0, "unknown_sku"),
+    ]
+
+
+async def test_client_orders_tracks_and_cancels(shop: RunningNode) -> None:
+    members = await member_ids(shop)
+    body = checkout_body(members[MILL], "w1", 2, max_total={"minor": 320, "currency": "EUR"}) | {
+        "access_token": ORDER_TOKEN
+    }
+    result = await post_json(shop, "checkout", body)
+    assert result["status_url"] == f"{shop.url}/order/{ORDER_TOKEN}"
+    (order,) = result["orders"]
+    assert (order["status"], order["total"]["minor"], order["number"]) == ("accepted", 320, order["number"])
+    assert "customer" not in order, "only the documented fields"
+    assert "description" not in order["history"][0], "only the documented fields"
+    assert await post_json(shop, "checkout", body) == result, "checkout is idempotent"
+    assert (await shop.perform(rpc(ListOrders)))["total"] == 1
+    updated = await post_json(
+        shop, f"orders/{ORDER_TOKEN}", {"order": order["id"], "action": "cancel", "data": {"reason": "Too much"}}
+    )
+    assert updated["orders"][0]["status"] == "canceled"
+    assert (await shop.json(f"/api/v1/orders/{ORDER_TOKEN}"))["orders"][0]["history"][-1]["text"] == "Too much"
+
+
+async def test_quote_awaits_confirmation_without_price_limit(shop: RunningNode) -> None:
+    members = await member_ids(shop)
+    result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 2))
+    (order,) = result["orders"]
+    assert (order["status"], order["next_action"]) == ("quoted", "place_order")
+    data = {"quote": order["quote"]["id"], "shipping_method": 0, "total_minor": 320}
+    action = {"order": order["id"], "action": "place_order", "data": data}
+    problem = await post_json(
+        shop, f"orders/{result['access_token']}", action | {"data": data | {"total_minor": 1}}, 400
+    )
+    assert problem["type"].endswith("total_mismatch")
+    assert (await post_json(shop, f"orders/{result['access_token']}", action))["orders"][0]["status"] == "accepted"
+
+
+async def test_guest_accepts_an_amendment(shop: RunningNode) -> None:
+    body = checkout_body((await member_ids(shop))[MILL], "w1", 2, max_total={"minor": 320, "currency": "EUR"})
+    (order,) = (await post_json(shop, "checkout", body | {"access_token": ORDER_TOKEN}))["orders"]
+    changes = {"quantities": [["w1", 3]], "discount_minor": 30}
+    await shop.perform(rpc(AmendOrder), order=order["id"], changes=changes)
+    (order,) = (await shop.json(f"/api/v1/orders/{ORDER_TOKEN}"))["orders"]
+    assert (order["next_action"], order["total"]["minor"]) == ("accept_amendment", 320)
+    action = {"order": order["id"], "action": "accept_amendment"}
+    for data in ({}, {"amendment": "no hex"}, {"amendment": "00" * 32}):
+        await post_json(shop, f"orders/{ORDER_TOKEN}", action | {"data": data}, 400)
+    consent = {"data": {"amendment": order["pending_amendment"]["id"]}}
+    (order,) = (await post_json(shop, f"orders/{ORDER_TOKEN}", action | consent))["orders"]
+    assert (order["total"]["minor"], order["discounts"][0]["amount"]["minor"]) == (450, -30)
+
+
+async def test_duplicate_confirmation_orders_once(shop: RunningNode) -> None:
+    members = await member_ids(shop)
+    result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 2))
+    (order,) = result["orders"]
+    data = {"quote": order["quote"]["id"], "shipping_method": 0, "total_minor": 320}
+    action = {"order": order["id"], "action": "place_order", "data": data}
+    first, second = [await post_json(shop, f"orders/{result['access_token']}", action) for _ in range(2)]
+    assert first == second
+
+
+async def test_shipping_requires_an_address(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetShippingMethod), name="parcel", fee_minor=100, currency="EUR")
+    members, max_total = await member_ids(shop), {"minor": 1_000, "currency": "EUR"}
+    (pickup_order,) = (await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1, max_total=max_total)))[
+        "orders"
+    ]
+    assert (pickup_order["status"], pickup_order["total"]["minor"]) == ("accepted", 160)
+    shipped = checkout_body(members[MILL], "w1", 1, max_total=max_total, shipping_method="parcel")
+    assert "needs a shipping address" in (await post_json(shop, "checkout", shipped, 400))["detail"]
+    shipped |= {
+        "customer": {"name": "Gil", "email": "gil@example.org"},
+        "shipping_address": {"street": "Mill Lane 9", "postcode": "6000", "city": "Valley", "country": "CH"},
+    }
+    assert (await post_json(shop, "checkout", shipped))["orders"][0]["total"]["minor"] == 260
+    result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1))
+    (quoted_order,) = result["orders"]
+    assert quoted_order["status"] == "quoted"
+    data = {"quote": quoted_order["quote"]["id"], "shipping_method": 0, "total_minor": 260}
+    body = {"order": quoted_order["id"], "action": "place_order", "data": data}
+    assert "no shipping address" in (await post_json(shop, f"orders/{result['access_token']}", body, 400))["detail"]
+
+
+async def test_invalid_order_action_returns_reason(shop: RunningNode) -> None:
+    members = await member_ids(shop)
+    result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 2))
+    (order,) = result["orders"]
+    valid = {"quote": order["quote"]["id"], "shipping_method": 0, "total_minor": 320}
+    for action, data, expected in (
+        ("place_order", valid | {"shipping_method": "0"}, "whole number"),
+        ("place_order", valid | {"shipping_method": 7}, "not part of the quote"),
+        ("place_order", valid | {"total_minor": 3.2}, "whole number"),
+        ("place_order", valid | {"thread": "x"}, "unknown field 'thread'"),
+        ("cancel", {"event": "comment", "text": "Hello"}, "unknown field 'event'"),
+        ("comment", {"text": "Hello", "more": 1.5}, "unknown field 'more'"),
+    ):
+        body = {"order": order["id"], "action": action, "data": data}
+        assert expected in (await post_json(shop, f"orders/{result['access_token']}", body, 400))["detail"]
+    assert len((await shop.json(f"/api/v1/orders/{result['access_token']}"))["orders"][0]["history"]) == 2
+
+
+@pytest.mark.parametrize(
+    ("change", "status"),
+    [
+        ({"orders": []}, 400),
+        ({"customer": {"name": ""}}, 400),
+        ({"access_token": "short"}, 400),
+        ({"shipping_address": {"country": "DEU"}}, 400),
+        (checkout_body("00" * 20, "w1", 1), 404),
+        (checkout_body("00" * 20, "w1", 1, max_total={"minor": 1}), 400),
+    ],
+)
+async def test_invalid_checkout_is_rejected(shop: RunningNode, change: dict[str, Any], status: int) -> None:
+    members = await member_ids(shop)
+    assert "detail" in await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1) | change, status)
+    assert (await shop.perform(rpc(ListOrders)))["total"] == 0
+
+
+async def test_cors_allows_estimates_but_not_checkout(shop: RunningNode) -> None:
+    preflight_headers = {"Origin": "https://evil.example", "Access-Control-Request-Method": "POST"}
+    assert (await shop.request("OPTIONS", "/api/v1/cart/estimate", headers=preflight_headers)).status == 204
+    assert (await shop.request("OPTIONS", "/api/v1/checkout", headers=preflight_headers)).status == 405
+    preflight = await shop.request("OPTIONS", f"/api/v1/orders/{ORDER_TOKEN}", headers=preflight_headers)
+    assert "POST" not in preflight.headers["Access-Control-Allow-Methods"]
+    members = await member_ids(shop)
+    text = str(checkout_body(members[MILL], "w1", 1)).replace("'", '"')
+    plain = await shop.request("POST", "/api/v1/checkout", data=text, headers={"Content-Type": "text/plain"})
+    assert plain.status == 415, "a page could send this without a preflight"
+
+
+async def test_member_orders_are_hidden_from_the_api(shop: RunningNode) -> None:
+    members = await member_ids(shop)
+    share = SellerOrderDraft(bytes.fromhex(members[CORNER]), (("tin", 1),), None)
+
+    def buy(tx: Transaction) -> bool:
+        return cart_checkout.check_out(
+            tx, shop.node.context, ORDER_TOKEN, [share], {}, {}, seat=buyer_automation.MEMBER_SEAT
+        )
+
+    assert await shop.node.run_action(buy)
+    assert (await shop.get(f"/api/v1/orders/{ORDER_TOKEN}")).status == 404
+    token = await shop.node.write(admin_sessions.create_session, shop.node.context.env, "test")
+    cookie = {"Cookie": f"{admin_sessions.get_session_cookie_name(shop.node.context.member_id)}={token}"}
+    assert (await shop.get(f"/order/{ORDER_TOKEN}", headers=cookie)).status == 200, (
+        "the member sees it on the order page"
+    )

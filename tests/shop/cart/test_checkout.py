@@ -1,0 +1,214 @@
+"""The checkout page without JavaScript: addresses, contract partners, and what changes while the buyer types."""
+
+from __future__ import annotations
+
+import asyncio
+from datetime import date
+
+import pytest
+
+from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
+from coopnode.shop.cart.checkout import SellerOrderDraft, check_out
+from coopnode.shop.discounts.rpc_schemas import SetDiscountCode
+from coopnode.shop.legal.rpc_schemas import SetLegalText
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.rpc_schemas import GetPickList, ListOrders
+from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, SetDeliveryDays, SetPickup, SetShippingMethod
+from tests.shop.cart.test_pages import MILL
+from tests.shop.cart.test_pages import shop as shop
+from tests.shop.products.test_catalog import HtmlPage, parse_page
+from tests.support.guest_browser import CUSTOMER, GuestBrowser, hidden_fields, input_elements, member_ids
+from tests.support.rpc import rpc
+from tests.support.web_harness import RunningNode
+
+PATH = "/cart/checkout"
+
+
+async def open_checkout(shop: RunningNode, *lines: tuple[str, int]) -> tuple[GuestBrowser, dict[str, str]]:
+    """Return a guest with the mill's products in their cart, and their completed form."""
+    guest, mill = GuestBrowser(shop), (await member_ids(shop))[MILL]
+    await guest.add_to_cart(*((mill, sku, quantity) for sku, quantity in lines))
+    return guest, hidden_fields(await guest.page(PATH)) | CUSTOMER
+
+
+async def expect_review(guest: GuestBrowser, form: dict[str, str], status: int = 409) -> HtmlPage:
+    """Submit the form, and check that it comes back with its entries and that nothing was ordered."""
+    page = parse_page(await guest.post(PATH, form), status)
+    assert {form["phone"], form["shipping_city"]} <= {field.get("value") for field in input_elements(page)}
+    assert hidden_fields(page)["access_token"] == form["access_token"]
+    assert (await guest.shop.perform(rpc(ListOrders)))["total"] == 0
+    return page
+
+
+async def list_totals(shop: RunningNode) -> list[int]:
+    return [order["total"]["minor"] for order in (await shop.perform(rpc(ListOrders)))["orders"]]
+
+
+async def test_changes_are_reviewed_before_anything_is_ordered(shop: RunningNode) -> None:
+    guest, form = await open_checkout(shop, ("w1", 2), ("w500", 20))
+
+    async def review(expected: str) -> None:
+        page = await expect_review(guest, form)
+        assert expected in page.text
+        form.update(hidden_fields(page))
+
+    await shop.perform(rpc(SetStock), sku="w500", quantity_milli=3_000)
+    await review("Only 3 of 'Wheat flour")
+    await shop.perform(rpc(SetStock), sku="w500", quantity_milli=0)
+    await review("is no longer available and will not be ordered")
+    flour = {"title": "Wheat flour, 1 kg", "currency": "EUR"}
+    await shop.perform(rpc(AddListing), sku="w1", listing=flour | {"price_minor": 200})
+    await review("Your total with The Mill is now €4.00 instead of €3.20")
+    await shop.perform(rpc(SetLegalText), kind="terms", language="en", text="No returns.")
+    await review("The Mill has changed their legal texts")
+    await guest.add_to_cart(((await member_ids(shop))[MILL], "w1", 1))
+    await review("Your cart has changed")
+
+    await shop.perform(rpc(AddListing), sku="w1", listing=flour | {"price_minor": 150})
+    assert (await guest.post(PATH, form)).status == 303, "a lower price needs no review"
+    assert await list_totals(shop) == [450]
+    assert [item.sku for item in guest.cart.items] == ["w500"]
+
+
+async def test_payment_choice_stays_with_its_seller_when_another_drops_out(shop: RunningNode) -> None:
+    guest, _form = await open_checkout(shop, ("w1", 2))
+    await guest.add_to_cart(((await member_ids(shop))["Corner Shop"], "tin", 6))
+    page = await guest.page(PATH)
+    choice = [str(field["value"]) for field in input_elements(page) if field.get("name") == "payment_method1"][-1]
+    await shop.perform(rpc(SetStock), sku="w1", quantity_milli=0)
+    page = await expect_review(guest, hidden_fields(page) | CUSTOMER | {"payment_method1": choice})
+    checked = {field["name"]: field["value"] for field in input_elements(page) if "checked" in field}
+    assert checked["payment_method0"] == choice
+
+
+async def test_delivery_is_priced_for_the_chosen_method_and_country(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetShippingMethod), name="Parcel", fee_minor=490, currency="EUR", countries=["CH"])
+    guest, form = await open_checkout(shop, ("w1", 2))
+    mill = (await member_ids(shop))[MILL]
+    page = await expect_review(guest, form | {"shipping_method0": f"{mill}:pick-up", "update": "1"}, 200)
+    assert "Total Tax included. €3.20" in page.text
+
+    form |= hidden_fields(page) | {"shipping_method0": f"{mill}:Parcel"}
+    page = await expect_review(guest, form)
+    assert "now €8.10 instead of €3.20" in page.text
+    form |= hidden_fields(page)
+    abroad = await expect_review(guest, form | {"shipping_country": "AT"})
+    assert "no longer offers your delivery method" in abroad.text
+    assert (await guest.post(PATH, form)).status == 303
+    assert await list_totals(shop) == [810]
+
+
+async def test_errors_are_shown_at_their_fields(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetShippingMethod), name="Parcel", fee_minor=490, currency="EUR")
+    guest, form = await open_checkout(shop, ("w1", 2))
+    wrong = {"name": " ", "email": "gil@", "shipping_street": "", "shipping_postcode": "600", "vat_id": "DE1"}
+    page = await expect_review(guest, form | wrong, 400)
+    assert {field["name"] for _tag, field in page.tags if field.get("aria-invalid")} == set(wrong)
+    assert "'600' is not a postal code in Switzerland" in page.text
+    page = await expect_review(guest, form | {"shipping_country": "US", "shipping_postcode": "10001"}, 400)
+    assert "Choose your state or province" in page.text
+    assert "NY" in page.attribute_values("option", "value")
+    assert "Enter an email address or a phone" in (await expect_review(guest, form | {"phone": "1"}, 400)).text
+
+
+async def test_double_click_on_the_last_items_orders_once(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetStock), sku="w1", quantity_milli=2_000)
+    guest, form = await open_checkout(shop, ("w1", 2))
+    cart = guest.cart_cookie
+    responses = list(await asyncio.gather(guest.post(PATH, form), guest.post(PATH, form)))
+    responses.append(await guest.post(PATH, form))
+    guest.cart_cookie = cart  # a browser drops the response to the first click, with its cookies
+    responses.append(await guest.post(PATH, form))
+    assert {response.headers["Location"] for response in responses} == {f"/order/{form['access_token']}?remaining=0"}
+    assert (await list_totals(shop), guest.cart.items) == ([320], ())
+
+
+async def test_review_names_each_contract_partner(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetLegalText), kind="terms", language="de", text="AGB")
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    await guest.add_to_cart((members[MILL], "w1", 2), (members["Corner Shop"], "tin", 6))
+    page = await guest.page(PATH)
+    for text in ("Sold by The Mill", "Sold by Corner Shop", "not published legal", "Order with obligation to pay"):
+        assert text in page.text
+    assert f"/members/{members[MILL]}/terms" in page.attribute_values("a", "href")
+
+
+@pytest.mark.parametrize("damage", [{"access_token": ""}, {"orders": "[{"}])
+async def test_damaged_form_orders_nothing(shop: RunningNode, damage: dict[str, str]) -> None:
+    guest, form = await open_checkout(shop, ("w1", 2))
+    assert (await guest.post(PATH, form | damage)).status == 400
+    assert await list_totals(shop) == []
+
+
+async def test_pickup_day_is_chosen_at_checkout_and_asked_again_when_it_has_closed(shop: RunningNode) -> None:
+    terms = {"method": "pick-up", "weekdays": [6], "cutoff_days": 0, "time_zone": "UTC", "hours": "9:00-13:00"}
+    await shop.perform(rpc(SetDeliveryDays), **terms)
+    days = [day["date"] for day in (await shop.perform(rpc(ListDeliveryDays)))["schedules"][0]["days"]]
+    guest, form = await open_checkout(shop, ("w1", 2))
+    mill = (await member_ids(shop))[MILL]
+    form["shipping_method0"] = f"{mill}:pick-up"
+    assert "Choose a day for your order with The Mill" in (await expect_review(guest, form)).text
+    await shop.perform(rpc(SetDeliveryDays), **terms, closed=[days[1]])
+    page = await expect_review(guest, form | {f"delivery_date_{mill}": days[1]})
+    assert "The Mill no longer offers Sat" in page.text
+    response = await guest.post(PATH, form | hidden_fields(page) | {f"delivery_date_{mill}": days[2]})
+    day = date.fromisoformat(days[2])
+    assert f"Sat, {day.day} {day:%b}" in (await guest.page(response.headers["Location"])).text
+
+
+async def test_order_for_an_unavailable_day_is_placed_for_another_on_its_page(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetDeliveryDays), method="pick-up", weekdays=[6], time_zone="UTC")
+    day = (await shop.perform(rpc(ListDeliveryDays)))["schedules"][0]["days"][1]["date"]
+    context, token, guest = shop.node.context, "x" * 28, GuestBrowser(shop)
+    draft = SellerOrderDraft(
+        context.member_id, (("w1", 2),), PriceLimit(320, "EUR", "pick-up"), delivery_date="2020-01-04"
+    )
+    await shop.node.run_action(lambda tx: check_out(tx, context, token, [draft], {"name": "Gil"}, {}))
+    page = await guest.page(f"/order/{token}")
+    assert "Sat, 4 Jan 2020 is fully booked, or orders for it have closed" in page.text
+    method = [field["value"] for field in input_elements(page) if field.get("name") == "shipping_method"][-1]
+    form = hidden_fields(page) | {"action": "place_order", "shipping_method": str(method), "delivery_date": day}
+    assert (await guest.post(f"/order/{token}", form)).status == 303
+    assert (await shop.perform(rpc(GetPickList)))["dates"] == [day]
+
+
+async def test_discount_code_in_the_cart_and_after_it_is_used_up(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetDiscountCode), code="SPRING", amount="1", max_uses=1)
+    mill, guests, forms = (await member_ids(shop))[MILL], [GuestBrowser(shop), GuestBrowser(shop)], []
+    for guest in guests:
+        cart = {"item": f"{mill}:1:w1", "quantity": "2"}
+        refused = await guest.post("/cart/update", cart | {"discount_code": "winter"})
+        assert 'id="discount_code-error">This discount code is not valid' in refused.text
+        assert 'value="winter"' in refused.text
+        assert guest.cart.items[0].quantity == 2
+        assert (await guest.post("/cart/update", cart | {"discount_code": "spring"})).status == 303
+        forms.append(hidden_fields(await guest.page(PATH)) | CUSTOMER)
+    assert (await guests[0].post(PATH, forms[0])).status == 303
+    assert "SPRING has been used up" in parse_page(await guests[1].post(PATH, forms[1]), 409).text
+    assert 'id="discount_code-error">The code SPRING has been used up' in (await guests[1].get("/cart")).text
+    assert await list_totals(shop) == [220]
+
+
+async def test_shop_without_pickup_says_where_it_does_not_deliver(shop: RunningNode) -> None:
+    await shop.perform(
+        rpc(SetShippingMethod), name="bike", fee_minor=100, currency="EUR", countries=["CH"], postcodes=["6003"]
+    )
+    await shop.perform(rpc(SetPickup), is_off=True)
+    guest, form = await open_checkout(shop, ("w1", 2))
+    assert "cannot ship this order" in (await expect_review(guest, form)).text
+    form |= {"shipping_postcode": "6003"}
+    form |= hidden_fields(parse_page(await guest.post(PATH, form | {"update": "1"})))
+    assert (await guest.post(PATH, form)).status == 303
+    assert await list_totals(shop) == [420]
+
+
+async def test_form_submitted_twice_acts_once(shop: RunningNode) -> None:
+    guest = GuestBrowser(shop)
+    path = await guest.buy(((await member_ids(shop))[MILL], "w1", 1))
+    form = hidden_fields(await guest.page(path)) | {"action": "comment", "text": "Ring twice"}
+    responses = [*await asyncio.gather(guest.post(path, form), guest.post(path, form)), await guest.post(path, form)]
+    assert [response.status for response in responses] == [303] * 3
+    page = await guest.page(path)
+    assert page.text.count("Ring twice") == 1
+    await guest.post(path, form | {"page_id": hidden_fields(page)["page_id"]})
+    assert (await guest.page(path)).text.count("Ring twice") == 2, "a form from a new page is meant"

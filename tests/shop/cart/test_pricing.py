@@ -1,0 +1,82 @@
+"""Pricing details on the product form, listing page, cart and API."""
+
+from __future__ import annotations
+
+from coopnode.shop.orders.rpc_schemas import ListOrders
+from tests.shop.cart.test_api import checkout_body, post_json
+from tests.shop.cart.test_pages import MILL
+from tests.shop.cart.test_pages import shop as shop
+from tests.shop.products.test_catalog import parse_page
+from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.guest_browser import GuestBrowser, member_ids
+from tests.support.rpc import rpc
+from tests.support.web_harness import RunningNode
+
+PRODUCTS = [
+    {
+        "sku0": "cheese",
+        "price0": "24.90",
+        "unit": "kg",
+        "tax": "7",
+        "tax_included": "1",
+        "weight_tolerance_percent": "10",
+    },
+    {"sku0": "nail", "price0": "3.80", "base_quantity": "100", "tax": "8.875"},
+    {"sku0": "juice", "price0": "2.20", "deposit": "0.15", "tax_category": "exempt", "tax_included": "1"},
+]
+
+
+async def test_buyer_sees_the_pricing_that_the_seller_entered(shop: RunningNode) -> None:
+    admin, guest, mill = await log_in_admin(shop), GuestBrowser(shop), (await member_ids(shop))[MILL]
+    for fields in PRODUCTS:
+        response = await admin.post_form("/admin/stock/product", title=fields["sku0"], currency="EUR", **fields)
+        assert response.status == 303, response.text
+    form = parse_page(await admin.get("/admin/stock/product?sku=nail"))
+    assert {"3.80", "100", "8.875"} <= set(form.attribute_values("input", "value"))
+    await shop.wait_for_index()
+    for sku, quantity, expected in (
+        ("cheese", "0,35", "Billed by final weight"),
+        ("nail", "250", "€3.80 per 100"),
+        ("juice", "6", "plus €0.15 refundable deposit"),
+    ):
+        assert expected in (await guest.page(f"/listing/{mill}/{sku}")).text
+        await guest.post("/cart", {"add": f"{mill}:1:{sku}", "quantity": quantity})
+    cart = (await guest.page("/cart")).text
+    for expected in ("€24.90 per kg", "€8.72", "€3.80 per 100 plus tax", "€9.50", "plus €0.90 refundable", "€33.16"):
+        assert expected in cart
+    assert "final weight are the exception" in (await guest.page("/cart/checkout")).text
+    order = (await guest.page((await guest.check_out()).headers["Location"])).text
+    (row,) = (await shop.perform(rpc(ListOrders)))["orders"]
+    for text in (order, parse_page(await admin.get(f"/admin/orders/{row['id']}")).text):
+        # 8.72 + 9.50 + 13.20 + 0.90 + 0.84 = 33.16. The cheese's tax is part of its price.
+        for expected in ("0.35", "Deposit: juice", "nail plus tax", "Tax on net prices €0.84", "€33.16"):
+            assert expected in text
+
+    body = checkout_body(mill, "cheese", 1)
+    body["orders"][0]["items"][0]["quantity"] = 0.35
+    (quoted,) = (await post_json(shop, "checkout", body))["orders"]
+    assert (quoted["lines"][0]["quantity"], quoted["total"]["minor"]) == ("0.35", 872)
+    for invalid in (0.0001, -0.5, "NaN", 1e300):
+        body["orders"][0]["items"][0]["quantity"] = invalid
+        await post_json(shop, "checkout", body, 400)
+
+
+async def test_cart_shows_the_tax_of_the_destination(shop: RunningNode) -> None:
+    admin, guest, mill = await log_in_admin(shop), GuestBrowser(shop), (await member_ids(shop))[MILL]
+    await admin.post_form("/admin/stock/product", title="Chair", price0="200", currency="EUR", tax="0")
+    await admin.post_form("/admin/shipping", name="Post", fee="5", countries="US", over0="2", rate0="8", is_net="1")
+    invalid = await admin.post_form("/admin/taxes", destination="New York", percent="4")
+    assert "is not a destination" in parse_page(invalid, 400).text
+    await admin.post_form("/admin/taxes", destination="US-NY", percent="8.875")
+    assert "US-NY: 8.875" in parse_page(await admin.get("/admin/taxes")).text
+    await shop.wait_for_index()
+    fields = {"item": f"{mill}:1:chair", "quantity": "1", "country": "US"}
+    await guest.post("/cart/update", fields)
+    assert "The tax depends on your state" in (await guest.page("/cart")).text
+    await guest.post("/cart/update", fields | {"region": "ny"})
+    assert "€223.19" in (await guest.page("/cart")).text
+    response = await guest.check_out(shipping_country="US", shipping_region="ny", shipping_postcode="10001")
+    order = (await guest.page(response.headers["Location"])).text
+    assert ("€18.19" in order, "€223.19" in order) == (True, True)
+    await admin.post_form("/admin/taxes/remove", destination="US-NY")
+    assert "8.875" not in parse_page(await admin.get("/admin/taxes")).text

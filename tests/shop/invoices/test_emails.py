@@ -1,0 +1,65 @@
+"""Invoices, credit notes and reminders reach the billing address with their PDF."""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from coopnode.modules.companies.tables import CompanyTable
+from coopnode.shop.invoices import archive
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
+from coopnode.shop.notifications.channels import EmailChannel
+from tests.modules.companies.company_environment import RITA, CompanyEnvironment, create_company_environment
+from tests.modules.trade_accounts.trade_environment import load_invoice_file
+from tests.support.notifications import take_due_emails
+from tests.support.rpc import rpc
+
+BILLING = "payables@canteen.example"
+
+
+@pytest.fixture
+def env(tmp_path: Path) -> Iterator[CompanyEnvironment]:
+    environment = create_company_environment(tmp_path)
+    context = environment.shop.net["bert"].context
+    context.config = replace(context.config, smtp_server="smtp://localhost", email="bert@example.org")
+    yield environment
+    environment.shop.net.close()
+
+
+def take_attachments(env: CompanyEnvironment) -> list[tuple[str, bytes]]:
+    """Return the recipient and content of each PDF in the emails that bert's node sends."""
+    context = env.shop.net["bert"].context
+    messages = map(EmailChannel(context).build_email, context.write(take_due_emails, context, "https://bert.example"))
+    parts = [(message["To"], part) for message in messages for part in message.iter_attachments()]
+    return sorted((to, part.get_content()) for to, part in parts if part.get_content_type() == "application/pdf")
+
+
+@pytest.mark.parametrize("recipients", [[BILLING, RITA], [BILLING]], ids=["company", "member"])
+def test_billing_address_gets_each_document(env: CompanyEnvironment, recipients: list[str]) -> None:
+    if RITA in recipients:
+        env.call(lambda tx, _: tx.table(CompanyTable).save(replace(env.company, email=BILLING)))
+        env.buy_flour(RITA, 4)
+    else:
+        env.shop.net.run_operation("bert", rpc(SetInvoiceSettings), email=BILLING)
+        env.shop.buy()
+    order = env.list_sales()[0]["id"]
+    for action, kind in (("invoice", "invoice"), ("payment_reminder", "invoice"), ("credit_note", "credit-note")):
+        env.shop.send_event("anna", order, action, **{"lines": [[0, 1]]} if action == "credit_note" else {})
+        issued = load_invoice_file(env.shop, "anna", order, kind, "pdf")
+        assert take_attachments(env) == [(address, issued) for address in recipients]
+
+
+@pytest.mark.parametrize(("start", "size"), [(b"MZ", 9), (b"%PDF-", 5_000_000)])
+def test_seller_cannot_have_other_files_sent(
+    env: CompanyEnvironment, monkeypatch: pytest.MonkeyPatch, start: bytes, size: int
+) -> None:
+    monkeypatch.setattr(archive, "render_private_part", lambda _: {"pdf": zlib.compress(start + bytes(size))})
+    env.shop.send_event("anna", env.shop.buy(), "invoice")
+    assert take_attachments(env) == []
+    monkeypatch.undo()
+    env.shop.send_event("anna", env.shop.buy(), "invoice")
+    assert [to for to, _content in take_attachments(env)] == ["bert@example.org"]

@@ -1,0 +1,109 @@
+"""The order confirmation email, and the timeline on the order page."""
+
+from __future__ import annotations
+
+import pytest
+
+from coopnode.shop.buyers.guests.rpc_schemas import SetGuestLimits
+from coopnode.shop.legal.rpc_schemas import SetLegalText
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod, PaymentMethodSettings
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from tests.shop.buyers.test_account import GIL, buy_flour, coop, shop
+from tests.shop.orders.test_pages import CORNER, MILL, seller_action
+from tests.support.buyer_browser import BuyerBrowser, find_path, get_text, take_emails
+from tests.support.guest_browser import member_ids
+from tests.support.web_harness import LocalCoop, RunningNode
+
+pytestmark = pytest.mark.slow
+
+__all__ = ["coop", "shop"]
+
+
+async def set_up_seller(shop: RunningNode) -> None:
+    transfer = PaymentMethodSettings("transfer", due_days=7, iban="DE89370400440532013000")
+    await shop.node.execute(AddPaymentMethod(transfer))
+    await shop.node.execute(SetShippingMethod("Parcel", 490, "EUR", days=(2, 3)))
+    await shop.node.execute(SetLegalText("terms", "en", "Terms of January."))
+    await shop.node.execute(SetLegalText("withdrawal", "en", "You may withdraw within 14 days."))
+    await shop.wait_for_index()
+
+
+async def order_by_parcel(browser: BuyerBrowser) -> str:
+    member = browser.shop.node.context.member_id.hex()
+    await browser.post("/cart", {"add": f"{member}:2:w1", "shipping_method": f"{member}:Parcel"})
+    response = await browser.check_out(email=GIL)
+    return str(response.headers["Location"]).partition("?")[0].removesuffix("/pay")
+
+
+async def test_confirmation_has_contents_payment_and_the_terms_in_force(shop: RunningNode) -> None:
+    await set_up_seller(shop)
+    gil = BuyerBrowser(shop)
+    await gil.sign_in(GIL)
+    path = await order_by_parcel(gil)
+    await shop.node.execute(SetLegalText("terms", "en", "Terms of February."))
+    (email,) = await take_emails(shop)
+    assert (email["To"], email["Subject"]) == (GIL, "Order confirmation from North")
+    for expected in (
+        "Your contract partner: The Mill",
+        "2 kg Wheat flour, 1 kg: €3.20",
+        "Parcel, 3 days: €4.90",
+        "Total: €8.10",
+        "IBAN: DE89 3704 0044 0532 0130 00",
+        "Payment reference: RF",
+        "Gil Guest\nMill Lane 9\n6000 Valley\nSwitzerland",
+        shop.url + path,
+    ):
+        assert expected in get_text(email)
+    assert {part.get_filename(): part.get_content() for part in email.iter_attachments()} == {
+        "The Mill - Terms and conditions.txt": "Terms and conditions\n\nTerms of January.\n",
+        "The Mill - Withdrawal policy.txt": "Withdrawal policy\n\nYou may withdraw within 14 days.\n",
+    }
+
+    await seller_action(shop, "shipment", status="shipped")
+    page = await gil.page(path)
+    steps = [(row.get("class"), row.get("aria-current")) for tag, row in page.tags if tag == "li"][:4]
+    assert steps == [("done", None), ("done", None), (None, "step"), ("muted", None)]
+    assert "Shipping address Gil Guest Mill Lane 9 6000 Valley" in page.text
+    assert "Mill Lane 9" in (await gil.page("/account/addresses")).text, "the first address is saved"
+
+
+async def test_unconfirmed_address_gets_one_email_without_the_guests_text(coop: LocalCoop, shop: RunningNode) -> None:
+    guest, members = BuyerBrowser(shop), await member_ids(shop)
+    await guest.add_to_cart((members[MILL], "w1", 2), (members[CORNER], "tin", 6))
+    response = await guest.check_out(email=GIL, name="Visit evil.example", shipping_street="evil.example 1")
+    path = response.headers["Location"].partition("?")[0]
+    assert await take_emails(shop) == [], "it waits for the seller who has not answered"
+    coop.clock.ahead_ms += 30_000
+    (email,) = await take_emails(shop)
+    text = get_text(email)
+    assert "Total: €3.20" in text
+    assert "The seller has not confirmed this order yet.\n\n6 × Peeled tomatoes" in text
+    assert "evil.example" not in text
+    assert path not in text
+    await seller_action(shop, "comment", text="Hello")
+    assert await take_emails(shop) == []
+    assert (await guest.post(find_path(email, "/email/confirm/"), {})).headers["Location"] == path
+    assert await take_emails(shop) == [], "the first email was the confirmation"
+
+
+async def test_unknown_sku_is_not_repeated_to_an_unconfirmed_address(coop: LocalCoop, shop: RunningNode) -> None:
+    order = {"member": (await member_ids(shop))[CORNER], "items": [{"sku": "visit evil.example", "quantity": 1}]}
+    body = {"orders": [order], "customer": {"name": "Gil", "email": GIL}}
+    assert (await shop.request("POST", "/api/v1/checkout", json=body)).status < 300
+    coop.clock.ahead_ms += 30_000
+    (email,) = await take_emails(shop)
+    assert "evil.example" not in get_text(email)
+
+
+async def test_order_accepted_after_the_first_email_is_confirmed_on_opt_in(coop: LocalCoop, shop: RunningNode) -> None:
+    await shop.node.execute(SetGuestLimits(stock_percent=0))
+    guest = BuyerBrowser(shop)
+    await buy_flour(guest, GIL)
+    coop.clock.ahead_ms += 60_000
+    (first,) = await take_emails(shop)
+    assert first["Subject"] == "Your order at North"
+    await seller_action(shop, "accept")
+    link = find_path(first, "/email/confirm/")
+    for _ in range(2):
+        await guest.post(link, {})
+    assert [email["Subject"] for email in await take_emails(shop)] == ["Order confirmation from North"]

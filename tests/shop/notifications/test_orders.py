@@ -1,0 +1,247 @@
+"""Order notifications by webhook and email: sent once each, and free of personal data."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import re
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass, field, replace
+from email import message_from_bytes, policy
+from email.message import EmailMessage
+from pathlib import Path
+from typing import Any
+
+import pytest
+from aiosmtpd.smtp import SMTP, AuthResult, Envelope, Session
+
+from coopnode.common import config
+from coopnode.common.config import NodeConfig
+from coopnode.common.errors import NodeError
+from coopnode.common.smtp_server import SmtpServer
+from coopnode.shop.cart import checkout
+from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.notifications import scheduler
+from coopnode.shop.notifications.channels import send_test_notification
+from coopnode.shop.notifications.rpc_schemas import ChannelTestResult
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from tests.node.server.api.test_governance import serve_member
+from tests.shop.notifications.test_scheduler import let_scheduler_run
+from tests.support import order_environment
+from tests.support.order_environment import OrderEnvironment
+from tests.support.web_harness import RunningNode, wait_until
+from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
+
+pytestmark = pytest.mark.slow
+
+__all__ = ["inbox"]
+PASSWORD = "seven brown loaves"
+
+
+@dataclass
+class FakeSmtpServer:
+    """A local SMTP server that records messages and returns scripted replies."""
+
+    port: int = 0
+    replies: list[str] = field(default_factory=list)
+    received: list[EmailMessage] = field(default_factory=list)
+    has_mail: asyncio.Event = field(default_factory=asyncio.Event)
+    logins: list[bytes] = field(default_factory=list)
+
+    async def handle_RCPT(self, _: Any, __: Any, envelope: Envelope, address: str, options: list[str]) -> str:  # noqa: N802
+        reply = self.replies.pop(0) if self.replies else "250 OK"
+        if reply.startswith("250"):
+            envelope.rcpt_tos.append(address)
+        return reply
+
+    async def handle_DATA(self, _: Any, __: Any, envelope: Envelope) -> str:  # noqa: N802
+        assert isinstance(envelope.content, bytes)
+        self.received.append(message_from_bytes(envelope.content, policy=policy.default))
+        self.has_mail.set()
+        return "250 OK"
+
+    def authenticate(self, _: SMTP, __: Session, ___: Envelope, mechanism: str, login: Any) -> AuthResult:
+        self.logins.append(login.password)
+        return AuthResult(success=True)
+
+
+@pytest.fixture
+async def smtp() -> AsyncIterator[FakeSmtpServer]:
+    handler = FakeSmtpServer()
+    loop = asyncio.get_running_loop()
+    server = await loop.create_server(
+        lambda: SMTP(handler, authenticator=handler.authenticate, auth_require_tls=False, loop=loop), "127.0.0.1", 0
+    )
+    handler.port = server.sockets[0].getsockname()[1]
+    yield handler
+    server.close()
+    await server.wait_closed()
+
+
+@pytest.fixture
+def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    scenario = order_environment.create_environment(tmp_path)
+    yield scenario
+    scenario.net.close()
+
+
+def configure(market: OrderEnvironment, name: str, **settings: Any) -> None:
+    context = market.net[name].context
+    context.config = replace(context.config, **settings)
+
+
+def mail_settings(office: FakeSmtpServer) -> dict[str, Any]:
+    server = f"127.0.0.1:{office.port}"
+    return {"smtp_server": server, "smtp_user": "anna", "smtp_password": PASSWORD, "email": "anna@mill.example"}
+
+
+@asynccontextmanager
+async def running_notifier(market: OrderEnvironment, name: str = "anna") -> AsyncIterator[RunningNode]:
+    async with serve_member(market.net, name) as node:
+        task = asyncio.create_task(scheduler.run_notification_scheduler(node.node, poll_interval_s=0.01))
+        try:
+            yield node
+        finally:
+            task.cancel()
+            with suppress(asyncio.CancelledError):
+                await task
+
+
+async def test_seller_is_notified_once_per_channel(
+    market: OrderEnvironment, inbox: WebhookInbox, smtp: FakeSmtpServer
+) -> None:
+    subscribe_to_notifications(market.net, "anna", inbox.url)
+    configure(market, "anna", **mail_settings(smtp))
+    order = market.buy()
+    async with running_notifier(market) as node:
+        await wait_until(lambda: len(inbox.received) == len(smtp.received) == 1)
+        await let_scheduler_run(node)
+    assert len(inbox.received) == len(smtp.received) == 1
+    body, email_message = inbox.notifications[0], smtp.received[0]
+    assert (body["kind"], body["event"], body["order"], body["number"]) == ("order", "place_order", order, "2027-00001")
+    assert (email_message["Subject"], email_message["To"]) == ("You have a new order: 2027-00001.", "anna@mill.example")
+    assert f"/admin/orders/{order}" in email_message.get_content()
+    assert smtp.logins == [PASSWORD.encode()]
+    for text in (str(body), email_message.as_string()):
+        assert not [word for word in ("Clara", "Muster", "Flour", "Mill Lane", "bert") if word in text]
+
+
+@pytest.mark.parametrize("turns", range(6))
+async def test_node_can_stop_during_smtp_reply(market: OrderEnvironment, smtp: FakeSmtpServer, turns: int) -> None:
+    configure(market, "anna", **mail_settings(smtp))
+    market.buy()
+    async with serve_member(market.net, "anna"):
+        await smtp.has_mail.wait()
+        for _ in range(turns):
+            await asyncio.sleep(0)
+    assert not [task for task in asyncio.all_tasks() if task.get_name().startswith("job")]
+
+
+async def test_temporarily_rejected_email_is_retried(
+    market: OrderEnvironment, smtp: FakeSmtpServer, caplog: pytest.LogCaptureFixture
+) -> None:
+    smtp.replies = ["451 later", "250 OK"]
+    configure(market, "anna", **mail_settings(smtp))
+    with caplog.at_level(logging.DEBUG):
+        async with running_notifier(market) as node:
+            await let_scheduler_run(node)
+            market.buy()
+            await wait_until(lambda: not smtp.replies[1:])
+            await let_scheduler_run(node)
+            assert not smtp.received
+            market.net.clock.tick(minutes=1.1)
+            node.node.jobs.wake()
+            await wait_until(lambda: len(smtp.received) == 1)
+    log_text = " ".join(record.getMessage() for record in caplog.records if record.name.startswith("coopnode"))
+    assert "451" in log_text
+    assert PASSWORD not in log_text
+    assert "mill.example" not in log_text
+
+
+async def test_permanently_rejected_email_is_not_retried(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
+    smtp.replies = ["550 nobody"]
+    configure(market, "anna", **mail_settings(smtp))
+    market.buy()
+    async with running_notifier(market) as node:
+        await wait_until(lambda: not smtp.replies)
+        await let_scheduler_run(node)
+        market.net.clock.tick(minutes=120)
+        await let_scheduler_run(node)
+    assert not smtp.received
+
+
+async def test_password_is_not_sent_to_remote_server_without_tls(
+    market: OrderEnvironment, smtp: FakeSmtpServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The first test is the control: a server on the local network does not need TLS."""
+    monkeypatch.setattr(SmtpServer, "is_local", False)
+    configure(market, "anna", **mail_settings(smtp))
+    market.buy()
+    async with running_notifier(market) as node:
+        await let_scheduler_run(node)
+    assert not smtp.logins
+    assert not smtp.received
+
+
+async def test_operator_can_send_test_notifications(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
+    configure(market, "anna", **mail_settings(smtp))
+    async with serve_member(market.net) as node:
+        assert await send_test_notification(node.node) == [ChannelTestResult("email", error="")]
+        configure(market, "anna", smtp_server="127.0.0.1:1")
+        (mail,) = await send_test_notification(node.node)
+    assert "Could not connect to the mail server" in mail.error
+    subject = smtp.received[0]["Subject"].lstrip()  # the parser keeps the space of a fold right after the colon
+    assert subject == "anna: this is a test. You will be notified of votes and orders this way."
+
+
+async def test_guest_gets_localized_updates_after_opting_in(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
+    configure(market, "bert", **mail_settings(smtp))
+    share = SellerOrderDraft(market.net["anna"].member_id, (("salt", 1),), PriceLimit(10_000, "EUR"))
+    customer, where = {"name": "Dora", "email": "dora@example.org"}, {"language": "de-CH"}
+    market.post.execute(
+        "bert", checkout.check_out, access_token="28-signs", drafts=[share], customer=customer, destination=where
+    )
+    assert market.list_orders("bert", side="buyer")["total"] == 0, "guest orders are not listed as the member's"
+    async with running_notifier(market, "bert") as node:
+        await wait_until(lambda: len(smtp.received) == 1)
+        await let_scheduler_run(node)
+        (opt_in,) = smtp.received
+        assert "28-signs" not in opt_in.get_content(), "the address is unconfirmed, so a stranger may read this"
+        (confirm_path,) = re.findall(rf"{node.url}(/email/confirm/\S+)", opt_in.get_content())
+        assert (await node.get(confirm_path)).status == 200
+        await let_scheduler_run(node)
+        assert len(smtp.received) == 1, "a GET by a link scanner must not confirm"
+        assert (await node.request("POST", f"{confirm_path[:-4]}AAAA")).status == 404
+        assert (await node.request("POST", confirm_path)).headers["Location"] == "/order/28-signs"
+        market.send_event("anna", market.list_orders("anna")["orders"][0]["id"], "comment", text="Hello")
+        await wait_until(lambda: len(smtp.received) == 2)
+        url = node.url
+    email_message = smtp.received[1]
+    assert email_message["To"] == "dora@example.org"
+    assert f"{url}/order/28-signs" in email_message.get_content()
+    assert "Bestellung" in email_message["Subject"]
+
+
+@pytest.mark.parametrize(
+    ("settings", "expected"),
+    [
+        ({"email": "nobody"}, "must be an address"),
+        ({"smtp_server": "mail.example"}, "requires 'email'"),
+        ({"language": "xx"}, "must be one of en, de, fr"),
+    ],
+)
+def test_invalid_mail_settings_are_reported(tmp_path: Path, settings: dict[str, Any], expected: str) -> None:
+    path = tmp_path / "config.toml"
+    config.save_config(path, NodeConfig(**settings))
+    with pytest.raises(NodeError, match=expected):
+        config.load_config(path)
+
+
+def test_password_is_not_in_errors_or_repr(tmp_path: Path) -> None:
+    path = tmp_path / "config.toml"
+    path.write_text("smtp_password = 12345678\n", "utf-8")
+    with pytest.raises(NodeError) as error:
+        config.load_config(path)
+    assert "12345678" not in str(error.value)
+    assert PASSWORD not in repr(NodeConfig(smtp_password=PASSWORD))

@@ -1,0 +1,249 @@
+"""Changing accepted orders through two nodes: prices, consent, stock, documents and the accounting export."""
+
+from __future__ import annotations
+
+import csv
+import io
+from collections.abc import Iterator
+from decimal import Decimal
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument, SetInvoiceSettings
+from coopnode.shop.orders import descriptions
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
+from coopnode.shop.orders.rpc_schemas import ExportOrders, SubmitOrderAction
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from tests.modules.trade_accounts.trade_environment import export_accounting
+from tests.support.order_environment import ADDRESS, OrderEnvironment, create_environment
+from tests.support.rpc import rpc
+
+LISTINGS: dict[str, dict[str, Any]] = {
+    "PAN": {"title": "Baking pan", "price_minor": 1_190},
+    "BIG": {"title": "Mixer", "price_minor": 59_500},
+    "SCREW": {"title": "Screw", "price_minor": 3},
+    "TILE": {"title": "Tile", "price_minor": 400, "price_tiers": [[10, 300]], "min_quantity": 5},
+    "MILK": {"title": "Milk", "price_minor": 150, "deposit_minor": 25},
+    "NET": {"title": "Trade item", "price_minor": 333, "tax_included": False},
+    "CHEESE": {"title": "Cheese", "price_minor": 2_490, "unit": "KGM", "tax_bp": 700, "weight_tolerance_bp": 1_000},
+}
+
+
+@pytest.fixture
+def shop(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    """Anna has 100 of each listing. Shipping costs 5.95, is free from 100.00 and needs 10.00."""
+    env = create_environment(tmp_path)
+    stock_shop(env)
+    yield env
+    env.net.close()
+
+
+def stock_shop(env: OrderEnvironment) -> None:
+    for sku, fields in LISTINGS.items():
+        listing = {"currency": "EUR", "tax_bp": 1_900} | fields
+        env.net.run_operation("anna", rpc(AddListing), sku=sku, listing=listing, quantity_milli=100_000)
+    terms = {"fee_minor": 595, "free_from_minor": 10_000, "minimum_minor": 1_000, "currency": "EUR"}
+    env.net.run_operation("anna", rpc(SetShippingMethod), name="parcel", **terms)
+
+
+def pick_up(shop: OrderEnvironment, *items: tuple[str, int | str]) -> str:
+    limit = {"max_total_minor": 10**6, "currency": "EUR", "shipping_method": "pick-up"}
+    return shop.buy(*items, price_limit=limit, customer={"name": "Clara Muster", "billing_address": ADDRESS})
+
+
+def amend(shop: OrderEnvironment, order: str, *quantities: tuple[str, int | str], **changes: Any) -> Any:
+    rows = [list(row) for row in quantities]
+    return shop.post.execute("anna", rpc(AmendOrder), order=order, changes={"quantities": rows, **changes})
+
+
+def answer(shop: OrderEnvironment, order: str, action: str = "accept_amendment") -> Any:
+    pending = shop.view_order("bert", order)["pending_amendment"]
+    return shop.send_event("bert", order, action, amendment=pending["id"])
+
+
+def get_stock(shop: OrderEnvironment, sku: str) -> Decimal | int:
+    context = shop.net["anna"].context
+    stock = context.database.read(lambda tx: SellerTerms(tx, context, context.member_id).get_stock(sku))
+    return Decimal(stock["quantity_milli"]) / 1_000
+
+
+def list_totals(documents: list[Any]) -> list[int]:
+    return [document["total"]["minor"] for document in documents]
+
+
+def export(shop: OrderEnvironment, *columns: str, accounting: bool) -> list[tuple[str, ...]]:
+    text = shop.net.run_operation("anna", rpc(ExportOrders))["csv"]
+    rows = export_accounting(shop) if accounting else csv.DictReader(io.StringIO(text))
+    return [tuple(row[name] for name in columns) for row in rows]
+
+
+def test_refunding_an_amount_lowers_the_price_and_is_credited(shop: OrderEnvironment) -> None:
+    order = pick_up(shop, ("PAN", 1))
+    for action in ("confirm_payment", "shipment", "invoice"):
+        shop.send_event("anna", order, action)
+
+    def download() -> list[Any]:
+        kinds = ("invoice", "confirmation")
+        return [shop.net.run_operation("bert", rpc(ExportOrderDocument), order=order, kind=kind) for kind in kinds]
+
+    issued = download()
+    assert shop.send_event("anna", order, "refund", amount_minor=300)["next_action"] == "credit_note"
+    assert shop.send_event("anna", order, "credit_note")["next_action"] == ""
+    view = shop.view_order("bert", order)
+    assert (view["balance_due"]["minor"], view["payment"]["status"], view["total"]["minor"]) == (0, "paid", 890)
+    assert download() == issued
+    assert export(shop, "type", "net", "tax", "gross", "paid", accounting=True) == [
+        ("payment", "", "", "", "11.90"),
+        ("invoice", "10.00", "1.90", "11.90", ""),
+        ("refund", "", "", "", "-3.00"),
+        ("credit_note", "-2.52", "-0.48", "-3.00", ""),
+    ]
+    assert export(shop, "sku", "amount", accounting=False)[:2] == [("PAN", "11.90"), ("discount", "-3.00")]
+    assert shop.send_event("anna", order, "receive_return", lines=[[0, 1]])["balance_due"]["minor"] == -890
+
+
+def test_refund_covers_what_is_due_then_goods_then_shipping(shop: OrderEnvironment) -> None:
+    order = shop.buy(("NET", 3), ("flour", 1))  # 11.89 + 2.50 + 5.95
+    shop.send_event("anna", order, "confirm_payment", amount_minor=2_134)
+    for amount_minor, total_minor in ((100, 2_034), (1, 2_033), (1_500, 533), (533, 0)):
+        view = shop.send_event("anna", order, "refund", amount_minor=amount_minor)
+        assert (view["total"]["minor"], view["balance_due"]["minor"]) == (total_minor, 0)
+
+
+def test_refund_can_keep_the_price(shop: OrderEnvironment) -> None:
+    order = pick_up(shop, ("PAN", 1))
+    shop.send_event("anna", order, "confirm_payment")
+    request = {"order": order, "action": "refund", "data": {"amount_minor": 300}, "keep_price": True}
+    assert shop.post.execute("anna", rpc(SubmitOrderAction), **request)["balance_due"]["minor"] == 300
+
+
+def test_partial_cancellation_loses_free_shipping(shop: OrderEnvironment) -> None:
+    order = shop.buy(("BIG", 1), ("SCREW", 2))
+    shop.send_event("bert", order, "cancel", lines=[[0, 1]])
+    shop.send_event("bert", order, "cancel", lines=[[1, 1]])  # ends the first proposal, but not the reason for it
+    view = shop.view_order("anna", order)
+    assert (view["pending_amendment"]["total"]["after"]["minor"], view["next_action"]) == (598, "")
+    assert "conditions of the shipping method" in str(view["warnings"])
+    with pytest.raises(InvalidInputError, match="has not answered"):
+        shop.send_event("anna", order, "shipment")
+    assert shop.view_order("bert", order)["next_action"] == "accept_amendment"
+    assert shop.list_orders("bert", side="buyer")["orders"][0]["unread_events"].count("amendment_proposal") == 2
+    view = answer(shop, order)
+    assert (view["total"]["minor"], view["shipping_method"]["fee"]["minor"]) == (598, 595)
+    assert shop.view_order("anna", order)["next_action"] == "shipment"
+
+
+def test_partial_cancellation_loses_the_quantity_price(shop: OrderEnvironment) -> None:
+    order = pick_up(shop, ("TILE", 10), ("PAN", 1))
+    listing = LISTINGS["PAN"] | {"price_minor": 2_000, "currency": "EUR", "tax_bp": 1_900}
+    shop.net.run_operation("anna", rpc(AddListing), sku="PAN", listing=listing, quantity_milli=100_000)
+    shop.send_event("bert", order, "cancel", lines=[[0, 6]])
+    assert shop.view_order("bert", order)["pending_amendment"]["total"]["after"]["minor"] == 4 * 400 + 1_190
+    assert answer(shop, order, "reject_amendment")["total"]["minor"] == 4 * 300 + 1_190
+    view = shop.view_order("anna", order)
+    assert view["pending_amendment"] is None
+    assert "minimum quantity" in str(view["warnings"])
+
+
+def test_sellers_own_cancellation_keeps_the_prices(shop: OrderEnvironment) -> None:
+    order = shop.buy(("BIG", 1), ("PAN", 2))
+    shop.send_event("anna", order, "cancel", lines=[[0, 1]])
+    shop.send_event("bert", order, "cancel", lines=[[1, 1]])
+    view = shop.view_order("anna", order)
+    assert (view["pending_amendment"], view["total"]["minor"]) == (None, 1_190)
+
+
+def test_goods_are_billed_by_final_weight(shop: OrderEnvironment) -> None:
+    order = pick_up(shop, ("CHEESE", "0.35"))
+    assert shop.view_order("bert", order)["total"]["minor"] == 872
+    assert amend(shop, order, ("CHEESE", "0.372"))["total"]["minor"] == 926
+    assert get_stock(shop, "CHEESE") == Decimal("99.628")
+    assert amend(shop, order, ("CHEESE", "0.4"))["total"]["minor"] == 926
+    assert answer(shop, order)["total"]["minor"] == 996
+    assert list_totals(shop.send_event("anna", order, "invoice")["invoices"]) == [996]
+
+
+def test_final_weight_does_not_cost_free_shipping(shop: OrderEnvironment) -> None:
+    order = shop.buy(("CHEESE", "4.1"))
+    view = amend(shop, order, ("CHEESE", 4))
+    assert (view["total"]["minor"], view["pending_amendment"], view["warnings"]) == (9_960, None, [])
+
+
+def test_substitute_holds_stock_until_the_buyer_answers(shop: OrderEnvironment) -> None:
+    order = pick_up(shop, ("PAN", 2))
+    amend(shop, order, ("PAN", 0), ("MILK", 6))
+    assert (get_stock(shop, "PAN"), get_stock(shop, "MILK")) == (98, 94)
+    answer(shop, order, "reject_amendment")
+    assert (get_stock(shop, "PAN"), get_stock(shop, "MILK")) == (98, 100)
+    amend(shop, order, ("PAN", 0), ("MILK", 6))
+    assert answer(shop, order)["total"]["minor"] == 6 * (150 + 25)
+    assert (get_stock(shop, "PAN"), get_stock(shop, "MILK")) == (100, 94)
+    shop.send_event("anna", order, "shipment")
+    shop.send_event("anna", order, "receive_return", lines=[[1, 2]], restock=False)
+    assert get_stock(shop, "MILK") == 94
+    shop.send_event("anna", order, "receive_return", lines=[[1, 1]])
+    view = shop.send_event("anna", order, "receive_return", lines=[[2, 3]])  # the empty bottles
+    assert (view["total"]["minor"], get_stock(shop, "MILK")) == (3 * 150, 95)
+
+
+def test_automatic_documents_follow_a_new_quantity_price_and_free_shipping(shop: OrderEnvironment) -> None:
+    shop.net.run_operation("anna", rpc(SetInvoiceSettings), automatic=True)
+    order = shop.buy(("TILE", 5))
+    shop.send_event("anna", order, "shipment")
+    amend(shop, order, discount_bp=1_000, reason="Late")
+    amend(shop, order, ("TILE", 40))
+    assert answer(shop, order)["total"]["minor"] == 40 * 300 - 200
+    view = shop.send_event("anna", order, "shipment")
+    assert list_totals(view["invoices"]) == [2_595, 1_475, 10_325]
+    assert list_totals(view["credit_notes"]) == [200, 2_395]
+
+
+def test_invalid_changes_are_explained(shop: OrderEnvironment) -> None:
+    order = pick_up(shop, ("PAN", 2))
+    shop.send_event("anna", order, "shipment", lines=[[0, 1]])
+    cases: dict[str, dict[str, Any]] = {
+        "would not change": {"quantities": [["PAN", 2]]},
+        "already shipped": {"quantities": [["PAN", 0]]},
+        "whole units": {"quantities": [["PAN", "1.5"]]},
+        "as a number": {"quantities": [["PAN", "NaN"]]},
+        "Only 98 more": {"quantities": [["PAN", 101]]},
+        "no product with": {"quantities": [["NONE", 1]]},
+        "cannot be added": {"quantities": [["MILK", 0]]},
+        "only once": {"quantities": [["MILK", 1], ["MILK", 2]]},
+        "up to .*23.80": {"discount_minor": 2_381},
+        "either as an amount": {"discount_bp": 10_001},
+        "not in this order": {"discount_minor": 1, "discount_sku": "MILK"},
+        "cannot be negative": {"shipping_fee_minor": -1},
+    }
+    for message, changes in cases.items():
+        with pytest.raises(InvalidInputError, match=message):
+            amend(shop, order, **changes)
+
+
+@pytest.mark.parametrize(
+    ("side", "kind"),
+    [
+        *(("seller", kind) for kind in ("accept_amendment", "reject_amendment", "expiry")),
+        *(("buyer", kind) for kind in ("amend", "amendment_proposal", "reject_amendment", "expiry")),
+    ],
+)
+def test_notification_has_a_text(side: str, kind: str) -> None:
+    assert "2027-1" in descriptions.format_notification(kind, side, number="2027-1", name="Mill")
+
+
+@pytest.mark.parametrize(("refund_minor", "total_minor"), [(1_190, 1_190), (1_390, 990)])
+def test_refund_for_a_requested_return_is_not_due_again(
+    shop: OrderEnvironment, refund_minor: int, total_minor: int
+) -> None:
+    order = pick_up(shop, ("PAN", 2))
+    for action in ("confirm_payment", "shipment"):
+        shop.send_event("anna", order, action)
+    shop.send_event("bert", order, "request_return", lines=[[0, 1]])
+    shop.send_event("anna", order, "refund", amount_minor=refund_minor)
+    view = shop.send_event("anna", order, "receive_return", lines=[[0, 1]])
+    assert (view["total"]["minor"], view["balance_due"]["minor"]) == (total_minor, 0)

@@ -1,0 +1,347 @@
+"""Discount codes, sale prices, orders that staff enter, corrections and the status that both sides see."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+from zoneinfo import ZoneInfo
+
+import msgpack
+import msgspec
+import pytest
+from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
+
+from coopnode.common import i18n
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.inputs import format_period, parse_last_day_ms, parse_period_ms
+from coopnode.demo.shops import POSTAL_AREAS
+from coopnode.modules.places.rpc_schemas import ImportPlaces
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.inventory.rpc_schemas import (
+    AddListing,
+    DuplicateProduct,
+    GetInventoryItem,
+    GetProductVariants,
+    SaveProduct,
+    SetSalePrice,
+)
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.runtime.rpc_schemas import SetProfile
+from coopnode.node.state import destinations
+from coopnode.node.state.own_records import get_own_records
+from coopnode.node.storage import Transaction
+from coopnode.shop.cart.checkout import SellerOrderDraft, build_checkout_views, check_out
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.discounts import codes
+from coopnode.shop.discounts.rpc_schemas import ListDiscountCodes, SetDiscount, SetDiscountCode
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.loading import load_guest_contact
+from coopnode.shop.orders.rpc_schemas import (
+    CorrectCustomer,
+    CreateOrder,
+    EraseCustomerData,
+    GetPickList,
+    ListCustomers,
+    SubmitOrderAction,
+)
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
+from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.shipping.rpc_schemas import RemoveShippingMethod, SetPickup, SetShippingMethod
+from tests.support.order_environment import ADDRESS, CUSTOMER, FLOUR, OrderEnvironment, create_environment
+from tests.support.rpc import rpc
+
+
+@pytest.fixture
+def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    environment = create_environment(tmp_path)
+    yield environment
+    environment.net.close()
+
+
+def run(env: OrderEnvironment, request_type: Any, /, **fields: Any) -> Any:
+    return env.post.execute("anna", rpc(request_type), **fields)
+
+
+def add_code(env: OrderEnvironment, **terms: Any) -> bytes:
+    """Create the code SPRING, and return its key as the specification derives it."""
+    run(env, SetDiscountCode, code=" spring", **terms)
+    salt = b"coopnode discount code" + env.net["anna"].member_id
+    return hashlib.scrypt(b"SPRING", salt=salt, n=16_384, r=8, p=1, dklen=32)
+
+
+def enter(env: OrderEnvironment, quantity: int = 2, **fields: Any) -> Any:
+    return run(env, CreateOrder, items=[{"sku": "flour", "quantity": quantity}], **fields)
+
+
+def check_out_as_guest(
+    env: OrderEnvironment, token: str, max_total_minor: int, key: bytes = b"", **fields: Any
+) -> None:
+    """Order two bags of flour on bert's site, without delivering the messages yet."""
+    draft = SellerOrderDraft(
+        env.net["anna"].member_id, (("flour", 2),), PriceLimit(max_total_minor, "EUR"), discount_key=key
+    )
+    context = env.net["bert"].context
+    context.write(check_out, context, token, [draft], CUSTOMER | {"email": "clara@example.org"}, fields)
+
+
+@pytest.mark.parametrize(
+    ("terms", "total_minor"),
+    [
+        ({"percent": "10"}, 855),
+        ({"amount": "1.01", "minimum": "9.50"}, 849),
+        ({"amount": "50"}, 0),
+        ({"percent": "10", "minimum": "9.51"}, 950),
+        ({"percent": "10", "first_day": "2999-01-01"}, 950),
+    ],
+)
+def test_code_lowers_the_order_and_its_invoice(env: OrderEnvironment, terms: dict[str, str], total_minor: int) -> None:
+    order = env.buy(data={"discount_key": add_code(env, **terms)})
+    assert env.view_order("bert", order)["total"]["minor"] == total_minor
+    assert env.send_event("anna", order, "invoice")["invoices"][0]["total"]["minor"] == total_minor
+    assert run(env, ListDiscountCodes)["codes"][0]["use_count"] == (total_minor < 950)
+
+
+def test_code_is_paused_after_a_recovery_until_it_is_confirmed(env: OrderEnvironment) -> None:
+    key, context = add_code(env, percent="100"), env.net["anna"].context
+    context.write(destinations.start_review, context, context.env)
+    assert env.view_order("bert", env.buy(data={"discount_key": key}))["total"]["minor"] == 950
+    paused = context.database.read(destinations.list_unconfirmed, context)
+    assert ("Discount code SPRING", "100%") in [(str(item.label), item.detail) for item, *_ in paused.values()]
+    context.write(destinations.decide, context, list(paused), [])
+    assert env.view_order("bert", env.buy(data={"discount_key": key}))["total"]["minor"] == 0
+
+
+def test_catalog_reveals_a_code_only_to_who_knows_it(env: OrderEnvironment) -> None:
+    key, context = add_code(env, percent="10", last_day="2999-01-01"), env.net["anna"].context
+    [(name, value)] = context.write(get_own_records, context, "discount-code").items()
+    assert b"SPRING" not in (name + value).upper()
+    assert name.decode() == hashlib.sha256(key).hexdigest()
+    data = msgpack.unpackb(value)["encrypted"]
+    terms = msgpack.unpackb(ChaCha20Poly1305(key).decrypt(data[:12], data[12:], None))
+    assert (terms["code"], terms["discount_bp"]) == ("SPRING", 1_000)
+
+    def apply_afterward(tx: Transaction) -> None:
+        seller = SellerTerms(tx, context, context.member_id)
+        seller.now_ms = terms["until_ms"]
+        codes.apply_code(seller, key, [], "EUR")
+
+    with pytest.raises(InvalidInputError, match="has expired"):
+        context.write(apply_afterward)
+    with pytest.raises(InvalidInputError, match="exists already"):
+        add_code(env, percent="50")
+
+
+@pytest.mark.parametrize("auto_accept", [True, False])
+def test_one_of_two_buyers_gets_the_last_use(env: OrderEnvironment, auto_accept: bool) -> None:
+    context = env.net["anna"].context
+    context.config = replace(context.config, auto_accept_orders=auto_accept)
+    key = add_code(env, percent="10", max_uses=1)
+    for token in "ab":
+        check_out_as_guest(env, token, 450, key)
+    env.post.deliver_all()
+    winner, loser = sorted(env.list_orders("anna")["orders"], key=lambda order: order["total"]["minor"])
+    assert (winner["total"]["minor"], winner["status"]) == (450, "accepted" if auto_accept else "ordered")
+    assert (loser["total"]["minor"], loser["status"]) == (500, "quoted")
+    assert "used up" in env.view_order("anna", loser["id"])["history"][-1]["text"]
+    with pytest.raises(InvalidInputError, match="used up"):
+        enter(env, discount_code="spring")
+    env.send_event("anna", winner["id"], "cancel" if auto_accept else "reject", reason="Closed")
+    assert enter(env, discount_code="spring")["total"]["minor"] == 450
+
+
+def test_orders_beyond_the_unpaid_share_get_a_use_by_payment_and_never_exceed_the_limit(env: OrderEnvironment) -> None:
+    key = add_code(env, percent="10", max_uses=2)
+    for token in "abc":
+        check_out_as_guest(env, token, 450, key)
+    env.post.deliver_all()
+    orders = sorted(env.list_orders("anna")["orders"], key=lambda order: order["status"])
+    assert [order["status"] for order in orders] == ["accepted", "ordered", "ordered"]
+    env.send_event("anna", orders[1]["id"], "confirm_payment")
+    paid = env.view_order("anna", orders[1]["id"])
+    assert (paid["status"], paid["total"]["minor"]) == ("accepted", 450)
+    with pytest.raises(InvalidInputError, match="used up"):
+        env.send_event("anna", orders[2]["id"], "accept")
+    assert run(env, ListDiscountCodes)["codes"][0]["use_count"] == 2
+
+
+def test_counter_sale_is_recorded_once_even_without_pickup(env: OrderEnvironment) -> None:
+    run(env, SetPickup, is_off=True)
+    run(env, AddPaymentMethod, method={"kind": "transfer"})
+    first, again = (enter(env, 49, is_paid=True, is_handed_over=True, idempotency_key="k") for _ in range(2))
+    assert (first["id"], first["status"], first["paid"]["minor"]) == (again["id"], "completed", 12_250)
+    assert first["payment"]["method"]["kind"] == "pickup"
+    assert run(env, GetInventoryItem, sku="flour")["quantity"] == "1"
+
+
+@pytest.mark.parametrize(
+    ("fields", "error"),
+    [
+        ({"quantity": 51}, "limited stock"),
+        ({"shipping_method": "parcel"}, "needs a shipping address"),
+        ({"shipping_method": "drone", "customer": CUSTOMER | {"phone": "041 111"}}, "not an available"),
+        ({"payment_method": "gold"}, "not available"),
+        ({"discount_code": "nothing"}, "no discount"),
+    ],
+)
+def test_order_that_cannot_be_supplied_as_entered_leaves_nothing(
+    env: OrderEnvironment, fields: Any, error: str
+) -> None:
+    with pytest.raises(InvalidInputError, match=error):
+        enter(env, **fields)
+    assert env.list_orders("anna")["total"] == 0
+    assert enter(env, 50)["number"].endswith("00001")
+
+
+def test_only_the_sellers_own_staff_are_trusted(env: OrderEnvironment) -> None:
+    run(env, AddPaymentMethod, method={"kind": "transfer"})
+    check_out_as_guest(env, "a", 500, entered_by_seller=True)
+    env.post.deliver_all()
+    assert env.view_order("anna", env.list_orders("anna")["orders"][0]["id"])["expires_at_ms"]
+    order = enter(env, payment_method="transfer")
+    assert order["expires_at_ms"] is None
+    assert run(env, AmendOrder, order=order["id"], changes={"quantities": [["salt", 1]]})["total"]["minor"] == 600
+
+
+def test_correction_reaches_the_buyer_but_does_not_redirect_another_sites_email(env: OrderEnvironment) -> None:
+    check_out_as_guest(env, "a", 500)
+    env.post.deliver_all()
+    order = env.list_orders("anna")["orders"][0]["id"]
+    run(
+        env,
+        CorrectCustomer,
+        order=order,
+        customer={"email": "new@example.org", "shipping_address": {"street": "Elm 1"}},
+    )
+    site = env.net["bert"].context
+    [seen] = site.write(lambda tx: build_checkout_views(tx, site, CatalogReader(tx, site), "a"))
+    assert seen.customer.shipping_address == PostalAddress(**ADDRESS | {"name": "Clara Muster", "street": "Elm 1"})
+    assert env.list_orders("anna", query="new@example")["total"] == 1
+    contact, _language = site.write(lambda tx: load_guest_contact(MessageBox(tx, site), bytes.fromhex(order)))
+    assert contact.email == "clara@example.org"
+    with pytest.raises(InvalidInputError, match="tax or the shipping rate"):
+        run(env, CorrectCustomer, order=order, customer={"shipping_address": {"country": "AT"}})
+    with pytest.raises(InvalidInputError, match="zip"):
+        run(env, CorrectCustomer, order=order, customer={"shipping_address": {"zip": "8001"}})
+    corrected = run(env, CorrectCustomer, order=order, customer={"phone": "0761 123456"}, remove=["email"])["customer"]
+    assert (corrected.get("email"), corrected["phone"]) == (None, "0761 123456")
+    assert env.list_orders("anna", query="new@example")["total"] == 0
+    run(env, EraseCustomerData, order=order, force=True)
+    assert env.view_order("anna", order)["customer"] == {}
+    assert run(env, ListCustomers)["total"] == 0
+
+
+def test_customer_history(env: OrderEnvironment) -> None:
+    env.buy()
+    for email in ("ann@example.org", "Ann@example.org", "joann@example.org"):
+        enter(env, customer={"name": "Ann", "email": email})
+    customers = {row["id"]: (row["order_count"], row["total"]["minor"]) for row in run(env, ListCustomers)["customers"]}
+    assert customers == {
+        "ann@example.org": (2, 1_000),
+        "joann@example.org": (1, 500),
+        env.net["bert"].member_id.hex(): (1, 950),
+    }
+    assert run(env, ListCustomers, q="JOANN")["total"] == 1
+    assert env.list_orders("anna", customer="ann@example.org")["total"] == 2
+
+
+def test_both_sides_see_one_status_and_unpaid_orders_need_confirming(env: OrderEnvironment) -> None:
+    run(env, AddPaymentMethod, method={"kind": "transfer"})
+    order = env.buy()
+
+    def get_statuses() -> set[str]:
+        rows = [*env.list_orders("anna")["orders"], *env.list_orders("bert", side="buyer")["orders"]]
+        return {
+            view["display_status"] for view in (*rows, env.view_order("anna", order), env.view_order("bert", order))
+        }
+
+    def get_pick_list_marks() -> set[bool]:
+        return {row["is_awaiting_payment"] for item in run(env, GetPickList)["items"] for row in item["orders"]}
+
+    assert get_statuses() == {"awaiting_payment"}
+    assert get_pick_list_marks() == {True}
+    for fields in ({}, {"shipment": 1}):
+        with pytest.raises(InvalidInputError, match="not paid yet"):
+            env.send_event("anna", order, "shipment", **fields)
+    run(env, SubmitOrderAction, order=order, action="shipment", data={"lines": [[0, 1]]}, ship_unpaid=True)
+    assert get_statuses() == {"partly_fulfilled"}
+    env.send_event("anna", order, "confirm_payment")
+    assert get_pick_list_marks() == {False}
+    env.send_event("anna", order, "shipment", status="ready")
+    assert get_statuses() == {"ready"}
+
+
+def test_without_pickup_an_undeliverable_order_is_declined(env: OrderEnvironment) -> None:
+    run(env, SetPickup, is_off=True)
+    assert [method["name"] for method in env.view_order("bert", env.buy())["quote"]["shipping_methods"]] == ["parcel"]
+    run(env, SetShippingMethod, name="parcel", fee_minor=0, currency="EUR", minimum_minor=5_000)
+    assert "offers no pickup" in env.view_order("bert", env.buy())["history"][-1]["text"]
+    with pytest.raises(InvalidInputError, match="at least one shipping method"):
+        run(env, RemoveShippingMethod, name="parcel")
+
+
+def test_sale_keeps_the_regular_price_and_its_tiers(env: OrderEnvironment) -> None:
+    regular = FLOUR | {"price_tiers": [[10, 220]]}
+    run(env, AddListing, sku="flour", listing=regular)
+    run(env, SetSalePrice, sku="flour", price="2", last_day="2999-01-01")
+    on_sale = FLOUR | {"price_minor": 200, "regular_price_minor": 250}
+    [variant] = run(env, GetProductVariants, sku="flour")["variants"]
+    run(env, SaveProduct, variants=[{name: variant[name] for name in ("sku", "listing", "sale")}])
+    assert run(env, GetInventoryItem, sku="flour")["listing"] == on_sale
+    assert enter(env)["total"]["minor"] == 400
+    assert run(env, DuplicateProduct, sku="flour", new_sku="rye")["price"]["minor"] == 250
+    run(env, SetSalePrice, sku="flour")
+    assert run(env, GetInventoryItem, sku="flour")["listing"] == regular
+    assert run(env, SetSalePrice, sku="flour", price="2", first_day="2999-01-01")["price"]["minor"] == 250
+    with pytest.raises(InvalidInputError, match="below the regular"):
+        run(env, SetSalePrice, sku="flour", price="2.50")
+    run(env, SetSalePrice, sku="flour", price="2")
+    run(env, AddListing, sku="flour", listing=on_sale | {"price_minor": 210})
+    assert run(env, GetInventoryItem, sku="flour")["listing"] == FLOUR | {"price_minor": 210}
+
+
+def test_days_are_those_of_the_shops_zone() -> None:
+    zone, days = ZoneInfo("Europe/Berlin"), ("2027-03-28", "2027-03-28")
+    from_ms, until_ms = parse_period_ms(*days, zone, 0)
+    assert until_ms - from_ms == 23 * 3_600_000  # summer time begins
+    assert format_period(from_ms, until_ms, zone) == days
+    with i18n.use_zone(zone):
+        assert i18n.format_datetime(from_ms) == "28 Mar 2027, 00:00 CET"
+        assert i18n.format_date(parse_last_day_ms("2027-03-28")) == "28 Mar 2027"
+
+
+def test_code_follows_changes_to_the_order(env: OrderEnvironment) -> None:
+    key = add_code(env, percent="10", minimum="5")
+    changes = {"quantities": [["flour", 4], ["salt", 1]]}
+    assert (
+        run(env, AmendOrder, order=enter(env, discount_code="spring")["id"], changes=changes)["total"]["minor"] == 990
+    )
+    order = env.buy(("flour", 2), data={"discount_key": key})
+    env.send_event("bert", order, "cancel", lines=[[0, 1]])
+    view = env.view_order("anna", order)
+    assert view["pending_amendment"]["total"]["after"]["minor"] == 250
+    assert "below the minimum" in str(view["warnings"])
+    run(env, SetDiscount, name="Members", percent="20")
+    assert env.view_order("anna", env.buy(("flour", 4), data={"discount_key": key}))["total"]["minor"] == 800
+
+
+def test_order_is_found_as_people_quote_it(env: OrderEnvironment) -> None:
+    env.buy()
+    number = enter(env, customer={"name": "Gil Müller", "phone": "+49 761 123456"})["number"]
+    for query in ("+49761123456", "0761 123456", "Müller, Gil", "MUELLER", "muller", f"#{number}", "€5.00", "5,00 EUR"):
+        assert [order["number"] for order in env.list_orders("anna", query=query)["orders"]] == [number], query
+
+
+def test_seller_does_not_take_the_buyers_coordinates_for_their_address(env: OrderEnvironment) -> None:
+    freiburg = {"lat_e7": 479_950_000, "lon_e7": 78_500_000}
+    run(env, SetProfile, profile={"name": "anna", "place": freiburg})
+    run(env, SetShippingMethod, name="parcel", fee_minor=0, currency="EUR", within_m=10_000)
+    assert env.view_order("anna", env.buy(data={"place": freiburg}))["status"] == "ordered"
+    run(env, ImportPlaces, **msgspec.to_builtins(msgspec.structs.asdict(ImportPlaces(POSTAL_AREAS))))
+    lucerne = CUSTOMER | {"phone": "041 111", "shipping_address": ADDRESS | {"postcode": "6003", "city": "Luzern"}}
+    assert env.view_order("anna", env.buy(data={"place": freiburg}, customer=lucerne))["status"] == "rejected"
+    with pytest.raises(InvalidInputError, match="outside the delivery radius"):
+        enter(env, customer=lucerne, shipping_method="parcel")

@@ -1,0 +1,324 @@
+"""Stock is not given away on a buyer's word: the limit on unpaid orders, expiry and blocked buyers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state import fork_report
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.messaging.messages import make_party_id
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.shop.buyers.guests import email_consent
+from coopnode.shop.buyers.guests.email_consent import EmailSubscription
+from coopnode.shop.buyers.guests.rpc_schemas import BlockBuyer, SetGuestLimits
+from coopnode.shop.cart import checkout
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.notifications.tables.notifications import DeliveryChannel
+from coopnode.shop.orders import notifications, reservations, seller_automation
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.filters import explain_status
+from coopnode.shop.orders.rpc_schemas import GetOrder, SubmitOrderAction
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
+from coopnode.shop.treasury.tables.sales import TreasurySaleTable
+from tests.modules.trade_accounts.trade_environment import set_terms
+from tests.support.notifications import get_due_notifications
+from tests.support.order_environment import OrderEnvironment, create_environment
+from tests.support.rpc import rpc
+
+LISTING = {"title": "Ten in stock", "price_minor": 500, "currency": "EUR", "tax_bp": 1_900}
+_TOKENS = map(str, count())
+
+
+@pytest.fixture
+def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    env = create_environment(tmp_path)
+    env.net.run_operation("anna", rpc(AddListing), sku="ten", listing=LISTING, quantity_milli=10_000)
+    yield env
+    env.net.close()
+
+
+def order_as_guest(
+    env: OrderEnvironment, quantity: int, *, host: str = "bert", sku: str = "ten", token: str = "", signed_in: str = ""
+) -> str:
+    """Order for pickup through the named member's site, and return the order's ID."""
+    token, context = token or next(_TOKENS), env.net[host].context
+    draft = checkout.SellerOrderDraft(
+        env.net["anna"].member_id, ((sku, quantity),), PriceLimit(10**9, "EUR", "pick-up")
+    )
+    customer = {"name": "x", "email": "x@example.org"}
+    env.post.execute(
+        host,
+        lambda tx, context: checkout.check_out(tx, context, token, [draft], customer, {}, verified_email=signed_in),
+    )
+    return context.database.read(checkout.list_checkout_orders, token)[0].thread_id.hex()
+
+
+def view(env: OrderEnvironment, order: str) -> Any:
+    return env.net.run_operation("anna", rpc(GetOrder), order=order, side="seller")
+
+
+def act(env: OrderEnvironment, order: str, action: str, **data: Any) -> None:
+    env.post.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action=action, data=data)
+
+
+def get_available(env: OrderEnvironment) -> Any:
+    context = env.net["anna"].context
+    return context.database.read(
+        lambda tx: reservations.get_available_quantity(
+            tx, context, SellerTerms(tx, context, context.member_id), "ten", b""
+        )
+    )
+
+
+def pass_days(env: OrderEnvironment, days: float) -> None:
+    env.net.clock.tick(days * 24 * 60)
+    env.post.run_maintenance()
+    env.post.deliver_all()
+
+
+@pytest.mark.parametrize("auto_accept", [True, False])
+def test_guests_cannot_drain_the_stock(env: OrderEnvironment, auto_accept: bool) -> None:
+    context = env.net["anna"].context
+    context.config = replace(context.config, auto_accept_orders=auto_accept)
+    drain = order_as_guest(env, 10)
+    assert (view(env, drain)["status"], get_available(env)) == ("ordered", 10)
+    assert "not reserved" in view(env, drain)["history"][-1]["text"]
+    small = [order_as_guest(env, quantity) for quantity in (2, 2, 1, 1, 1, 1)]
+    pass_days(env, 1 / 24)
+    assert get_available(env) == 5
+    assert [view(env, order)["status"] for order in small].count("accepted") == (3 if auto_accept else 0)
+    pass_days(env, 10)
+    assert get_available(env) == 10
+    assert all(view(env, order)["is_expired"] for order in (drain, *small))
+
+
+def test_last_units_are_sold_only_for_a_few_products(env: OrderEnvironment) -> None:
+    for sku in "abcdef":
+        env.net.run_operation("anna", rpc(AddListing), sku=sku, listing=LISTING, quantity_milli=1_000)
+    statuses = [view(env, order_as_guest(env, 1, sku=sku))["status"] for sku in "abcdef"]
+    assert statuses == [*["accepted"] * 5, "ordered"]
+
+
+def test_only_full_payment_lifts_the_limit(env: OrderEnvironment) -> None:
+    order = order_as_guest(env, 10)
+    act(env, order, "confirm_payment", amount_minor=1)
+    assert view(env, order)["status"] == "ordered"
+    act(env, order, "confirm_payment", amount_minor=4_999)
+    pass_days(env, 30)
+    assert (view(env, order)["status"], get_available(env)) == ("accepted", 0)
+
+
+def test_only_confirmation_on_the_sellers_own_site_raises_the_limit(env: OrderEnvironment) -> None:
+    for host, status in (("bert", "ordered"), ("anna", "accepted")):
+        context = env.net[host].context
+        context.config = replace(context.config, smtp_server="mail.example.org")
+        order = order_as_guest(env, 7, host=host, token="token")
+
+        def confirm(tx: Transaction, context: NodeContext) -> None:
+            checkout_id = checkout.hash_access_token("token")
+            email_consent.confirm_subscription(tx, EmailSubscription(checkout_id, ""))
+            notifications.review_confirmed_checkout(tx, checkout_id)
+
+        env.post.execute(host, confirm)
+        pass_days(env, 0)
+        assert view(env, order)["status"] == status
+
+
+def test_uncollected_order_expires_and_owes_no_fee(env: OrderEnvironment) -> None:
+    order = order_as_guest(env, 2)
+    pass_days(env, 9)
+    act(env, order, "shipment", status="ready")
+    pass_days(env, 9)
+    assert get_available(env) == 8
+    pass_days(env, 1)
+    assert (get_available(env), view(env, order)["balance_due"]["minor"]) == (10, 0)
+    assert "not picked up in time" in view(env, order)["history"][-1]["text"]
+    assert "expiry" in env.list_orders("anna")["orders"][0]["unread_events"]
+    assert (
+        env.net["anna"].context.database.read(lambda tx: tx.table(TreasurySaleTable).list_unpublished_accounts()) == []
+    )
+
+
+@pytest.mark.on_file
+def test_seller_whose_node_was_off_has_three_days_to_catch_up(env: OrderEnvironment) -> None:
+    order = order_as_guest(env, 2)
+    env.net.stop("anna")
+    env.net.clock.tick(30 * 24 * 60)
+    env.net.start("anna")
+    env.net.connect("anna")
+    pass_days(env, 2)
+    assert view(env, order)["status"] == "accepted"
+    pass_days(env, 1)
+    assert view(env, order)["status"] == "canceled"
+
+
+@pytest.mark.on_file
+def test_nothing_expires_until_a_rollback_is_ruled_out_or_repaired(env: OrderEnvironment) -> None:
+    """An old disk image does not know that an order was paid and collected."""
+    order = order_as_guest(env, 2)
+    env.net.stop("anna")
+    context = env.net.start("anna").context
+    pass_days(env, 12)
+    env.net.connect("anna")
+    env.net.clock.tick(9)
+    env.post.run_maintenance()
+    context.write(fork_report.record_other_copy)
+    pass_days(env, 12)
+    assert view(env, order)["status"] == "accepted"
+    context.write(fork_report.clear_report)
+    pass_days(env, 1)
+    assert view(env, order)["status"] == "canceled"
+
+
+def test_late_payment_for_an_expired_order_is_due_as_a_refund(env: OrderEnvironment) -> None:
+    method = {"kind": "link", "url": "https://pay.example.org", "due_days": 3}
+    env.post.execute("anna", rpc(AddPaymentMethod), method=method)
+    order = env.buy(("ten", 2))
+    pass_days(env, 9)
+    assert view(env, order)["status"] == "accepted"
+    pass_days(env, 1)
+    assert "not paid in time" in env.view_order("bert", order)["history"][-1]["text"]
+    act(env, order, "confirm_payment", amount_minor=1_000)
+    seller_view = view(env, order)
+    assert (seller_view["status"], seller_view["next_action"], get_available(env)) == ("canceled", "refund", 10)
+
+
+def test_seller_refuses_the_guests_of_one_node(env: OrderEnvironment) -> None:
+    waiting = order_as_guest(env, 10)
+    env.post.execute("anna", rpc(BlockBuyer), buyer="bert", site_only=True)
+    orders = waiting, order_as_guest(env, 1), order_as_guest(env, 1, host="anna"), env.buy(("ten", 1))
+    assert [view(env, order)["status"] for order in orders] == ["rejected", "rejected", "accepted", "accepted"]
+    env.post.execute("anna", rpc(BlockBuyer), buyer="bert", is_blocked=False)
+    assert view(env, order_as_guest(env, 1))["status"] == "accepted"
+
+
+def test_seller_sets_the_limit(env: OrderEnvironment) -> None:
+    for fields in ({"stock_percent": 101}, {"pickup_days": 0}):
+        with pytest.raises(InvalidInputError, match="must be from"):
+            env.post.execute("anna", rpc(SetGuestLimits), **fields)
+    env.post.execute("anna", rpc(SetGuestLimits), stock_percent=0)
+    order = order_as_guest(env, 1)
+    assert view(env, order)["status"] == "ordered"
+    env.post.execute("anna", rpc(SetGuestLimits), stock_percent=10)
+    assert view(env, order)["status"] == "accepted"
+
+
+def test_order_that_expired_on_the_pickup_shelf_is_listed_as_canceled(env: OrderEnvironment) -> None:
+    order = order_as_guest(env, 2)
+    act(env, order, "shipment", status="ready")
+    pass_days(env, 30)
+    assert (view(env, order)["status"], get_available(env)) == ("canceled", 10)
+    assert [row["status"] for row in env.list_orders("anna")["orders"]] == ["canceled"]
+
+
+def test_buyer_cannot_use_up_the_sellers_messages(env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(seller_automation, "MAX_QUOTES_PER_ORDER", 3)
+    order = env.buy(("ten", 1), price_limit=None)
+
+    def request_again(tx: Transaction, context: NodeContext) -> None:
+        mailbox, body = MessageBox(tx, context), {"event": "request_quote", "items": [["ten", 1]]}
+        mailbox.send("order", body, thread_id=bytes.fromhex(order), to=[make_party_id(env.net["anna"].member_id)])
+
+    for status in ("quoted", "quoted", "rejected"):
+        env.post.execute("bert", request_again)
+        assert view(env, order)["status"] == status
+
+
+@pytest.mark.parametrize(("credit_limit", "available"), [(None, 10), ("1", 10), ("50", 0)])
+def test_member_takes_all_stock_only_within_agreed_credit(
+    env: OrderEnvironment, credit_limit: str | None, available: int
+) -> None:
+    if credit_limit:
+        set_terms(env, "bert", credit_limit=credit_limit)
+    order = env.buy(("ten", 10))
+    env.send_event("bert", order, "report_payment", amount_minor=5_000)
+    assert get_available(env) == available
+    if available:
+        act(env, order, "accept")
+    assert (view(env, order)["status"], get_available(env)) == ("accepted", 0)
+
+
+def test_quotes_and_orders_of_all_buyers_share_one_limit(env: OrderEnvironment) -> None:
+    env.buy(("ten", 3), price_limit=None)
+    env.buy(("ten", 2))
+    waiting = order_as_guest(env, 2)
+    assert (view(env, waiting)["status"], get_available(env)) == ("ordered", 5)
+    pass_days(env, 1 / 24)
+    assert (view(env, waiting)["status"], get_available(env)) == ("accepted", 6)
+
+
+def test_guests_claim_to_have_collected_frees_no_share(env: OrderEnvironment) -> None:
+    order = order_as_guest(env, 5, token="token")
+    act(env, order, "shipment", status="ready")
+    env.post.execute(
+        "bert", lambda tx, context: checkout.submit_buyer_event(tx, context, "token", order, OrderEventKind.RECEIVE, {})
+    )
+    assert view(env, order_as_guest(env, 2))["status"] == "ordered"
+
+
+def test_signing_in_confirms_the_address_but_cannot_drain_the_stock(env: OrderEnvironment) -> None:
+    context = env.net["anna"].context
+    context.config = replace(context.config, smtp_server="mail.example.org")
+    orders = [order_as_guest(env, quantity, host="anna", signed_in="x@example.org") for quantity in (7, 3)]
+    assert [view(env, order)["status"] for order in orders] == ["accepted", "ordered"]
+    assert "not reserved" not in str(view(env, orders[0])["history"])
+    env.post.execute("anna", rpc(SetGuestLimits), confirmed_percent=100)
+    assert get_available(env) == 0
+
+
+def test_blocked_member_can_neither_order_nor_keep_a_quote(env: OrderEnvironment) -> None:
+    quote = env.buy(("ten", 5), price_limit=None)
+    env.post.execute("anna", rpc(BlockBuyer), buyer="bert")
+    orders = quote, env.buy(("ten", 1)), order_as_guest(env, 1)
+    assert ({view(env, order)["status"] for order in orders}, get_available(env)) == ({"rejected"}, 10)
+
+
+def test_blocked_address_is_refused_on_every_site_and_not_stored(env: OrderEnvironment) -> None:
+    settings = env.post.execute("anna", rpc(BlockBuyer), order=order_as_guest(env, 1))
+    assert "x@example.org" not in str(settings)
+    assert {view(env, order_as_guest(env, 1, host=host))["status"] for host in ("anna", "bert")} == {"rejected"}
+    env.post.execute("anna", rpc(BlockBuyer), buyer="X+shop@example.org", is_blocked=False)
+    env.post.execute("anna", rpc(BlockBuyer), buyer="y@example.org")
+    assert view(env, order_as_guest(env, 1))["status"] == "accepted"
+    with pytest.raises(InvalidInputError, match="does not take orders from you"):
+        order_as_guest(env, 1, host="anna", signed_in="y@example.org")
+
+
+def test_member_cannot_flood_the_sellers_inbox(env: OrderEnvironment) -> None:
+    context, order = env.net["anna"].context, env.buy(("ten", 1))
+    context.config = replace(context.config, smtp_server="mail.example.org", email="anna@example.org")
+    for _ in range(15):
+        env.send_event("bert", order, "comment", text="Hello")
+    env.buy(("ten", 1))
+    emails = context.database.read(get_due_notifications, context, "", DeliveryChannel.EMAIL)
+    assert [email.subject for email in emails[10:]] == [
+        "One member has sent many messages and requests.",
+        "You have a new order: 2027-00002.",
+    ]
+
+
+@pytest.mark.parametrize(("days", "retention_days", "status"), [(18, 7, "accepted"), (31, 60, "quoted")])
+def test_order_waits_for_an_absent_seller(env: OrderEnvironment, days: int, retention_days: int, status: str) -> None:
+    site = env.net["bert"].context
+    site.config = replace(site.config, guest_retention_days=retention_days)
+    env.net.offline.add("anna")
+    token = next(_TOKENS)
+    order_as_guest(env, 1, token=token)
+    pass_days(env, days)
+    env.net.offline.clear()
+    env.post.retry_now("bert")
+    env.post.deliver_all()
+    (order,) = site.database.read(lambda tx: checkout.build_checkout_views(tx, site, CatalogReader(tx, site), token))
+    assert order.status == status
+    assert ("answered too late" in explain_status(order)) == (status == "quoted")

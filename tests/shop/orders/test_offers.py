@@ -1,0 +1,85 @@
+"""Offers at negotiated prices, accepted through a checkout on another node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.messaging.messages import make_party_id
+from coopnode.shop.cart import checkout
+from coopnode.shop.orders import offers
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
+from coopnode.shop.orders.offer_schemas import OfferItem, SellerOffer
+from tests.support.order_environment import CUSTOMER, OrderEnvironment, create_environment
+from tests.support.rpc import rpc
+
+ITEMS = [OfferItem("flour", 10, 200), OfferItem("setup", 1, 5_000, "Oven setup", 1_900, tax_included=False)]
+
+
+@pytest.fixture
+def shop(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    env = create_environment(tmp_path)
+    yield env
+    env.net.close()
+
+
+def make_offer(shop: OrderEnvironment, items: list[OfferItem] = ITEMS, **terms: Any) -> SellerOffer:
+    context, buyer = shop.net["anna"].context, make_party_id(shop.net["bert"].member_id)
+    terms = {"until_ms": context.env.now_ms() + DAY_MS, "shipping_fee_minor": 700} | terms
+    return context.database.write(lambda tx: offers.create_offer(tx, context, items, buyer=buyer, **terms))
+
+
+def accept(shop: OrderEnvironment, offer: SellerOffer, token: str, seat: int = 0) -> Any:
+    context, draft = shop.net["bert"].context, checkout.SellerOrderDraft.from_offer(shop.net["anna"].member_id, offer)
+    customer = CUSTOMER | {"email": "clara@example.org"}
+    context.database.write(lambda tx: checkout.check_out(tx, context, token, [draft], customer, {}, seat=seat))
+    shop.post.deliver_all()
+    (row,) = context.database.read(lambda tx: checkout.list_checkout_orders(tx, token))
+    return shop.view_order("anna", row.thread_id.hex())
+
+
+@pytest.mark.parametrize("seat", [0, 1], ids=["member", "guest"])
+def test_offer_is_ordered_once_at_its_prices(shop: OrderEnvironment, seat: int) -> None:
+    offer = make_offer(shop)
+    order = accept(shop, offer, "first", seat)
+    assert (order["status"], order["total"]["minor"]) == ("accepted", 10 * 200 + 5_950 + 700)
+    assert accept(shop, offer, "second", seat)["status"] == "rejected"
+    context = shop.net["anna"].context
+    with pytest.raises(InvalidInputError, match="already been ordered"):
+        context.database.write(lambda tx: offers.withdraw_offer(tx, bytes.fromhex(offer.id)))
+
+
+def test_amendment_keeps_the_negotiated_price_and_cancellation_frees_the_offer(shop: OrderEnvironment) -> None:
+    offer = make_offer(shop)
+    order = accept(shop, offer, "first")["id"]
+    amended = shop.post.execute("anna", rpc(AmendOrder), order=order, changes={"quantities": [["flour", 8]]})
+    assert amended["total"]["minor"] == 8 * 200 + 5_950 + 700
+    shop.send_event("bert", order, "cancel")
+    assert accept(shop, offer, "second")["status"] == "accepted"
+
+
+def test_expired_offer_is_rejected_and_short_stock_waits_for_the_buyer(shop: OrderEnvironment) -> None:
+    assert accept(shop, make_offer(shop, [OfferItem("flour", 51, 200), ITEMS[1]]), "short")["status"] == "quoted"
+    offer = make_offer(shop, until_ms=shop.net["anna"].context.env.now_ms() + 1_000)
+    shop.net.clock.tick(1)
+    assert accept(shop, offer, "late")["status"] == "rejected"
+
+
+def test_invalid_offers(shop: OrderEnvironment) -> None:
+    cases: list[tuple[list[OfferItem], dict[str, Any], str]] = [
+        ([], {}, "at least one"),
+        ([OfferItem("nope", 1, 1)], {}, "no product"),
+        ([OfferItem("flour", 0, 1)], {}, "quantity"),
+        ([OfferItem("flour", 1, -1)], {}, "Invalid input"),
+        (ITEMS[1:], {}, "one currency"),
+        (ITEMS, {"currency": "USD"}, "one currency"),
+        (ITEMS, {"until_ms": 1}, "valid for"),
+    ]
+    for items, terms, message in cases:
+        with pytest.raises(InvalidInputError, match=message):
+            make_offer(shop, items, **terms)

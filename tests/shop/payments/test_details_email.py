@@ -1,0 +1,85 @@
+"""A buyer on another member's site gets the payment details from the seller's node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from coopnode.shop.buyers.guests.emails import EMAIL_JOB
+from coopnode.shop.cart import checkout
+from coopnode.shop.notifications.order_confirmation import build_confirmation
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
+from tests.support.notifications import take_due_emails
+from tests.support.order_environment import CUSTOMER, OrderEnvironment, create_environment
+from tests.support.rpc import rpc
+
+IBAN, URL, GIL = "DE89 3704 0044 0532 0130 00", "https://pay.example.org/anna", "gil@example.org"
+
+
+@pytest.fixture
+def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    env = create_environment(tmp_path)
+    context = env.net["anna"].context
+    context.config = replace(context.config, smtp_server="mail.example.org")
+    for method in ({"kind": "transfer"}, {"kind": "link", "url": URL}, {"kind": "invoice"}):
+        env.post.execute("anna", rpc(AddPaymentMethod), method=method)
+    yield env
+    env.net.close()
+
+
+def buy(
+    env: OrderEnvironment, method: str, *, site: str = "bert", email: str = GIL, quantity: int = 2
+) -> tuple[str, str]:
+    """Return a guest order's ID, and the text of the site's confirmation."""
+    context, limit = env.net[site].context, PriceLimit(10**6, "EUR", "parcel")
+    token = checkout.generate_access_token(context.env)
+    draft = checkout.SellerOrderDraft(env.net["anna"].member_id, (("flour", quantity),), limit, payment_method=method)
+    customer = CUSTOMER | ({"email": email} if email else {"phone": "041 123 45 67"})
+    env.post.execute(site, lambda tx, context: checkout.check_out(tx, context, token, [draft], customer, {}))
+    rows = context.database.read(checkout.list_checkout_orders, token)
+    return rows[0].thread_id.hex(), context.database.read(
+        lambda tx: build_confirmation(tx, context, rows, is_verified=False)
+    ).text
+
+
+def take_texts(env: OrderEnvironment) -> list[str]:
+    context = env.net["anna"].context
+    emails = context.write(take_due_emails, context, "https://anna.example", EMAIL_JOB)
+    assert all(email.recipient and email.recipient.address == GIL for email in emails)
+    return [email.body["text"] for email in emails]
+
+
+@pytest.mark.parametrize(
+    ("method", "quantity", "detail"), [("transfer", 2, IBAN), ("transfer", 50, IBAN), ("link", 2, URL)]
+)
+def test_seller_emails_the_details_once(env: OrderEnvironment, method: str, quantity: int, detail: str) -> None:
+    order, confirmation = buy(env, method, quantity=quantity)
+    assert "The shop also emails you" in confirmation
+    (text,) = take_texts(env)
+    assert detail in text
+    assert CUSTOMER["name"] not in text
+    env.send_event("anna", order, "comment", text="Thank you.")
+    assert take_texts(env) == []
+
+
+def test_details_of_an_invoice_are_emailed_when_it_is_issued(env: OrderEnvironment) -> None:
+    order, _confirmation = buy(env, "invoice")
+    assert take_texts(env) == []
+    env.send_event("anna", order, "invoice")
+    (text,) = take_texts(env)
+    assert IBAN in text
+
+
+def test_site_promises_no_email_that_will_not_come(env: OrderEnvironment) -> None:
+    assert "payment details" not in buy(env, "transfer", site="anna")[1]
+    assert "You gave no email address" in buy(env, "transfer", email="")[1]
+    context = env.net["anna"].context
+    context.config = replace(context.config, smtp_server="")
+    confirmation = buy(env, "transfer")[1]
+    assert "This shop sends no email" in confirmation
+    assert "payee name check" in confirmation
+    assert take_texts(env) == []

@@ -1,0 +1,280 @@
+"""Paying on a running node: the payment page, the API, Stripe's webhook, verification and the admin pages."""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import pytest
+import segno
+from click.testing import CliRunner
+
+from coopnode.modules.bank.rpc_schemas import ListBankTransactions
+from coopnode.modules.stripe import jobs as stripe_reconciler
+from coopnode.node.cli import main
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
+from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders, OrderView
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod, ListPaymentMethods, PaymentMethodSettings
+from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from tests.shop.products.test_catalog import parse_page
+from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.bank_files import camt, camt_entry, parse_valid_pain
+from tests.support.guest_browser import GuestBrowser
+from tests.support.jobs import run_due_jobs
+from tests.support.stripe_server import (
+    API_KEY,
+    TEST_API_KEY,
+    WEBHOOK_SECRET,
+    StripeServer,
+    running_stripe,
+    sign_webhook,
+)
+from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
+
+IBAN, PRINTED_IBAN = "DE89370400440532013000", "DE89 3704 0044 0532 0130 00"
+
+
+@pytest.fixture
+async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
+    coop = LocalCoop(tmp_path)
+    (mill,) = coop.create("The Mill")
+    mill.publish_records([listing_record("flour", "Flour", price_minor=250, currency="EUR", tax_bp=700)])
+    async with running_node(mill) as node:
+        yield node
+    coop.close()
+
+
+@pytest.fixture
+async def stripe(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[StripeServer]:
+    """Stripe as the shop's only method. Polling is too slow to notice a payment during a test."""
+    monkeypatch.setattr(stripe_reconciler, "MIN_INTERVAL_MS", stripe_reconciler.MAX_INTERVAL_MS)
+    async with running_stripe(monkeypatch, shop.node.context.env.now_ms) as server:
+        await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("stripe"), API_KEY, WEBHOOK_SECRET))
+        yield server
+
+
+async def buy(shop: RunningNode, **form: str) -> tuple[GuestBrowser, str]:
+    """Order flour for 5.00 EUR, and return the browser and the page that checkout leads to."""
+    guest = GuestBrowser(shop)
+    await guest.add_to_cart((shop.node.context.member_id.hex(), "flour", 2))
+    response = await guest.check_out(**form)
+    guest.cookies |= dict(cookie.split(";")[0].split("=", 1) for cookie in response.headers.getall("Set-Cookie")[1:])
+    return guest, response.headers["Location"].partition("?")[0]
+
+
+async def get_sale(shop: RunningNode) -> OrderView:
+    return await shop.node.execute(GetOrder((await shop.node.execute(ListOrders())).orders[0].id))
+
+
+async def wait_for_stripe(shop: RunningNode) -> None:
+    """Wait until every requested check with Stripe has finished."""
+    await run_due_jobs(shop.node.jobs)
+
+
+async def test_transfer_shows_account_reference_and_epc_code_at_once(shop: RunningNode) -> None:
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("pickup")))
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("transfer", iban=IBAN)))
+    guest, path = await buy(shop, payment_method0="transfer")
+    assert path.endswith("/pay")
+    response, reference = await guest.get(path), (await get_sale(shop)).payment.reference
+    assert PRINTED_IBAN in response.text
+    assert f"{reference[:4]} {reference[4:8]}" in response.text
+    payload = f"BCD\n002\n1\nSCT\n\nThe Mill\n{IBAN}\nEUR5\n\n{reference}"  # EPC069-12, with a structured reference
+    expected = segno.make_qr(payload.encode(), error="m", boost_error=False)
+    assert expected.svg_inline(scale=3, border=4, omitsize=True, light="#fff") in response.text
+    assert (await guest.post(path, {"order": (await get_sale(shop)).id, "action": "report_payment"})).status == 303
+    assert "You reported a payment of €5.00" in (await guest.page(path)).text
+    assert (await guest.get(path.replace("/pay", "x/pay"))).status == 404
+
+
+async def test_checkout_says_when_payment_requires_pickup(shop: RunningNode) -> None:
+    await shop.node.execute(SetShippingMethod("Parcel", 0, "EUR"))
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("pickup")))
+    guest = GuestBrowser(shop)
+    await guest.add_to_cart((shop.node.context.member_id.hex(), "flour", 2))
+    assert "takes payment only at pickup" in (await guest.page("/cart/checkout")).text
+    page = await guest.page((await guest.check_out()).headers["Location"])
+    assert ("awaiting the buyer's approval" in page.text, "Pay at pickup" in page.text) == (True, True)
+
+
+async def test_api_lists_methods_and_orders_with_one(shop: RunningNode) -> None:
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("invoice", members_only=True)))
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("pickup")))
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("link", "Pay", url="https://pay.example/mill")))
+    member, item = shop.node.context.member_id.hex(), {"sku": "flour", "quantity": 2}
+    estimate = await shop.request("POST", "/api/v1/cart/estimate", json={"items": [{"member": member, **item}]})
+    assert [method["name"] for method in estimate.json()["seller_carts"][0]["payment_methods"]] == ["pickup", "Pay"]
+    order = {"member": member, "items": [item], "max_total": {"minor": 500, "currency": "EUR"}, "payment_method": "Pay"}
+    response = await shop.request("POST", "/api/v1/checkout", json={"orders": [order], "customer": {"name": "Gil"}})
+    payment = response.json()["orders"][0]["payment"]
+    assert (payment["status"], payment["url"]) == ("unpaid", "https://pay.example/mill")
+
+
+async def test_verification_shows_the_signed_account(shop: RunningNode, tmp_path: Path) -> None:
+    """The seller has only entered an IBAN for invoices, and has not issued one yet."""
+    await shop.node.execute(SetInvoiceSettings(iban=IBAN))
+    _, path = await buy(shop)
+    data = await (await shop.client.get(f"{shop.url}{path}/{(await get_sale(shop)).id}/file")).read()
+
+    async def upload(file: bytes, status: int) -> str:
+        form = aiohttp.FormData()
+        form.add_field("file", file, filename="order.coopnode")
+        return parse_page(await shop.request("POST", "/order/verify", data=form), status).text
+
+    assert PRINTED_IBAN in await upload(data, 200)
+    assert "not a valid order record" in await upload(data.replace(IBAN.encode(), b"DE02120300000000202051"), 400)
+    (file := tmp_path / "order.coopnode").write_bytes(data)
+    coop_id = shop.node.context.require_membership().coop_id.hex()
+    assert f"The Mill, IBAN {IBAN}" in CliRunner().invoke(main, ["verify", str(file), "--coop", coop_id]).output
+
+
+async def test_webhook_cannot_be_forged_or_replayed(shop: RunningNode, stripe: StripeServer) -> None:
+    async def post_webhook(options: Any) -> int:
+        response = await shop.request("POST", "/webhooks/stripe", **options)
+        await wait_for_stripe(shop)
+        return response.status
+
+    await buy(shop)
+    await wait_for_stripe(shop)
+    session = stripe.last_session
+    assert await post_webhook(sign_webhook({**session, "payment_status": "paid"})) == 204, "signed, but not true"
+    stripe.pay(session)
+    genuine = sign_webhook(session)
+    for forged in (
+        sign_webhook(session, secret="whsec_guess"),
+        sign_webhook(session, age_s=3_600),
+        genuine | {"data": genuine["data"] + " "},
+        genuine | {"headers": {"Stripe-Signature": "t=1,v1=é"}},
+        {"data": b"\xff"},
+    ):
+        assert await post_webhook(forged) == 401
+    assert await post_webhook(sign_webhook({"metadata": {"coopnode_order": "0" * 32}})) == 204, "another shop's order"
+    assert (await get_sale(shop)).payment.status == "unpaid"
+    for _ in range(2):
+        assert await post_webhook(sign_webhook(session)) == 204
+        payment = (await get_sale(shop)).payment
+        assert (payment.status, len(payment.transactions)) == ("paid", 1)
+
+
+async def test_access_token_is_kept_from_stripe_and_the_seller(shop: RunningNode, stripe: StripeServer) -> None:
+    guest, path = await buy(shop)
+    await wait_for_stripe(shop)
+    assert path.split("/")[2] not in str(stripe.calls)
+    return_path = stripe.last_session["success_url"].removeprefix(shop.url)
+    assert "You can close this page" in (await GuestBrowser(shop).page(return_path)).text
+    text = (await guest.page((await guest.get(return_path)).headers["Location"])).text
+    assert ("Do not pay again" in text, "checkout.stripe.com" in text) == (True, False)
+
+
+async def test_test_mode_is_shown_everywhere_and_pays_nothing(shop: RunningNode, stripe: StripeServer) -> None:
+    admin = await log_in_admin(shop)
+    assert "test mode" not in (await admin.get("/admin")).text.lower()
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("stripe"), TEST_API_KEY))
+    guest, path = await buy(shop)
+    await wait_for_stripe(shop)
+    assert "Test mode" in (await guest.get(path)).text
+    stripe.pay(stripe.last_session)
+    await shop.request("POST", "/webhooks/stripe", **sign_webhook(stripe.last_session))
+    await wait_for_stripe(shop)
+
+    sale = await get_sale(shop)
+    assert (sale.payment.status, sale.payment.transactions) == ("unpaid", ())
+    for page in ("/admin", "/admin/payments", f"/admin/orders/{sale.id}"):
+        assert "test mode" in (await admin.get(page)).text.lower(), page
+    returned = (await guest.get(f"{path}?paid={sale.id}")).text
+    assert ("Test mode" in returned, "Do not pay again" in returned) == (True, False)
+    assert "A test payment has succeeded" in (await guest.get(path.removesuffix("/pay"))).text
+
+
+@pytest.mark.parametrize(
+    ("url", "is_test"),
+    [
+        ("https://buy.stripe.com/test_aEU5kD", True),
+        ("https://www.sandbox.paypal.com/ncp/payment/X", True),
+        ("https://buy.stripe.com/aEU5kD", False),
+    ],
+)
+async def test_fixed_payment_page_in_a_sandbox_is_marked(shop: RunningNode, url: str, is_test: bool) -> None:
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("link", url=url)))
+    guest, path = await buy(shop)
+    assert ("Test mode" in (await guest.get(path)).text) is is_test
+    assert bool((await shop.node.execute(ListPaymentMethods())).test_methods) is is_test
+
+
+async def test_seller_refunds_a_card_payment_once(shop: RunningNode, stripe: StripeServer) -> None:
+    await buy(shop)
+    await wait_for_stripe(shop)
+    stripe.pay(stripe.last_session)
+    await shop.request("POST", "/webhooks/stripe", **sign_webhook(stripe.last_session))
+    await wait_for_stripe(shop)
+    admin, order = await log_in_admin(shop), await get_sale(shop)
+    assert "Refund through Stripe" in (await admin.get(f"/admin/orders/{order.id}")).text
+    for status in (303, 400):
+        form = {"amount": "1.50", "currency": "EUR", "version": str(order.version)}
+        assert (await admin.post_form(f"/admin/orders/{order.id}/refund", **form)).status == status
+        await wait_for_stripe(shop)
+    assert [entry.amount.minor for entry in (await get_sale(shop)).payment.transactions] == [500, -150]
+
+
+async def test_seller_manages_methods_without_seeing_secrets_again(shop: RunningNode) -> None:
+    admin, path = await log_in_admin(shop), "/admin/payments"
+    assert "currently pay at pickup or by invoice" in parse_page(await admin.get(path)).text
+    refused = await admin.post_form(path, kind="stripe", api_key=API_KEY, webhook_secret="wrong")
+    assert (refused.status, "starts with whsec_" in refused.text, API_KEY in refused.text) == (400, True, False)
+    assert (await admin.post_form(path, kind="stripe", api_key=API_KEY)).status == 303
+    assert (await admin.post_form(path, kind="transfer", iban=IBAN, due_days="7", members_only="on")).status == 303
+    assert API_KEY not in (await admin.get(f"{path}?name=stripe")).text
+    assert (await admin.post_form(f"{path}/remove", name="stripe")).status == 303
+    page = parse_page(await admin.get(f"{path}?name=transfer"))
+    assert "Bank transfer in advance, due in 7 days" in page.text
+    assert {IBAN, "7"} <= set(page.attribute_values("input", "value"))
+
+
+async def test_seller_sets_guest_limits_and_blocks_a_node(shop: RunningNode) -> None:
+    admin, path, member = await log_in_admin(shop), "/admin/guests", shop.node.context.member_id.hex()
+    assert (await admin.post_form(path, stock_percent="half", payment_days="3", pickup_days="5")).status == 400
+    assert (
+        await admin.post_form(path, stock_percent="20", confirmed_percent="60", payment_days="3", pickup_days="5")
+    ).status == 303
+    assert (await admin.post_form(f"{path}/block", buyer=member)).status == 303
+    assert {"20", "3", "5", member} <= set(parse_page(await admin.get(path)).attribute_values("input", "value"))
+    assert (await admin.post_form(f"{path}/block", buyer=member, unblock="1")).status == 303
+    assert member not in parse_page(await admin.get(path)).attribute_values("input", "value")
+
+
+async def test_transfer_file_from_the_page_and_the_api(shop: RunningNode) -> None:
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("transfer", iban=IBAN)))
+    guest, path = await buy(shop)
+    path, account = path.replace("/pay", "/transfers"), {"account_holder": "Gil", "iban": "NL91ABNA0417164300"}
+    api_path = path.replace("/order/", "/api/v1/orders/")
+    for response in (await guest.post(path, account), await shop.request("POST", api_path, json=account)):
+        root = parse_valid_pain(response.text)
+        assert (root.findtext(".//InstdAmt"), root.findtext(".//CdtrAcct/Id/IBAN")) == ("5.00", IBAN)
+        assert response.headers["Cache-Control"] == "no-store"
+    rejected = await guest.post(path, account | {"iban": "NL92ABNA0417164300"})
+    assert (rejected.status, "check digits" in rejected.text, PRINTED_IBAN in rejected.text) == (400, True, True)
+    assert (await shop.request("POST", api_path.replace("/transfers", "x/transfers"), json=account)).status == 404
+
+
+async def test_bank_page_imports_and_decides(shop: RunningNode) -> None:
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("transfer", iban=IBAN)))
+    await buy(shop)
+    admin, sale = await log_in_admin(shop), await get_sale(shop)
+    data = camt(camt_entry(700, "&lt;b&gt;Flour"), *[camt_entry(-1, "x" * 100_000)] * 3, balances=(0, 1))
+    content = b64encode(data).decode()  # larger than other forms may be
+    assert (await admin.post_form("/admin/bank", form="forged", content=content)).status == 403
+    assert "Choose a file first" in (await admin.post_form("/admin/bank")).text
+    assert "Import anyway" in (await admin.post_form("/admin/bank", content=content)).text
+    page = (await admin.post_form("/admin/bank", content=content, ignore_balances="1")).text
+    assert ("Debits unrelated to orders" in page, "<b>" in page) == (True, False)
+    transaction = (await shop.node.execute(ListBankTransactions())).transactions[0].id
+    assert "does not exist" in (await admin.post_form("/admin/bank/assign", transaction=transaction, order="x")).text
+    await admin.post_form("/admin/bank/assign", transaction=transaction, order=sale.number, amount="5")
+    assert "Not assigned: €2.00" in parse_page(await admin.get("/admin/bank")).text
+    await admin.post_form("/admin/bank/ignore", transaction=transaction)
+    assert "The order is paid" in (await admin.get("/admin/bank?status=ignored")).text
+    await admin.post_form("/admin/bank/reopen", transaction=transaction)
+    assert (await get_sale(shop)).payment.status == "unpaid"

@@ -1,0 +1,152 @@
+"""Delivery and pickup days: cut-offs in the seller's time zone, capacity, and what the buyer sees."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import date, datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders.rpc_schemas import GetPickList
+from coopnode.shop.shipping import delivery_days
+from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, RemoveDeliveryDays, SetDeliveryDays
+from coopnode.shop.shipping.schedules import DeliverySchedule
+from tests.support.order_environment import OrderEnvironment, create_environment
+from tests.support.rpc import rpc
+
+pytestmark = pytest.mark.slow
+
+TUESDAY, FRIDAY, NEXT_TUESDAY = "2027-03-02", "2027-03-05", "2027-03-09"
+
+
+def to_ms(text: str) -> int:
+    return int(datetime.fromisoformat(text).timestamp()) * 1_000
+
+
+def set_time(shop: OrderEnvironment, text: str) -> None:
+    clock = shop.net.clock
+    clock.tick((to_ms(text) - shop.net["anna"].context.env.now_ms()) / 60_000)
+
+
+def set_days(shop: OrderEnvironment, **fields: Any) -> None:
+    terms = {"method": "parcel", "weekdays": [2, 5], "cutoff_time": "18:00", "time_zone": "Europe/Berlin"}
+    shop.net.run_operation("anna", rpc(SetDeliveryDays), **terms | fields)
+
+
+def list_published_days(shop: OrderEnvironment) -> tuple[str, ...]:
+    context, anna = shop.net["bert"].context, shop.net["anna"].member_id
+    offered = context.database.read(lambda tx: delivery_days.list_offered_days(SellerTerms(tx, context, anna)))
+    return offered["parcel"].dates[:2]
+
+
+@pytest.fixture
+def shop(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    environment = create_environment(tmp_path)
+    set_time(environment, "2027-03-01 10:00Z")
+    set_days(environment, capacity=1, hours="14:00-18:00")
+    yield environment
+    environment.net.close()
+
+
+@pytest.mark.parametrize(
+    ("zone", "day", "minute", "expected"),
+    [
+        ("Europe/Berlin", "2027-03-28", 18 * 60, "2027-03-27 17:00Z"),
+        ("Europe/Berlin", "2027-03-29", 18 * 60, "2027-03-28 16:00Z"),
+        ("Europe/Berlin", "2027-03-29", 150, "2027-03-28 01:30Z"),  # 02:30 is skipped
+        ("Europe/Berlin", "2027-11-01", 150, "2027-10-31 00:30Z"),  # 02:30 occurs twice
+        ("Pacific/Auckland", "2027-03-02", 9 * 60, "2027-02-28 20:00Z"),
+    ],
+)
+def test_cutoff_follows_the_sellers_clock(zone: str, day: str, minute: int, expected: str) -> None:
+    schedule, cutoff_ms = DeliverySchedule(zone, (1, 2, 7), 1, minute), to_ms(expected)
+    assert str(schedule.list_open_days(cutoff_ms - 1)[0]) == day
+    assert date.fromisoformat(day) not in schedule.list_open_days(cutoff_ms)
+
+
+def test_second_order_for_the_last_place_waits_for_another_day(shop: OrderEnvironment) -> None:
+    shop.net.offline.add("anna")
+    orders = [shop.buy(("flour", 1), data={"delivery_date": TUESDAY}) for _ in range(2)]
+    shop.net.offline.clear()
+    shop.post.retry_now("bert")
+    shop.post.deliver_all()
+    winner, loser = sorted((shop.view_order("bert", order) for order in orders), key=lambda view: view["status"])
+    assert (winner["status"], winner["delivery_date"], winner["delivery_hours"]) == ("accepted", TUESDAY, "14:00-18:00")
+    assert [event["action"] for event in loser["history"]] == ["request_quote", "quote", "place_order", "quote"]
+    assert loser["quote"]["unavailable_date"] == TUESDAY
+    assert list_published_days(shop) == (FRIDAY, NEXT_TUESDAY)
+    with pytest.raises(InvalidInputError, match="Tue, 2 Mar 2027 is not available"):
+        shop.send_event("bert", loser["id"], "place_order")
+    shop.send_event("bert", loser["id"], "place_order", delivery_date=FRIDAY)
+    pick_list = shop.net.run_operation("anna", rpc(GetPickList), date=FRIDAY)
+    assert (pick_list["order_count"], pick_list["dates"]) == (1, [TUESDAY, FRIDAY])
+    assert [row["id"] for row in pick_list["items"][0]["orders"]] == [loser["id"]]
+
+    shop.send_event("bert", winner["id"], "cancel")
+    assert list_published_days(shop) == (TUESDAY, NEXT_TUESDAY)
+    assert shop.view_order("bert", shop.buy(("flour", 1)))["delivery_date"] == TUESDAY, "the earliest by default"
+
+
+def test_order_that_arrives_after_the_cutoff_is_not_moved_unasked(shop: OrderEnvironment) -> None:
+    shop.net.offline.add("anna")
+    order = shop.buy(data={"delivery_date": TUESDAY})
+    set_time(shop, "2027-03-01 17:00Z")
+    shop.net.offline.clear()
+    shop.post.retry_now("bert")
+    shop.post.deliver_all()
+    view = shop.view_order("bert", order)
+    assert (view["status"], view["quote"]["shipping_methods"][0]["delivery_days"]["dates"][0]) == ("quoted", FRIDAY)
+
+
+def test_order_under_review_keeps_its_place_past_the_cutoff(tmp_path: Path) -> None:
+    shop = create_environment(tmp_path, auto_accept=False)
+    set_time(shop, "2027-03-01 10:00Z")
+    set_days(shop, capacity=1)
+    order = shop.buy()
+    set_time(shop, "2027-03-01 20:00Z")
+    shop.send_event("bert", order, "comment", text="Ring twice.")
+    assert shop.send_event("anna", order, "accept")["delivery_date"] == TUESDAY
+    shop.net.close()
+
+
+def test_closing_a_day_keeps_its_orders_and_flags_them(shop: OrderEnvironment) -> None:
+    shop.buy()
+    set_days(shop, closed=["2027-03-01..2027-03-05"])
+    days = shop.net.run_operation("anna", rpc(ListDeliveryDays))["schedules"][0]["days"]
+    assert [tuple(day.values()) for day in days[:2]] == [(TUESDAY, 1, True), (NEXT_TUESDAY, 0, False)]
+    shop.net.run_operation("anna", rpc(RemoveDeliveryDays), method="parcel")
+    view = shop.view_order("bert", shop.buy(data={"delivery_date": FRIDAY}))
+    assert (view["status"], view["delivery_date"]) == ("accepted", "")
+
+
+def test_invalid_schedules_are_explained(shop: OrderEnvironment) -> None:
+    cases: list[tuple[dict[str, Any], str]] = [
+        ({"method": "drone"}, "parcel, pick-up"),
+        ({"weekdays": []}, "at least one weekday"),
+        ({"cutoff_time": "24:00"}, "format 18:00"),
+        ({"cutoff_days": 29}, "0 to 28"),
+        ({"capacity": 0}, "at least 1 order"),
+        ({"time_zone": "Berlin"}, "Unknown time zone"),
+        ({"closed": ["2027-03-09..2027-03-01"]}, "not a valid date or period"),
+    ]
+    for fields, message in cases:
+        with pytest.raises(InvalidInputError, match=message):
+            set_days(shop, **fields)
+
+
+def test_unpaid_orders_take_only_a_share_of_a_day(shop: OrderEnvironment) -> None:
+    set_days(shop, capacity=4)
+    orders = [shop.buy(("flour", 1), data={"delivery_date": TUESDAY}) for _ in range(4)]
+    assert [shop.view_order("bert", order)["status"] for order in orders] == 2 * ["accepted"] + 2 * ["ordered"]
+    assert TUESDAY in list_published_days(shop)
+    assert shop.send_event("anna", orders[3], "confirm_payment")["status"] == "accepted"
+
+
+def test_unpaid_orders_cannot_take_the_only_place_of_every_day(shop: OrderEnvironment) -> None:
+    days = shop.view_order("bert", shop.buy(price_limit=None))["quote"]["shipping_methods"][0]["delivery_days"]["dates"]
+    statuses = [shop.view_order("bert", shop.buy(("flour", 1)))["status"] for _ in days]
+    assert statuses.count("accepted") == (len(days) + 1) // 2

@@ -1,0 +1,175 @@
+"""The job queue on a running node: a bad job delays no other, the operator sees it, and email keeps to its quotas."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.features import get_index
+from coopnode.node.runtime import job_runner
+from coopnode.node.runtime.doctor.data_directory_checks import run_checks
+from coopnode.node.runtime.registry import get_job_kind
+from coopnode.node.runtime.rpc_schemas import GetStatus, ListFailedJobs
+from coopnode.node.state.isolation import MAX_SET_ASIDE_PER_MEMBER, set_aside
+from coopnode.node.storage import Transaction
+from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
+from coopnode.shop.buyers.guests.emails import QueuedEmail, erase_emails, queue_email
+from coopnode.shop.cart import checkout_service
+from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
+from coopnode.shop.orders import notifications
+from coopnode.shop.orders.rpc_schemas import EraseCustomerData
+from tests.modules.companies.test_account_pages import ADA, DETAILS, PATH
+from tests.modules.shopping.builders import create_default_coop
+from tests.shop.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
+from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.buyer_browser import BuyerBrowser, find_path
+from tests.support.jobs import run_due_jobs
+from tests.support.web_harness import RunningNode, running_node, wait_until
+
+__all__ = ["smtp"]
+
+
+@pytest.fixture
+async def shop(tmp_path: Path, smtp: FakeSmtpServer, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
+    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
+    monkeypatch.setattr(notifications, "FIRST_EMAIL_WAIT_MS", 0)
+    with closing(create_default_coop(tmp_path)) as coop:
+        async with running_node(coop.shops[0]) as node:
+            node.node.context.config = replace(node.node.context.config, **mail_settings(smtp))
+            yield node
+
+
+async def queue(shop: RunningNode, address: str, sender: str = "") -> None:
+    email = QueuedEmail(address, "en", "=?utf-8?q?=0ABcc:_x@y.org?=", "Hello", "", EmailPurpose.INVITATION, sender)
+    await shop.node.write(queue_email, shop.node.context, email)
+
+
+async def check_out(shop: RunningNode, address: str, client: str = "198.51.100.1") -> int:
+    order = {"member": shop.node.context.member_id.hex(), "items": [{"sku": "w1", "quantity": 1}]}
+    body = {"orders": [order], "customer": {"name": "Gil", "email": address, "phone": "030 123456"}}
+    return (await shop.request("POST", "/api/v1/checkout", json=body, headers={"X-Forwarded-For": client})).status
+
+
+async def list_recipients(shop: RunningNode, smtp: FakeSmtpServer) -> list[str]:
+    await run_due_jobs(shop.node.jobs)
+    return [email["To"] for email in smtp.received]
+
+
+def test_every_registered_kind_is_declared() -> None:
+    for name, ((manifest, file),) in get_index("jobs").items():
+        assert get_job_kind(name) in manifest.import_file(file).JOB_KINDS
+
+
+async def test_bad_email_delays_no_other(shop: RunningNode, smtp: FakeSmtpServer) -> None:
+    odd, now_ms = "=?utf-8?q??=@corp.example", shop.node.context.env.now_ms()
+    assert await check_out(shop, odd) == 400
+    await queue(shop, odd)
+    await shop.node.write(
+        lambda tx: tx.table(NotificationTable).add(b"", "email_limit", "?", now_ms, frozenset({DeliveryChannel.EMAIL}))
+    )
+    await queue(shop, "a@example.org")
+    await check_out(shop, "Gil@Mühle.example")
+    assert sorted(await list_recipients(shop, smtp)) == ["Gil@xn--mhle-0ra.example", "a@example.org"]
+    assert not any(email["Bcc"] for email in smtp.received)
+    assert (await shop.node.execute(ListFailedJobs())).counts == {"email": 1, "notification_email": 1}
+    await shop.node.write(erase_emails, odd)
+    assert await shop.node.read(lambda tx: tx.jobs.count(kind="email")) == 0
+
+
+async def test_hanging_email_is_overtaken(
+    shop: RunningNode, smtp: FakeSmtpServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    release, handle = asyncio.Event(), smtp.handle_RCPT
+
+    async def stall(server: Any, session: Any, envelope: Any, address: str, options: list[str]) -> str:
+        if address.startswith("slow"):
+            await release.wait()
+        return await handle(server, session, envelope, address, options)
+
+    monkeypatch.setattr(smtp, "handle_RCPT", stall)
+    monkeypatch.setattr(job_runner, "SLOW_JOB_S", 0.02)
+    await queue(shop, "slow@example.org")
+    await queue(shop, "fast@example.org")
+    await wait_until(lambda: bool(smtp.received))
+    release.set()
+    assert await list_recipients(shop, smtp) == ["fast@example.org", "slow@example.org"]
+
+
+@pytest.mark.on_file
+async def test_operator_sees_retries_and_discards_failed_jobs(shop: RunningNode, smtp: FakeSmtpServer) -> None:
+    context, admin = shop.node.context, await log_in_admin(shop)
+    other = next(member for member in context.require_membership().roster.members if member != context.member_id)
+    name = await shop.node.read(lambda tx: context.get_trading_names(tx).get_name(other))
+
+    def flood(tx: Transaction) -> None:
+        for number in range(100):
+            set_aside(tx, "x", str(number // 2), KeyError("Gil"), 1, member_id=other)
+
+    smtp.replies = ["550 no"]
+    await queue(shop, "a@example.org")
+    await shop.node.write(flood)
+    assert await list_recipients(shop, smtp) == []
+    page = (await admin.get("/admin/jobs")).text
+    assert [text in page for text in ("SMTP code 550", "KeyError", name, "Gil")] == [True, True, True, False]
+    assert f"Failed background jobs: {MAX_SET_ASIDE_PER_MEMBER + 1}" in (await admin.get("/admin")).text
+    assert 'coopnode_failed_jobs{kind="email"} 1' in (await shop.get("/metrics")).text
+    report = run_checks(context.data_dir, context.env, None, None)
+    assert any(result.component == "jobs" and name in result.message for result in report.results)
+    for action, job, status in (
+        ("retry", "x", 409),
+        ("discard", "x", 303),
+        ("retry", "email", 303),
+        ("retry", "999", 404),
+    ):
+        assert (await admin.post_form(f"/admin/jobs/{action}", job=job)).status == status
+    assert await list_recipients(shop, smtp) == ["a@example.org"]
+    assert "No failed jobs." in (await admin.get("/admin/jobs")).text
+
+
+async def test_invitations_are_limited_and_stop_no_order_confirmation(shop: RunningNode, smtp: FakeSmtpServer) -> None:
+    ada = BuyerBrowser(shop)
+    await ada.post("/account/sign-in", {"email": ADA})
+    await run_due_jobs(shop.node.jobs)
+    await ada.post(find_path(smtp.received.pop(), "/account/sign-in/"), {})
+    await ada.submit(f"{PATH}/register", **DETAILS)
+    responses = [await ada.submit(f"{PATH}/users", email=f"{number}@example.org", roles="1") for number in range(21)]
+    assert "Too many emails" in responses[-1].text
+    assert len(await list_recipients(shop, smtp)) == 20
+    for number in range(5):
+        await queue(shop, f"G.il+{number}@example.org", f"sender {number}")
+    assert len(await list_recipients(shop, smtp)) == 23
+    for number in range(80):
+        await queue(shop, f"{number}@example.com", f"sender {number}")
+    assert len(await list_recipients(shop, smtp)) == 100
+    assert [alert.code for alert in (await shop.node.execute(GetStatus())).alerts] == ["emails_held_back"]
+    await check_out(shop, "gil@example.org")
+    assert (await list_recipients(shop, smtp))[100:] == ["gil@example.org"]
+
+
+async def test_orders_in_a_buyers_name_lose_no_confirmation(
+    shop: RunningNode, smtp: FakeSmtpServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for _ in range(4):
+        await check_out(shop, "gil@example.org")
+    assert len(await list_recipients(shop, smtp)) == 3
+    await check_out(shop, "gil@example.org", "198.51.100.2")
+    assert len(await list_recipients(shop, smtp)) == 4
+    tomorrow_ms = shop.node.context.env.now_ms() + 25 * 3_600_000
+    monkeypatch.setattr(type(shop.node.context.env), "now_ms", lambda _: tomorrow_ms)
+    assert len(await list_recipients(shop, smtp)) == 5
+
+
+async def test_erasing_a_customer_erases_their_unsent_email(shop: RunningNode, smtp: FakeSmtpServer) -> None:
+    smtp.replies = 2 * ["550 no"]
+    await check_out(shop, "gil@example.org")
+    (confirmation,) = await shop.node.read(lambda tx: tx.jobs.list_latest(1))
+    email = QueuedEmail("gil@example.org", "en", "Payment", "IBAN", purpose=EmailPurpose.PAYMENT)
+    await shop.node.write(queue_email, shop.node.context, email, thread_id=confirmation.subject_id)
+    await shop.node.execute(EraseCustomerData(confirmation.subject_id.hex(), force=True))
+    assert "gil@" not in str(await shop.node.read(lambda tx: tx.jobs.list_latest(9)))

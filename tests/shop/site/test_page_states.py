@@ -1,0 +1,212 @@
+"""Renders the admin and order pages in every state of their objects, and checks what each role is offered."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, get_args
+
+import pytest
+
+from coopnode.common.permissions import Role
+from coopnode.node.governance.procedure.rpc_schemas import WithdrawProposal
+from coopnode.node.governance.rpc_schemas import CreateProposal
+from coopnode.node.governance.schemas import ProposalStateName
+from coopnode.node.server.app import create_app
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.shop.cart import checkout
+from coopnode.shop.cart.checkout import SellerOrderDraft
+from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
+from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.rpc_schemas import BuyItems, ListOrders
+from coopnode.shop.payments.schemas import PaymentStatusName
+from coopnode.shop.users import admin_sessions
+from coopnode.shop.users.rpc_schemas import AddUser
+from coopnode.shop.users.tables.users import UserTable
+from tests.node.server.api.test_governance import serve_member
+from tests.shop.products.test_catalog import parse_page
+from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.dashboard import get_tasks
+from tests.support.members import InMemoryCoop
+from tests.support.order_environment import ADDRESS, CUSTOMER, OrderEnvironment, create_environment
+from tests.support.rpc import rpc
+from tests.support.voting import advance_time, open_poll, run_poll
+from tests.support.web_harness import RunningNode
+
+pytestmark = pytest.mark.slow
+
+Event = tuple[str, str, dict[str, Any]]
+"""(member, action, fields)"""
+
+ACCEPTED: list[Event] = [("anna", "accept", {})]
+SHIPPED: list[Event] = [*ACCEPTED, ("anna", "shipment", {"carrier": "Post"}), ("anna", "invoice", {})]
+PAID: list[Event] = [*SHIPPED, ("anna", "confirm_payment", {"payment_id": "bank:31a43aefc5"})]
+RETURN_REQUESTED: list[Event] = [
+    *PAID,
+    ("bert", "receive", {}),
+    ("bert", "request_return", {"reason": "Damp", "lines": [[0, 1]]}),
+]
+RETURNED: list[Event] = [*RETURN_REQUESTED, ("anna", "receive_return", {"restock": True})]
+HISTORIES: list[list[Event]] = [
+    [],
+    [("anna", "reject", {"reason": "Closed"})],
+    [("bert", "cancel", {})],
+    [*ACCEPTED, ("bert", "report_payment", {}), ("bert", "comment", {"text": "Paid today"})],
+    [*ACCEPTED, ("anna", "shipment", {"lines": [[0, 1]]}), ("anna", "confirm_payment", {"amount_minor": 100})],
+    [*SHIPPED, ("bert", "dispute", {"text": "Nothing came"})],
+    RETURN_REQUESTED,
+    RETURNED,
+    [*RETURNED, ("anna", "credit_note", {}), ("anna", "refund", {})],
+    [*PAID, ("anna", "complete", {})],
+    [*ACCEPTED, ("anna", "confirm_payment", {}), ("anna", "cancel", {}), ("anna", "refund", {})],
+]
+GUEST_TOKEN = "checkout-of-a-guest-at-bert"
+_SKIPPED_LINKS = re.compile(r"export|download|format=|[?&](status|side=buyer&|reply|period|name)=|\.ics$")
+"""Downloads, and links that show a page again with other values."""
+
+
+@pytest.fixture
+def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    scenario = create_environment(tmp_path, auto_accept=False)
+    yield scenario
+    scenario.net.close()
+
+
+def place_orders(market: OrderEnvironment, histories: list[list[Event]]) -> None:
+    for history in histories:
+        order = market.buy()
+        for name, action, fields in history:
+            market.send_event(name, order, action, **fields)
+
+
+def place_other_kinds(market: OrderEnvironment) -> None:
+    """Add a pickup order, a proposed change, a guest's order, a quote, and a request that is not delivered yet."""
+    limit = {"max_total_minor": 10**6, "currency": "EUR", "shipping_method": "pick-up"}
+    pickup = market.buy(price_limit=limit, customer={"name": "Clara Muster", "billing_address": ADDRESS})
+    market.send_event("anna", pickup, "accept")
+    market.send_event("anna", pickup, "shipment", status="ready")
+    market.send_event("anna", amended := market.buy(), "accept")
+    market.post.execute("anna", rpc(AmendOrder), order=amended, changes={"quantities": [["flour", 9]]})
+    draft = SellerOrderDraft(market.net["anna"].member_id, (("salt", 1),), PriceLimit(10_000, "EUR"))
+    market.post.execute(
+        "bert",
+        checkout.check_out,
+        access_token=GUEST_TOKEN,
+        drafts=[draft],
+        customer=CUSTOMER | {"phone": "+41 41 555 01 01"},
+        destination={},
+    )
+    market.buy(price_limit=None)
+    market.net.run_operation("bert", rpc(BuyItems), member="anna", items=[["salt", 1]])
+
+
+async def crawl(session: AdminSession, *start: str, within: str = "/admin") -> dict[str, str]:
+    """Open every page that is linked, directly or not, and return the HTML by URL. Each must answer 200."""
+    pages, queue = {}, list(start)
+    while queue:
+        if (url := queue.pop()) in pages:
+            continue
+        response = await session.get(url)
+        assert response.status == 200, url
+        pages[url] = response.text
+        links = (link.partition("#")[0].replace("&amp;", "&") for link in re.findall(r'href="([^"]*)"', response.text))
+        queue += [link for link in links if link.startswith(within) and not _SKIPPED_LINKS.search(link)]
+    return pages
+
+
+@pytest.mark.parametrize(("member", "side"), [("anna", "seller"), ("bert", "buyer")])
+async def test_order_pages_render_in_every_state(market: OrderEnvironment, member: str, side: str) -> None:
+    place_orders(market, HISTORIES)
+    place_other_kinds(market)
+    orders = market.list_orders(member, side=side)["orders"]
+    unseen = {"new"} if side == "buyer" else {"new", "requested"}  # a seller's node answers a request at once
+    assert {order["status"] for order in orders} == set(OrderStatus) - unseen
+    assert {order["payment_status"] for order in orders} == set(get_args(PaymentStatusName)) - {"overdue"}
+    assert ("Purchases that need your attention" in get_tasks(market.net[member].context)) == (side == "buyer")
+    async with serve_member(market.net, member) as node:
+        session, paths = (
+            await log_in_admin(node),
+            [f"/admin/orders?side={side}&status={name}" for name in ("", "quotes")],
+        )
+        pages = await crawl(session, *paths, within="/admin/orders/")
+        assert {f"/admin/orders/{order['id']}?side={side}" for order in orders} <= set(pages)
+        for html in pages.values():
+            assert "bank:31a43aefc5" not in html
+            assert "quote requested" not in html.lower()
+        if side == "buyer":
+            parse_page(await node.get(f"/order/{GUEST_TOKEN}"))
+            return
+        selection = ",".join(order["id"] for order in orders)
+        assert "Invalid" not in parse_page(await session.get(f"/admin/orders/bulk/print?orders={selection}")).text
+        invoiced = next(order["id"] for order in orders if order["payment_status"] == "paid")
+        for action, message in (("invoice", "nothing to invoice"), ("credit_note", "nothing to credit")):
+            assert message in (await session.post_form(f"/admin/orders/{invoiced}", action=action, side=side)).text
+        market.net.clock.tick(minutes=15 * 24 * 60)
+        session = await log_in_admin(node)
+        overdue, *_ = (await node.perform(rpc(ListOrders), payment="overdue"))["orders"]
+        assert "overdue" in parse_page(await session.get(f"/admin/orders/{overdue['id']}")).text
+
+
+async def log_in_as(node: RunningNode, role: Role) -> AdminSession:
+    await node.perform(rpc(AddUser), username=f"a-{role}", role=role, can_vote=role is Role.OWNER)
+    env = node.node.context.env
+    token = await node.node.write(
+        lambda tx: admin_sessions.create_session(tx, env, "test", tx.table(UserTable).find(f"a-{role}"), is_fresh=True)
+    )
+    return AdminSession(node, token, admin_sessions.get_csrf_token(token))
+
+
+async def test_each_role_is_offered_only_what_it_may_use(market: OrderEnvironment) -> None:
+    place_orders(market, [[], SHIPPED])
+    async with serve_member(market.net) as node:
+        pages = await crawl(await log_in_as(node, Role.OWNER), "/admin")
+        assert "coopnode " not in re.sub(r"<[^>]*>", "", pages["/admin"]), "no shell commands on the dashboard"
+        routes = {route.resource.canonical for route in create_app(node.node).router.routes() if route.resource}
+        assert len({url.partition("?")[0] for url in pages} & routes) > 30
+        for role in set(Role) - {Role.OWNER}:
+            session = await log_in_as(node, role)
+            html = "".join((await crawl(session, "/admin")).values())
+            for target in sorted(set(re.findall(r'(?:method="post" |form)action="(/admin[^"#]*)', html))):
+                # Left out: forms with side effects, and those whose permission depends on their fields.
+                if not re.search(r"logout|/account|restart|invoice-settings|/orders/[0-9a-f]{32}$", target):
+                    assert (await session.post_form(target)).status != 403, (role, target)
+            assert ("Accept order</button>" in html) == (role in (Role.MANAGER, Role.FULFILLMENT))
+            assert ("Mark as paid</button>" in html) == (role in (Role.MANAGER, Role.ACCOUNTANT))
+
+
+async def test_vote_pages_render_in_every_state(net: InMemoryCoop) -> None:
+    everyone = ("anna", "bert", "carl", "dora")
+    net.create_coop(*everyone)
+    yes = dict.fromkeys(everyone, "yes")
+    for fee_bp in (40, 60):
+        run_poll(
+            net, dict.fromkeys(everyone, fee_bp), method="number", effect={"kind": "set_by_median", "name": "fee_bp"}
+        )
+    run_poll(net, dict.fromkeys(everyone, "no"))
+    run_poll(net, yes, effect={"kind": "set_rule", "decision": "ordinary", "rule": [0, 1_000, [1, 2], [1, 2], 0]})
+    run_poll(net, {})
+    dora, others = net["dora"].member_id.hex(), dict.fromkeys(everyone[:3], "yes")
+    run_poll(net, others, effect={"kind": "suspend", "member": dora, "for_ms": 1_000})
+    for decision in ("expulsion", "number"):  # these now take effect after an hour
+        rule = [0, 1_000, [0, 1], [3, 4], 3_600_000]
+        run_poll(net, yes, effect={"kind": "set_rule", "decision": decision, "rule": rule})
+    run_poll(net, dict.fromkeys(everyone, 80), method="number", effect={"kind": "set_by_median", "name": "fee_bp"})
+    expulsion = run_poll(net, others, effect={"kind": "expel", "member": dora})
+    run_poll(net, others, "dora", effect={"kind": "appeal", "poll": expulsion})
+    net.run_operation("anna", rpc(WithdrawProposal), proposal=open_poll(net, opens="1h"))
+    open_poll(net, opens="1h")
+    open_poll(net, window_ms=3_600_000)
+    open_poll(net)
+    net.offline = set(everyone[1:])
+    advance_time(net, 5)
+    net.run_operation("anna", rpc(CreateProposal), title="Not recorded yet")
+    async with serve_member(net) as node:
+        session, proposals = await log_in_admin(node), (await node.json("/api/v1/proposals"))["proposals"]
+        assert {proposal["state"] for proposal in proposals} == set(get_args(ProposalStateName))
+        for path in ("/admin", "/admin/proxy", "/votes"):
+            parse_page(await session.get(path))
+        for proposal in proposals:
+            parse_page(await node.get(f"/votes/{proposal['id']}"))
+            parse_page(await session.get(f"/votes/{proposal['id']}"))
+            parse_page(await session.get(f"/admin/votes/{proposal['id']}/amend"))

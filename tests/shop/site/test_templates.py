@@ -1,0 +1,44 @@
+"""Static checks for template mistakes that Jinja reports only when the affected branch is rendered, or never."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import pytest
+from jinja2 import nodes
+from jinja2.nodes import Filter
+
+from coopnode.common.features import get_modules
+from coopnode.modules.goal_rooms import filters as goal_room_filters
+from coopnode.node.server.manifest import MANIFEST
+from coopnode.shop.governance import filters as governance_filters
+from coopnode.shop.orders import filters as order_filters
+from coopnode.shop.site import filters, rendering
+from coopnode.shop.site.rendering import _create_jinja_environment
+from coopnode.shop.treasury import filters as treasury_filters
+
+
+def test_filter_names_are_unique() -> None:
+    """The filter tables are merged, so a duplicate name would replace another module's filter on every page."""
+    modules = filters, goal_room_filters, governance_filters, order_filters, treasury_filters
+    names = Counter(name for module in modules for name in module.FILTERS)
+    assert [name for name, count in names.items() if count > 1] == []
+
+
+def test_templates_use_only_existing_filters() -> None:
+    jinja_env = rendering._TEMPLATES
+    assert jinja_env.loader is not None
+    for template in jinja_env.list_templates():
+        for node in jinja_env.parse(jinja_env.loader.get_source(jinja_env, template)[0]).find_all(nodes.Filter):
+            name = node.args[0].as_const() if node.name == "map" and node.args else node.name
+            assert name in jinja_env.filters, f"{template}:{node.lineno}"
+
+
+@pytest.mark.parametrize("module", [None, *get_modules()])
+def test_templates_use_only_filters_that_load_with_them(module: str | None) -> None:
+    root = (MANIFEST if module is None else get_modules()[module]).directory / "templates"
+    for path in root.rglob("*.html"):
+        environment = _create_jinja_environment()
+        assert environment.loader is not None
+        source, *_ = environment.loader.get_source(environment, path.relative_to(root).as_posix())
+        assert {node.name for node in environment.parse(source).find_all(Filter)} <= environment.filters.keys(), path

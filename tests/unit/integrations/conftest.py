@@ -1,4 +1,0 @@
-from tests.support.webhooks import inbox
-from tests.unit.integrations.shop import market
-
-__all__ = ["inbox", "market"]

@@ -1,3 +1,0 @@
-from tests.unit.storage.conftest import engine
-
-__all__ = ["engine"]

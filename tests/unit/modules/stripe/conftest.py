@@ -1,3 +1,0 @@
-from tests.unit.sales.payments.conftest import shop
-
-__all__ = ["shop"]
