@@ -43,7 +43,9 @@ SUMMARY_SUITES = ("replication", "import", "search", "change-propagation", "orde
 def benchmark_replication(count: int) -> Iterator[BenchmarkResult]:
     """Measure publishing and cold replication of *count* generated listings."""
     report = measure_replication(count)
-    published, replicated, served = report["published"], report["replicated"], report["served"]
+    published = report["published"]
+    replicated = report["replicated"]
+    served = report["served"]
     params = {"listings": count, "listing_bytes": round(published["listing_bytes"])}
     yield BenchmarkResult("publish, durable", count / published["published_seconds"], "listings/s", None, "", params)
     yield BenchmarkResult(
@@ -78,7 +80,8 @@ def benchmark_replication_scaling(counts: Sequence[int]) -> Iterator[BenchmarkRe
     baseline: float | None = None
     for count in counts:
         report = measure_replication(count)
-        replicated, served = report["replicated"], report["served"]
+        replicated = report["replicated"]
+        served = report["served"]
         cost_us = replicated["seconds"] / count * 1e6
         params = {"listings": count, "listings/s": round(count / replicated["seconds"])}
         yield BenchmarkResult(
@@ -93,9 +96,11 @@ def benchmark_replication_scaling(counts: Sequence[int]) -> Iterator[BenchmarkRe
 
 def benchmark_slow_receiver(count: int) -> Iterator[BenchmarkResult]:
     """Check that a receiver throttled to 10 % gets every listing without the sender buffering for it."""
-    fast, throttled = measure_replication(count), measure_replication(count, throttled=True)
+    fast = measure_replication(count)
+    throttled = measure_replication(count, throttled=True)
     params = {"listings": count, "load": round(os.getloadavg()[0], 1)}
-    seconds, baseline = throttled["replicated"]["seconds"], fast["replicated"]["seconds"]
+    seconds = throttled["replicated"]["seconds"]
+    baseline = fast["replicated"]["seconds"]
     yield BenchmarkResult(
         "replication to a slow receiver", seconds, "s", baseline, "s to an unthrottled receiver", params
     )

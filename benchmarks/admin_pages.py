@@ -68,9 +68,12 @@ async def _measure(coop: LocalCoop, count: int) -> list[BenchmarkResult]:
     async with running_node(coop.shops[0], index_timeout_s=600) as node:
         session = await log_in_admin(node)
         for page in PAGES:
-            path, wall_ms, cpu_ms = page.format(middle=count // 100 + 1), [], []
+            path = page.format(middle=count // 100 + 1)
+            wall_ms = []
+            cpu_ms = []
             for _ in range(REPEATS):
-                start_s, cpu_start_s = time.perf_counter(), time.process_time()
+                start_s = time.perf_counter()
+                cpu_start_s = time.process_time()
                 response = await session.get(path)
                 wall_ms.append((time.perf_counter() - start_s) * 1_000)
                 cpu_ms.append((time.process_time() - cpu_start_s) * 1_000)
@@ -81,7 +84,8 @@ async def _measure(coop: LocalCoop, count: int) -> list[BenchmarkResult]:
 
 
 def _build_product(number: int, rng: random.Random) -> tuple[tuple[str, bytes, bytes], ...]:
-    sku, words = f"SKU-{number:06d}", rng.sample(_WORDS, 4)
+    sku = f"SKU-{number:06d}"
+    words = rng.sample(_WORDS, 4)
     fields = {"price_minor": rng.randrange(50, 50_000), "currency": "EUR", "category": [words[0].title(), words[1]]}
     return (
         listing_record(sku, f"{' '.join(words).capitalize()} {rng.randrange(1, 500)} mm", **fields),
@@ -91,9 +95,11 @@ def _build_product(number: int, rng: random.Random) -> tuple[tuple[str, bytes, b
 
 def _add_orders(tx: Transaction, context: NodeContext, count: int, rng: random.Random) -> None:
     """Add the rows that lists read. The orders' messages are left out, because only an order's own page loads them."""
-    buyers, now_ms = [rng.randbytes(20) for _ in range(200)], context.env.now_ms()
+    buyers = [rng.randbytes(20) for _ in range(200)]
+    now_ms = context.env.now_ms()
     for number in range(count):
-        is_open, time_ms = rng.random() < 0.02, now_ms - HISTORY_MS * (count - number) // count
+        is_open = rng.random() < 0.02
+        time_ms = now_ms - HISTORY_MS * (count - number) // count
         order = OrderRow(
             thread_id=rng.randbytes(16),
             side="seller",

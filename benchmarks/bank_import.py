@@ -43,7 +43,8 @@ def benchmark_bank_import(lines: int = 10_000, orders: int = 300) -> Iterator[Be
         for name, data, *expected in files:
             start_s = time.process_time()
             report = _execute(shop, ImportBankStatements(read_statements(data, CsvLayout())))
-            matched_s, first_count = time.process_time(), report.matched_count
+            matched_s = time.process_time()
+            first_count = report.matched_count
             while report.has_queued:
                 report.add(_execute(shop, RecordBankTransactions()))
             recording_s = time.process_time() - matched_s

@@ -117,7 +117,8 @@ class ChainBuilder:
 
     def append_block(self, actions: Sequence[Action]) -> bytes:
         """Create and finalize the next block at the current time; return its finality certificate."""
-        state, known_identities = self.membership.roster, self.membership.build_block_context()
+        state = self.membership.roster
+        known_identities = self.membership.build_block_context()
         slot = state.slot + 1
         next_state = block_validation.execute_block(state, state, slot, self.now_ms, actions, known_identities)
         position = {"teller_epoch": state.teller_epoch, "slot": slot}

@@ -35,8 +35,12 @@ from coopnode.shop.site.rendering import get_buyer_cookie_name
 from tests.support.companies import create_company
 from tests.support.web_harness import LocalCoop, RunningNode, running_node, stock_record
 
-COMPANY_COUNT, QUERY_COUNT, ORDER_LINES, ORDER_COUNT = 1_000, 150, 500, 9
-MAX_SEARCH_RATIO, MAX_ORDER_MS = 1.3, 500
+COMPANY_COUNT = 1_000
+QUERY_COUNT = 150
+ORDER_LINES = 500
+ORDER_COUNT = 9
+MAX_SEARCH_RATIO = 1.3
+MAX_ORDER_MS = 500
 LIST_NAME = "Wholesale"
 Timings = dict[str, list[tuple[float, float]]]
 """Elapsed and CPU milliseconds of each run, by measurement."""
@@ -44,7 +48,8 @@ Timings = dict[str, list[tuple[float, float]]]
 
 def benchmark_contract_prices(count: int) -> Iterator[BenchmarkResult]:
     """Measure a price list of *count* lines: its import and delivery, search pages, and quick orders."""
-    count, generator = min(count, MAX_PRICE_LINES), ListingGenerator(1)
+    count = min(count, MAX_PRICE_LINES)
+    generator = ListingGenerator(1)
     timings: Timings = {}
     with tempfile.TemporaryDirectory() as directory:
         coop = LocalCoop(Path(directory))
@@ -86,15 +91,18 @@ def benchmark_contract_prices(count: int) -> Iterator[BenchmarkResult]:
 
 @contextmanager
 def _measure(timings: Timings, name: str) -> Iterator[None]:
-    start_s, start_cpu_s = time.perf_counter(), time.process_time()
+    start_s = time.perf_counter()
+    start_cpu_s = time.process_time()
     yield
-    elapsed_s, cpu_s = time.perf_counter() - start_s, time.process_time() - start_cpu_s
+    elapsed_s = time.perf_counter() - start_s
+    cpu_s = time.process_time() - start_cpu_s
     timings.setdefault(name, []).append((elapsed_s * 1_000, cpu_s * 1_000))
 
 
 def _create_companies(seller: NodeContext, home: NodeContext) -> list[str]:
     """Create the companies with approved trade accounts, and return a session token for each."""
-    accounts, tokens = [], []
+    accounts = []
+    tokens = []
 
     def create(tx: Transaction) -> None:
         for number in range(COMPANY_COUNT):
@@ -126,7 +134,8 @@ def _send_price_list(seller: NodeContext, home: NodeContext, path: Path, timings
 async def _measure_pages(
     coop: LocalCoop, generator: ListingGenerator, tokens: list[str], codes: list[str], timings: Timings
 ) -> None:
-    rng, cookie_name = random.Random(1), get_buyer_cookie_name(coop.shops[1].context.member_id)
+    rng = random.Random(1)
+    cookie_name = get_buyer_cookie_name(coop.shops[1].context.member_id)
     async with running_node(coop.shops[1], index_timeout_s=900) as node:
         while len(timings.get("search, public prices", ())) < QUERY_COUNT:
             await _measure_search(node, generator.random_words(1), f"{cookie_name}={rng.choice(tokens)}", timings)

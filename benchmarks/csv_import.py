@@ -102,7 +102,9 @@ async def _measure_import(node: NodeRuntime, directory: Path, *, with_sales: boo
         await wait_until_indexed(node)
         return *result, time.perf_counter() - started
 
-    started, cpu_started, waits_s = time.perf_counter(), time.process_time(), []
+    started = time.perf_counter()
+    cpu_started = time.process_time()
+    waits_s = []
     task = asyncio.create_task(import_and_index())
     while with_sales and not task.done():
         sale_started = time.perf_counter()

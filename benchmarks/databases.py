@@ -113,7 +113,8 @@ def _benchmark_search(server: PostgresServer, count: int, path: Path, workers: i
     if config.load_config(data_dir.config).database_url:
         migrate_database(data_dir, "", replace=True)
     sqlite_values = {result.name: result.value for result in _mixed_query_results(count, path, workers)}
-    size, started = data_dir.database.stat().st_size, time.perf_counter()
+    size = data_dir.database.stat().st_size
+    started = time.perf_counter()
     rows, _ = migrate_database(data_dir, server.url(path), replace=True)
     params = {"rows": rows, "MB": round(size / 1e6)}
     yield BenchmarkResult(

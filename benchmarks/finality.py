@@ -161,7 +161,8 @@ class FinalitySimulation:
                     self._finalized_id = certificate.block_ids[-1]
             elif consensus.can_propose(int(now_ms), is_pending=is_pending):
                 block_id = b"block %d" % len(self._blocks)
-                slot, leader = consensus.slot, self._names[teller.number]
+                slot = consensus.slot
+                leader = self._names[teller.number]
                 proposal = BlockProposal(block_id, slot, parent.proposal.block_id, leader, not is_pending, False)
                 self._blocks[block_id] = SimulatedBlock(proposal, now_ms, parent.included | teller.actions, {})
                 consensus.add_proposal(proposal)
@@ -255,7 +256,8 @@ def benchmark_finality(sizes: tuple[int, ...] = (5, 50, 500, 5_000)) -> Iterator
                 "p50 since submission": since_submission[0],
                 "p95 since submission": since_submission[1],
             }
-            baseline, baseline_label = simulation.network.median_broadcast_ms() / 1_000, "s for one broadcast"
+            baseline = simulation.network.median_broadcast_ms() / 1_000
+            baseline_label = "s for one broadcast"
             yield BenchmarkResult(
                 f"final on all nodes, {case}", since_proposal[0], "s", baseline, baseline_label, params
             )

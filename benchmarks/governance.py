@@ -27,7 +27,8 @@ def benchmark_governance(years: int) -> Iterator[BenchmarkResult]:
 def benchmark_voting(small_count: int = 50, large_count: int = 10_000) -> Iterator[BenchmarkResult]:
     """Measure one poll with full turnout in a small and a large co-op."""
     cost = voting.measure_poll(small_count)
-    baseline, baseline_label = cost.size[voting.BALLOTS] / small_count, "for the ballot alone"
+    baseline = cost.size[voting.BALLOTS] / small_count
+    baseline_label = "for the ballot alone"
     yield BenchmarkResult(
         "total traffic per vote",
         cost.size.total() / small_count,
@@ -57,7 +58,8 @@ def benchmark_idle_check(members: int = 1_000) -> Iterator[BenchmarkResult]:
         builder = ChainBuilder(members)
         builder.admit_all()
         node = builder.open_node(Path(base) / "teller", 0)
-        context, iterations = node.context, 500
+        context = node.context
+        iterations = 500
         try:
             context.write(context.process_pending)
             assert context.consensus_due_ms is None, "an idle node must not schedule a wake-up"
@@ -74,7 +76,8 @@ def benchmark_idle_check(members: int = 1_000) -> Iterator[BenchmarkResult]:
                 1e6 / measure_rate(operation, iterations, clock=time.process_time)
                 for operation in (run_checks, run_empty_transactions)
             )
-            baseline_label, params = "us for an empty transaction", {"members": members}
+            baseline_label = "us for an empty transaction"
+            params = {"members": members}
             yield BenchmarkResult("idle consensus check", value, "us", baseline, baseline_label, params)
         finally:
             node.close()

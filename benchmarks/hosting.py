@@ -16,7 +16,9 @@ from coopnode.common.data_dir import DataDirectory, read_runtime_info
 from coopnode.common.schemas import Json
 from tests.e2e.shop_process import ShopProcess, wait_until, write_stock_csv
 
-LISTINGS, TENANTS, SEARCHES = 20_000, 3, 30
+LISTINGS = 20_000
+TENANTS = 3
+SEARCHES = 30
 SETTLE_S = 6.0
 """Long enough for every background task to have run once."""
 CATALOG_BYTES_SQL = "SELECT coalesce(sum(length(body)), 0) FROM chunk_bodies"

@@ -103,7 +103,9 @@ def build_search_path(query: SearchQuery) -> str:
 
 async def send_requests(url: str, paths: Iterable[str], clients: int = 1) -> tuple[list[float], float, float]:
     """Request all paths concurrently; return sorted latencies in ms, responses per second and mean bytes."""
-    pending, times, size = iter(paths), [], 0
+    pending = iter(paths)
+    times = []
+    size = 0
 
     async def run_client(session: aiohttp.ClientSession) -> None:
         nonlocal size
@@ -131,7 +133,8 @@ def benchmark_http_search(
         node = ServerProcess([sys.executable, "-m", "benchmarks.hub", str(path)], {"COOPNODE_WORKERS": str(workers)})
         stack.callback(node.stop)
         url = node.read_startup_info()["url"]
-        generator, rng = ListingGenerator(SEED), random.Random(11)
+        generator = ListingGenerator(SEED)
+        rng = random.Random(11)
         words = [generator.random_words(1) for _ in range(100)]
         params = {"listings": count, "clients": clients, "workers": workers}
         bare_ms = measure_bare_query_ms(path, words)
@@ -226,7 +229,8 @@ def benchmark_change_propagation(changes: int = CHANGES) -> Iterator[BenchmarkRe
 async def _time_changes(members: Sequence[NodeProcess], iterations: Iterable[int]) -> list[float]:
     author, reader = members
     url = f"http://127.0.0.1:{config.load_config(reader.path / 'config.toml').port}/api/v1/products"
-    rng, times = random.Random(3), []
+    rng = random.Random(3)
+    times = []
     async with aiohttp.ClientSession() as session:
         for member in members:
             await member.connect()

@@ -41,7 +41,8 @@ def populate_hub(
 
     *listings* yields (SKU, encoded listing). By default they are generated.
     """
-    rng, listings = random.Random(7), listings or ListingGenerator(SEED).generate_listings(count)
+    rng = random.Random(7)
+    listings = listings or ListingGenerator(SEED).generate_listings(count)
     keys = [create_data_dir(path, "Hub")] + [keystore.generate_keys(ENV.random_bytes)[0] for _ in range(members - 1)]
     coop_id, bundle = create_charter(keys)
     context, lock = open_context(DataDirectory(path), ENV, None)
@@ -100,10 +101,12 @@ def store_catalog(
 
 async def change_stock_forever(node: NodeRuntime) -> None:
     """Change the stock of one seller ten times a second. Every third change sells a product out."""
-    context, rng = node.context, random.Random(SEED)
+    context = node.context
+    rng = random.Random(SEED)
     keys = list((await node.read(lambda tx: tx.catalogs.scan(context.publisher.stream, STOCK, "", 100))).records)
     while True:
-        key, pause = rng.choice(keys), asyncio.create_task(asyncio.sleep(0.1))
+        key = rng.choice(keys)
+        pause = asyncio.create_task(asyncio.sleep(0.1))
         stock = {key: records.encode_record(STOCK, key, {"updated_at_ms": 2, "quantity_milli": rng.randrange(3)})}
         change = await node.write(
             store_catalog, context, context.keys, context.require_membership().coop_id, {STOCK: stock}

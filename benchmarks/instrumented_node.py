@@ -41,7 +41,9 @@ class NodeRecorder:
 
     def install(self) -> None:
         """Start recording events for all nodes in this process."""
-        run_post_commit, set_head, commit = NodeRuntime.run_post_commit, CatalogTable.set_head, SearchIndex.commit
+        run_post_commit = NodeRuntime.run_post_commit
+        set_head = CatalogTable.set_head
+        commit = SearchIndex.commit
 
         async def recording_post_commit(node: NodeRuntime, post_commit: PostCommit, *args: Any, **kwargs: Any) -> None:
             now = time.time()

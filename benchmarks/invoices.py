@@ -23,7 +23,8 @@ def benchmark_invoices(repeats: int = 9) -> Iterator[BenchmarkResult]:
     reduce_collections()
     import_module("coopnode.shop.invoices.layout")
     for name, line_count, count in (("first", 10, 1), ("later", 10, repeats), ("later", 100, repeats)):
-        invoice, times_s = _build_invoice(line_count), []
+        invoice = _build_invoice(line_count)
+        times_s = []
         for _ in range(count):
             start_s = time.process_time()
             size = len(files.render_file(invoice, models.DocumentFormat.PDF))
@@ -33,11 +34,9 @@ def benchmark_invoices(repeats: int = 9) -> Iterator[BenchmarkResult]:
 
 
 def _build_invoice(line_count: int) -> models.Invoice:
-    tax, net_minor, tax_minor = (
-        models.DocumentTax(TaxCategory.STANDARD, Decimal(19)),
-        1_000 * line_count,
-        190 * line_count,
-    )
+    tax = models.DocumentTax(TaxCategory.STANDARD, Decimal(19))
+    net_minor = 1_000 * line_count
+    tax_minor = 190 * line_count
     amounts = models.LineAmounts(
         tax=tax,
         net_minor=1_000,
@@ -46,7 +45,8 @@ def _build_invoice(line_count: int) -> models.Invoice:
         quoted_minor=1_190,
         quoted_price_minor=Decimal(1_190),
     )
-    one, gross_minor = Decimal(1), net_minor + tax_minor
+    one = Decimal(1)
+    gross_minor = net_minor + tax_minor
     return models.Invoice(
         kind=models.DocumentKind.INVOICE,
         number="2027-00001",

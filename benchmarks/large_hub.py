@@ -57,7 +57,8 @@ def benchmark_large_hub(
 ) -> Iterator[BenchmarkResult]:
     """Measure a hub with *count* listings. If given, *directory* caches the sender between runs."""
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as scratch:
-        base, server = directory or Path(scratch) / "nodes", None if use_sqlite else PostgresServer(is_durable=True)
+        base = directory or Path(scratch) / "nodes"
+        server = None if use_sqlite else PostgresServer(is_durable=True)
         try:
             if not base.exists():
                 create_nodes(base, count)
@@ -134,7 +135,8 @@ def _measure_disk_usage(path: Path, url: str, count: int) -> Iterator[BenchmarkR
 
 def _benchmark_search(path: Path, count: int, server: PostgresServer | None) -> Iterator[BenchmarkResult]:
     """Measure uncached search latency and the time until a change is searchable."""
-    generator, rng = ListingGenerator(SEED), random.Random(11)
+    generator = ListingGenerator(SEED)
+    rng = random.Random(11)
     for workers, clients in WORKER_CONFIGS:
         words = [generator.random_words(1) for _ in range(100)]
         paths = [
@@ -149,7 +151,8 @@ def _benchmark_search(path: Path, count: int, server: PostgresServer | None) -> 
         )
         try:
             startup = node.read_startup_info()
-            ready_s, cpu = startup["ready_s"] - started, node.read_cpu_seconds()
+            ready_s = startup["ready_s"] - started
+            cpu = node.read_cpu_seconds()
             latencies_ms, rate, _ = asyncio.run(send_requests(startup["url"], paths, clients))
             cpu_ms = (node.read_cpu_seconds() - cpu) * 1_000 / len(latencies_ms)
             memory = _read_process_tree_memory_mb(node.process.pid)
@@ -230,7 +233,9 @@ def _make_gtin(number: int) -> bytes:
 
 
 def _join_coop(tx: Transaction, context: NodeContext, join_data: bytes, port: int) -> None:
-    coop_id, sender, bundle = join_data[:32], join_data[32:52], join_data[52:]
+    coop_id = join_data[:32]
+    sender = join_data[32:52]
+    bundle = join_data[52:]
     context.import_genesis(tx, bundle, coop_id)
     tx.peers.add_address(f"http://127.0.0.1:{port}", sender, "invitation")
 
@@ -252,7 +257,8 @@ async def _run_hub(node: NodeRuntime) -> None:
     ready_s = time.monotonic()
     times = []
     for iteration in range(CHANGES):
-        word, started = "".join(random.choices("bcdfghklmnprstvwz", k=12)), time.perf_counter()
+        word = "".join(random.choices("bcdfghklmnprstvwz", k=12))
+        started = time.perf_counter()
         await node.execute(AddListing(sku=f"S{iteration % 5}", listing={"title": word}))
         while not node.indexer.search(word, 1, 0).hits:
             await asyncio.sleep(0.002)

@@ -135,7 +135,8 @@ def main() -> None:
     total: Counter[str] = Counter()
     for catalog in CATALOG_LANGUAGES:
         if lines := load_lines(catalog, held_out=options.held_out):
-            listings, counts = load_listings(options.directory, catalog), Counter[str]()
+            listings = load_listings(options.directory, catalog)
+            counts = Counter[str]()
             with open_shop(listings) as shop:
                 for line in lines:
                     is_sold = any(map(line.accepts, listings))

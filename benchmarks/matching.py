@@ -71,7 +71,8 @@ def label_judged_queries() -> tuple[list[LabeledMatch], int, int]:
     """Return the best matches, the number of judged lines, and how many unavailable products are matched."""
     products = load_products()
     judged = [query for query in load_queries(products) if query.kind != "prefix"]
-    matches, false_matches = [], 0
+    matches = []
+    false_matches = 0
     with open_shop([product.listing for product in products]) as shop:
         for text, grades in [
             *((query.text, query.grades) for query in judged),

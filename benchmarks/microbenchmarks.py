@@ -92,7 +92,8 @@ def measure_bare_signature_rate(
 ) -> float:
     """Return the signatures per second that the crypto library verifies."""
     private = Ed25519PrivateKey.from_private_bytes(SEED)
-    public, signature = private.public_key(), private.sign(message)
+    public = private.public_key()
+    signature = private.sign(message)
 
     def verify_all() -> None:
         for _ in range(iterations):

@@ -24,7 +24,9 @@ from coopnode.common.config import update_setting
 from coopnode.common.data_dir import DataDirectory, read_runtime_info
 from coopnode.node.runtime.backups.service import INTERVAL_S
 
-ORDERS, SEQUENTIAL_ORDERS, MESSAGES = 2_000, 200, 10_000
+ORDERS = 2_000
+SEQUENTIAL_ORDERS = 200
+MESSAGES = 10_000
 CONCURRENCY = 16
 """Number of concurrent commands, each standing for one buyer."""
 TIMEOUT_S = 600.0

@@ -37,7 +37,8 @@ def generate_problem(
     points = [random_point() for _ in range(sellers + 1)]
     meters = tuple(tuple(round(1.3 * hypot(a - c, b - d)) for c, d in points) for a, b in points)
     seconds = tuple(tuple(round(distance_m * 3.6 / 30) for distance_m in row) for row in meters)
-    needs, offers = [], []
+    needs = []
+    offers = []
     for need in range(lines):
         unit, required_amount = rng.choice([(250, 1000), (250, 500), (1, 1), (1, 6), (1, 2), (100, 2000), (500, 1000)])
         value_minor = rng.randrange(100, 2000)

@@ -57,7 +57,8 @@ def fit_tfidf(training: Sequence[JudgedPair], evaluated: Sequence[JudgedPair]) -
     }
 
     def score(pair: JudgedPair) -> float:
-        first, second = vectors[split(pair.first)], vectors[split(pair.second)]
+        first = vectors[split(pair.first)]
+        second = vectors[split(pair.second)]
         product = sum(weight * second.get(word, 0) for word, weight in first.items())
         return product / (math.hypot(*first.values()) * math.hypot(*second.values()) or 1)
 

@@ -187,7 +187,8 @@ async def _drive_nodes(
         await _wait_for_convergence(members)
         for member in members:
             member.due_times.clear()
-        started, cpu_seconds = time.time(), sum(member.read_cpu_seconds() for member in members)
+        started = time.time()
+        cpu_seconds = sum(member.read_cpu_seconds() for member in members)
         if flood is None:
             await publish_at_rate(members, rate, seconds, operation)
         else:
@@ -255,10 +256,8 @@ def measure_propagation(
         searchable = [
             delay for report in reports for delay in compute_delays(report["searchable"], due, published_revs)
         ]
-    accepted_delays, searchable_delays = (
-        sorted(value for value in accepted if value is not None),
-        sorted(value for value in searchable if value is not None),
-    )
+    accepted_delays = sorted(value for value in accepted if value is not None)
+    searchable_delays = sorted(value for value in searchable if value is not None)
     return PropagationResult(
         accepted_delays,
         searchable_delays,

@@ -108,9 +108,11 @@ def has_labeled_amount(line: RecipeLine, quantity: LineQuantity | None) -> bool 
     if quantity is None:  # Right for "2 pinches" and a "3 cm piece", which are not amounts to buy.
         return not sizes and not {"pinch", "handful", "dash", "splash", "knob", "cm", "inch"}.isdisjoint(line.units)
     unit = UNITS_BY_CODE[quantity.unit]
-    counts, measured = values[: len(values) - len(sizes)], values[len(values) - len(sizes) :]
+    counts = values[: len(values) - len(sizes)]
+    measured = values[len(values) - len(sizes) :]
     if line.units and line.units[0] in _UNIT_SIZES and len(values) > len(sizes) and "(" not in line.text[:4]:
-        counts, measured = counts + values[len(sizes) :], values[: len(sizes)] if "x" not in line.text[:4] else measured
+        counts = counts + values[len(sizes) :]
+        measured = values[: len(sizes)] if "x" not in line.text[:4] else measured
     amounts = [value * size for value, size in zip(measured, sizes, strict=False)]
     if unit.base_unit not in ("kg", "l"):
         return any(math.isclose(quantity.milli / 1_000, count, rel_tol=_TOLERANCE) for count in counts)
@@ -166,7 +168,10 @@ def main() -> None:
         {"title": f"{names[key].capitalize()} 500 {'ml' if _LIQUID.search(names[key]) else 'g'}", "language": "en"}
         for key in stock
     ]
-    found, quantities, matches, asked = [], [], [], 0
+    found = []
+    quantities = []
+    matches = []
+    asked = 0
     with open_shop(listings) as shop:
         for line in [line for line in all_lines if line.digest[0] % 2 == options.held_out][: options.lines]:
             items = parse_list(line.text)

@@ -159,7 +159,8 @@ def _add_peer_address(tx: Transaction, url: str) -> None:
 def count_traffic() -> Iterator[TrafficStats]:
     """Count every wire message that this process sends."""
     traffic = TrafficStats()
-    original_write, original_request = messages.encode_wire_message, PeerConnection.request
+    original_write = messages.encode_wire_message
+    original_request = PeerConnection.request
 
     def counting_write(message: messages.WireMessage) -> bytes:
         data: bytes = original_write(message)

@@ -80,7 +80,8 @@ async def _measure_mcp(coop: LocalCoop, generator: ListingGenerator) -> dict[str
 
 
 def _create_coop(directory: Path) -> tuple[LocalCoop, ListingGenerator]:
-    coop, generator = LocalCoop(directory), ListingGenerator(1)
+    coop = LocalCoop(directory)
+    generator = ListingGenerator(1)
     for shop in coop.create("Mill", "Hardware Store", "Bicycle Workshop"):
         shop.publish_records(_generate_records(generator, LISTING_COUNT // 3))
     coop.sync()

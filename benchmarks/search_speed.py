@@ -37,7 +37,9 @@ from coopnode.protocol.encoding import encode
 from tests.support.postgres import start_server
 
 SELLERS = 100
-WARM_UP_QUERIES, RUN_QUERIES, RUNS = 200, 100, 8
+WARM_UP_QUERIES = 200
+RUN_QUERIES = 100
+RUNS = 8
 CLIENTS = 8
 _FACETS = ("department", "seller", "price_band")
 
@@ -68,11 +70,13 @@ def load_listings(path: Path, copies: int) -> list[dict[str, Any]]:
 
 def generate_queries(titles: Sequence[str]) -> Iterator[str]:
     """Yield distinct runs of one to three words from random titles. A tenth have a typo, and a tenth are cut short."""
-    rng, seen = random.Random(26), set()
+    rng = random.Random(26)
+    seen = set()
     while True:
         words = re.findall(r"[a-z]{3,}", rng.choice(titles).lower())
         start = rng.randrange(len(words) or 1)
-        query, style = " ".join(words[start : start + rng.randint(1, 3)]), rng.randrange(10)
+        query = " ".join(words[start : start + rng.randint(1, 3)])
+        style = rng.randrange(10)
         if len(query) > 6 and style < 2:
             query = query[:3] + query[4:] if style else query[:-2]
         if query and query not in seen:
@@ -112,7 +116,8 @@ def benchmark_search_speed(
     listings = load_listings(Path(package.origin).parent / "data" / "grocery_data.json", copies)
     queries = generate_queries([listing["title"] for listing in listings[: len(listings) // copies]])
     with ExitStack() as stack:
-        rival, params = _start_meilisearch(stack, listings), {"products": len(listings)}
+        rival = _start_meilisearch(stack, listings)
+        params = {"products": len(listings)}
         path = directory or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="coopnode-bench-"))) / "hub"
         if not path.exists():
             rows = ((b"G%d" % number, encode(listing)) for number, listing in enumerate(listings))

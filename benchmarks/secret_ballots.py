@@ -51,7 +51,9 @@ def measure_multiplication_s(repetitions: int = 2_000) -> float:
 def measure_key_generation() -> BenchmarkResult:
     """Measure one trustee making its four messages and checking everybody's."""
     trustees = generate_trustees(MAX_TELLERS)
-    transcript, ceremony, seed = trustees.transcript, trustees.transcript.ceremony, trustees.seeds[-1]
+    transcript = trustees.transcript
+    ceremony = trustees.transcript.ceremony
+    seed = trustees.seeds[-1]
     own_index = MAX_TELLERS - 1
     started = time.process_time()
     dkg.make_trustee_keys(seed)
@@ -73,7 +75,8 @@ def measure_key_generation() -> BenchmarkResult:
 def measure_election(name: str, question: Question) -> Iterator[BenchmarkResult]:
     """Measure making ballots, then everything that a trustee does with them up to the totals."""
     trustees = generate_trustees(MAX_TELLERS)
-    election, threshold = trustees.open_election(question), trustees.transcript.ceremony.threshold
+    election = trustees.open_election(question)
+    threshold = trustees.transcript.ceremony.threshold
     answers = len(question.answers)
     started = time.process_time()
     ballots = [cast_ballot(election, voter, [voter % answers]) for voter in range(BALLOTS)]
@@ -85,14 +88,16 @@ def measure_election(name: str, question: Question) -> Iterator[BenchmarkResult]
     )
 
     others = trustees.decrypt(election, tally.sum_ballots(question, ballots), range(1, threshold))
-    started, started_wall = time.process_time(), time.perf_counter()
+    started = time.process_time()
+    started_wall = time.perf_counter()
     check_in_parallel(lambda voter: check_ballot(election, make_owner(voter), ballots[voter]), range(BALLOTS))
     encrypted_sum = tally.sum_ballots(question, ballots)
     partials = others | trustees.decrypt(election, encrypted_sum, [0])
     for index, partial in partials.items():
         tally.check_partial_decryption(election, encrypted_sum, trustees.transcript.verification_keys[index], partial)
     totals = tally.decrypt_totals(question, encrypted_sum, partials, BALLOTS)
-    elapsed_s, wall_s = time.process_time() - started, time.perf_counter() - started_wall
+    elapsed_s = time.process_time() - started
+    wall_s = time.perf_counter() - started_wall
     assert totals.counts == tuple(len(range(answer, BALLOTS, answers)) for answer in range(answers))
 
     # Each claim of a disjunction needs three multiplications of an arbitrary point, and each of two signatures one.

@@ -31,7 +31,9 @@ from coopnode.node.state.context import NodeContext, open_context
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, POLICY, PROFILE, PROFILE_KEY, STOCK
 
-SHOPS, LINES, LISTS = 200, 30, 20
+SHOPS = 200
+LINES = 30
+LISTS = 20
 ASSORTMENT_SHARE = 0.33
 """Share of all products that each shop sells."""
 ENDPOINTS = {"match list": "/api/v1/shopping-lists/match", "plan trip": "/api/v1/shopping-lists/plan"}
@@ -39,7 +41,8 @@ ENDPOINTS = {"match list": "/api/v1/shopping-lists/match", "plan trip": "/api/v1
 
 def benchmark_shopping_lists() -> Iterator[BenchmarkResult]:
     """Measure response times for sequential requests, each with a different list."""
-    rng, all_products = random.Random(3), load_example_products()
+    rng = random.Random(3)
+    all_products = load_example_products()
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as directory:
         node = ServerProcess([sys.executable, "-m", "benchmarks.shopping_lists", str(Path(directory) / "hub")])
         try:
@@ -83,7 +86,9 @@ async def _time_requests(url: str, payloads: Sequence[dict[str, str]]) -> list[f
 
 def _open_populated_node(path: Path) -> tuple[NodeContext, DirectoryLock]:
     """Open a node that holds the catalogs of all shops."""
-    rng, all_products, builder = random.Random(7), load_example_products(), ChainBuilder(SHOPS)
+    rng = random.Random(7)
+    all_products = load_example_products()
+    builder = ChainBuilder(SHOPS)
     builder.admit_all()
     create_data_dir(path, "Hub", keys=builder.keys[0])
     context, lock = open_context(DataDirectory(path), ENV, None)

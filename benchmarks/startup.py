@@ -32,7 +32,8 @@ def benchmark_startup() -> Iterator[BenchmarkResult]:
     """Start a node with default settings several times, alternating with the baseline, and yield the medians."""
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as directory, socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
-        port, stock = probe.getsockname()[1], Path(directory) / "stock.csv"
+        port = probe.getsockname()[1]
+        stock = Path(directory) / "stock.csv"
         probe.close()
         stock.write_text(
             "sku,title,price,quantity\n" + "".join(f"F{n},Flour type {n},2.40,9\n" for n in range(PRODUCTS))

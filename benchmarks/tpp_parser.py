@@ -71,7 +71,8 @@ class _TppFile:
         for line in text.splitlines():
             header = HEADER_PATTERN.fullmatch(line)
             if header:
-                section, rest = header[1].upper(), header[2] or ""
+                section = header[1].upper()
+                rest = header[2] or ""
                 self._headers[section] = rest
                 if section.endswith("_SECTION"):
                     self._sections[section] = []
@@ -219,8 +220,11 @@ def _geographic_distance(a: Point, b: Point) -> int:
     def to_radians(value: float) -> float:
         return 3.141592 * (int(value) + 5 * (value - int(value)) / 3) / 180
 
-    (x, y), (u, v) = map(to_radians, a), map(to_radians, b)
-    q1, q2, q3 = math.cos(y - v), math.cos(x - u), math.cos(x + u)
+    (x, y) = map(to_radians, a)
+    (u, v) = map(to_radians, b)
+    q1 = math.cos(y - v)
+    q2 = math.cos(x - u)
+    q3 = math.cos(x + u)
     return int(EARTH_RADIUS_KM * math.acos(((1 + q1) * q2 - (1 - q1) * q3) / 2) + 1)
 
 

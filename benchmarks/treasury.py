@@ -20,11 +20,13 @@ from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.protocol.treasury.sales import compute_fee
 from tests.support.reconciliation import reconcile_accounts
 
-MEMBERS, PARTNERS = 1_000, 20
+MEMBERS = 1_000
+PARTNERS = 20
 """Each member buys from PARTNERS other members."""
 GUEST_SHARE = 0.3
 """Share of sales to guests on the seller's own node."""
-START_MS, YEAR_MS = 1_767_225_600_000, 365 * 86_400_000
+START_MS = 1_767_225_600_000
+YEAR_MS = 365 * 86_400_000
 FEE_BP = 200
 
 

@@ -23,9 +23,13 @@ from coopnode.protocol.p2p.items import ItemKind
 
 BATCH_SIZE = 100
 """Number of ballots that arrive together and are stored in one transaction."""
-TELLER, NON_TELLER = "teller", "non-teller"
-RECEIVING, CLOSING = "receiving", "closing"
-BALLOTS, BALLOT_LISTS, CONSENSUS = "ballots", "ballot lists", "blocks and consensus votes"
+TELLER = "teller"
+NON_TELLER = "non-teller"
+RECEIVING = "receiving"
+CLOSING = "closing"
+BALLOTS = "ballots"
+BALLOT_LISTS = "ballot lists"
+CONSENSUS = "blocks and consensus votes"
 
 
 @dataclass(slots=True)

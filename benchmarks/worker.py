@@ -92,7 +92,8 @@ async def run_author(context: NodeContext, count: int, seed: int) -> None:
         await asyncio.to_thread(sys.stdin.readline)  # Wait until the follower has been admitted.
         listings_path = context.data_dir.path.parent / "listings"
         size = await asyncio.to_thread(write_listing_batches, listings_path, count, seed)
-        started, cpu = time.perf_counter(), time.process_time()
+        started = time.perf_counter()
+        cpu = time.process_time()
         await node.execute(BeginImport())
         for rows in read_listing_batches(listings_path):
             await node.execute(AddImportRows(rows))
@@ -123,7 +124,8 @@ async def run_follower(context: NodeContext, count: int) -> None:
     async def work(node: NodeRuntime) -> None:
         while not node.gossiper.get_connections():
             await asyncio.sleep(0.001)
-        started, cpu = time.perf_counter(), time.process_time()
+        started = time.perf_counter()
+        cpu = time.process_time()
         stored_s = None
         while True:
             stored_count = await node.read(_count_listings)

@@ -230,5 +230,6 @@ def pytest_make_collect_report() -> Generator[None, Any, Any]:
 def _fail_forbidden_skip(report: Any) -> Any:
     message = get_skip_failure(report)
     if message is not None:
-        report.outcome, report.longrepr = "failed", message
+        report.outcome = "failed"
+        report.longrepr = message
     return report

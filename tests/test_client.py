@@ -125,7 +125,8 @@ async def test_errors_carry_the_servers_problem_details(node: RunningNode) -> No
 
 
 async def test_export_resumes_after_disconnect(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    real_lines, connections = transport.HttpTransport.iter_lines, 0
+    real_lines = transport.HttpTransport.iter_lines
+    connections = 0
 
     def lines(self: ApiClient, url: str) -> Any:
         nonlocal connections
@@ -141,7 +142,8 @@ async def test_export_resumes_after_disconnect(node: RunningNode, monkeypatch: p
 
 async def test_change_stream_resumes_after_disconnect(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("coopnode.node.server.api.streams.HEARTBEAT_INTERVAL_S", 0.05)
-    loop, received = asyncio.get_running_loop(), asyncio.Queue[ChangeEventSchema]()
+    loop = asyncio.get_running_loop()
+    received = asyncio.Queue[ChangeEventSchema]()
 
     def listen() -> None:
         for change in ApiClient(node.url, timeout_s=20).stream_changes(
@@ -166,7 +168,8 @@ async def test_retries_are_limited(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(client, "RETRY_DELAY_S", 0)
     with pytest.raises(NodeError, match="Cannot connect to the node"):
         next(ApiClient("http://127.0.0.1:1").stream_changes())
-    error, tries = ConnectionResetError("on purpose"), 0
+    error = ConnectionResetError("on purpose")
+    tries = 0
     while tries < client._MAX_RETRIES:
         tries = client._wait_for_retry(tries, error)
     with pytest.raises(NodeError, match="Lost the connection"):

@@ -15,7 +15,8 @@ from pathlib import Path
 
 from benchmarks.datasets.products import JudgedProduct
 
-RELEVANT, ACCEPTABLE = 2, 1
+RELEVANT = 2
+ACCEPTABLE = 1
 _PATH = Path(__file__).with_name("queries.txt")
 
 

@@ -39,7 +39,8 @@ class AdminClient:
 
     def execute(self, request: RpcRequest[ResultT], idempotency_key: str = "") -> ResultT:
         """Run an operation that declares an `http` route."""
-        endpoint, fields = endpoints.derive_endpoint(type(request)), msgspec.structs.asdict(request)
+        endpoint = endpoints.derive_endpoint(type(request))
+        fields = msgspec.structs.asdict(request)
         path = {name: fields.pop(name) for name in endpoint.path_params}
         params = (endpoint.body_type or endpoint.query_type)(**fields)
         result: ResultT = self.call(endpoint, params if fields else None, idempotency_key, **path)

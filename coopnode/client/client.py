@@ -155,14 +155,17 @@ class ApiClient(HttpTransport):
 
     def export_listings(self, member: str = "") -> Iterator[schemas.ListingSchema]:
         """Yield all listings, or one member's. Resumes automatically after a lost connection."""
-        after, retries = "", _MAX_RETRIES  # do not retry if the first request fails
+        # do not retry if the first request fails
+        after = ""
+        retries = _MAX_RETRIES
         while True:
             try:
                 for line in self.iter_lines(
                     self.build_url(endpoints.EXPORT, schemas.ListingExportRequest(member=member, after=after))
                 ):
                     listing = msgspec.json.decode(line, type=schemas.ListingSchema)
-                    after, retries = f"{listing.member}/{listing.sku}", 0
+                    after = f"{listing.member}/{listing.sku}"
+                    retries = 0
                     yield listing
                 return
             except (*CONNECTION_ERRORS, NodeError) as error:
@@ -178,7 +181,8 @@ class ApiClient(HttpTransport):
                 ):
                     name, _, value = line.decode().partition(": ")
                     if name == "id":
-                        after, retries = value, 0
+                        after = value
+                        retries = 0
                     if name == "data":
                         yield msgspec.json.decode(value, type=schemas.ChangeEventSchema)
             except (*CONNECTION_ERRORS, NodeError) as error:

@@ -85,7 +85,9 @@ class HttpTransport:
         etag, body, link = self._cache.pop(url, ("", b"", ""))
         with closing(self._open(url, {"If-None-Match": etag} if etag else {})) as response:
             if response.status != http.client.NOT_MODIFIED:
-                etag, body, link = response.headers["ETag"] or "", _read_body(response), response.headers["Link"] or ""
+                etag = response.headers["ETag"] or ""
+                body = _read_body(response)
+                link = response.headers["Link"] or ""
         if etag:
             self._cache[url] = etag, body, link
             if len(self._cache) > MAX_CACHED_RESPONSES:

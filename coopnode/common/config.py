@@ -36,7 +36,8 @@ from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_INT, MAX_NAME_BYTES
 
-HTTPS_OFF, HTTPS_AUTO = "off", "auto"
+HTTPS_OFF = "off"
+HTTPS_AUTO = "auto"
 MAX_PRIVILEGED_PORT = 1023
 ENV_PREFIX = "COOPNODE_"
 KNOWN_SETTINGS_FILE = "known-settings"
@@ -514,7 +515,8 @@ def _merge_sources(path: Path, changes: Mapping[str, SettingValue]) -> NodeConfi
 
 def _read_permitted_settings(path: Path) -> dict[str, Any]:
     """Read a settings file. A tenant's may come from anywhere, so it counts only for what their own forms allow."""
-    values, host_config = _read_toml(path), DataDirectory(path.parent).find_host_config()
+    values = _read_toml(path)
+    host_config = DataDirectory(path.parent).find_host_config()
     if host_config is None:
         return values
     return _read_toml(host_config) | {name: value for name, value in values.items() if not _needs_host(name, value)}

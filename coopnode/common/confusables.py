@@ -89,7 +89,8 @@ def _load_prototypes() -> dict[int, str]:
         target = entries[0].c
         if len(entries) == 1:
             has_other_sources = len(data[target]) > 1
-            source, target = source.strip(_LEFT_TO_RIGHT_MARK), target.strip(_LEFT_TO_RIGHT_MARK)
+            source = source.strip(_LEFT_TO_RIGHT_MARK)
+            target = target.strip(_LEFT_TO_RIGHT_MARK)
             if len(source) == 1 and (has_other_sources or len(target) > 1 or target < source):
                 prototypes[ord(source)] = target
     return prototypes

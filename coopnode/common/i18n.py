@@ -165,7 +165,8 @@ def format_decimal(number: Decimal | int | str) -> str:
 def format_scaled(value: int, places: int) -> str:
     """Format `value / 10**places` without trailing zeros. 2500 with three places is "2.5"."""
     while places and value % 10 == 0:
-        value, places = value // 10, places - 1
+        value = value // 10
+        places = places - 1
     return format_decimal(f"{value}e-{places}")
 
 
@@ -187,7 +188,8 @@ def _get_number_template(number_text: str, currency: str | None, language: str) 
     """Return a format string with one field for each digit of a number whose digits are all 1, such as "-11.11"."""
     from babel import numbers
 
-    number, locale = Decimal(number_text), get_cldr_locale(language)
+    number = Decimal(number_text)
+    locale = get_cldr_locale(language)
     pattern = locale.decimal_formats[None] if currency is None else locale.currency_formats["standard"]
     if currency is not None and numbers.get_currency_symbol(currency, locale)[-1:].isalpha():
         # Babel does not apply CLDR's currency spacing, which separates a symbol that ends in a letter from the digits.

@@ -85,7 +85,8 @@ def read_photo(file: IO[bytes]) -> bytes:
 
 def add_uploaded_image(listing: dict[str, Any], digest: bytes) -> dict[str, Any]:
     """Return a listing with an image after its other uploads, unless it has that image."""
-    images, alts = listing.get("images", []), listing.get("image_alts", [])
+    images = listing.get("images", [])
+    alts = listing.get("image_alts", [])
     if digest in images:
         return listing
     shifted = {"image_alts": [*alts[: len(images)], "", *alts[len(images) :]]} if len(alts) > len(images) else {}

@@ -43,7 +43,9 @@ class InlineRunner:
     """Runs at most one piece of work in each iteration of the event loop."""
 
     def __init__(self, monotonic_ms: Callable[[], int]) -> None:
-        self._monotonic_ms, self._turn, self._resume_ms = monotonic_ms, asyncio.Lock(), 0
+        self._monotonic_ms = monotonic_ms
+        self._turn = asyncio.Lock()
+        self._resume_ms = 0
 
     async def run(self, work: Callable[[], T], run_on_thread: Callable[[], Awaitable[T]]) -> T:
         """Return the result of *work*, or else of *run_on_thread*, which starts it again from the beginning."""

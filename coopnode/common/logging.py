@@ -61,7 +61,8 @@ def configure_logging(log_format: str, level: str) -> None:
     """Log to standard error. Libraries log from `warning` up, or from `info` if `level` is `debug`."""
     handler = logging.StreamHandler()
     handler.setFormatter(RedactingFormatter(log_format))
-    root, level_number = logging.getLogger(), logging.getLevelNamesMapping()[level.upper()]
+    root = logging.getLogger()
+    level_number = logging.getLevelNamesMapping()[level.upper()]
     root.handlers = [handler]
     root.setLevel(logging.INFO if level_number <= logging.DEBUG else max(level_number, logging.WARNING))
     logging.getLogger("coopnode").setLevel(level_number)
@@ -86,7 +87,8 @@ def _strip_control_chars(text: str) -> str:
 
 def _format_exception(error: BaseException) -> str:
     """Describe an exception chain, redacting quoted text because it may be user input."""
-    chain, seen = [], set()
+    chain = []
+    seen = set()
     current: BaseException | None = error
     while current is not None and id(current) not in seen:
         seen.add(id(current))

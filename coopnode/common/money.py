@@ -324,7 +324,8 @@ def _strip_currency(text: str, currency: str) -> str:
     numeric_part = _NUMERIC_PART.search(clean)
     if numeric_part is None:
         raise ParseError("'{text}' is not a price", text=_excerpt(text))
-    before, after = clean[: numeric_part.start()].strip(), clean[numeric_part.end() :].strip()
+    before = clean[: numeric_part.start()].strip()
+    after = clean[numeric_part.end() :].strip()
     if "-" in before or "(" in before or (after.endswith("-") and after not in _ZERO_FRACTION_SUFFIXES):
         raise ParseError("'{text}' is negative", text=_excerpt(text))
     if after in _ZERO_FRACTION_SUFFIXES:

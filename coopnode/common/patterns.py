@@ -8,7 +8,8 @@ from typing import Any, cast
 
 class _LazyPattern:
     def __init__(self, pattern: str, flags: int) -> None:
-        self.pattern, self._flags = pattern, flags
+        self.pattern = pattern
+        self._flags = flags
 
     def __getattr__(self, name: str) -> Any:
         setattr(self, name, value := getattr(re.compile(self.pattern, self._flags), name))

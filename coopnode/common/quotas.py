@@ -62,7 +62,8 @@ class ClientUsage:
 
     def has_room(self, client: str | None, quota: Quota) -> bool:
         """Return whether a client may have more."""
-        used_by_party, parent = [], _ROOT
+        used_by_party = []
+        parent = _ROOT
         for party in list_parties(client):
             used_by_party.append((party, self._children[parent][party.name] if parent in self._children else 0))
             parent = party.name

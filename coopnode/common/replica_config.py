@@ -85,7 +85,8 @@ class ReplicaScope(Struct, frozen=True):
             return accept_all_collections
         if self.replica is ReplicaMode.LIGHT:
             return _is_always_replicated
-        max_records, collections = self.max_records, self.collections
+        max_records = self.max_records
+        collections = self.collections
         if not self._is_selected(author, profile) or (max_records is not None and record_count > max_records):
             return _is_always_replicated
         if collections is None and max_records is None:

@@ -18,7 +18,8 @@ MAX_QUERY_CHARS = 500
 MAX_LIMIT = 100
 MAX_OFFSET = 9_900
 """The largest pagination offset. With a full page, it reaches the last result that the search index can return."""
-DEFAULT_ROWS, MAX_ROWS = 100, 1_000
+DEFAULT_ROWS = 100
+MAX_ROWS = 1_000
 MAX_ROW_OFFSET = 1_000_000
 
 _LATITUDE = r"-?(90(\.0{1,7})?|[0-8]?[0-9](\.[0-9]{1,7})?)"

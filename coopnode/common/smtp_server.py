@@ -6,7 +6,8 @@ from msgspec import Struct
 
 from coopnode.common.config import NodeConfig, is_private_host
 
-SMTP_PORT, SMTPS_PORT = 587, 465
+SMTP_PORT = 587
+SMTPS_PORT = 465
 
 
 class SmtpServer(Struct, frozen=True):

@@ -34,7 +34,9 @@ def parse_tree(data: bytes, max_nodes: int) -> Element:
 
     Tags lose their namespace prefix, and no DTD is loaded. Raises XmlLimitError, XmlEntityError or XmlSyntaxError.
     """
-    builder, parser, data = TreeBuilder(), expat.ParserCreate(), data.lstrip()
+    builder = TreeBuilder()
+    parser = expat.ParserCreate()
+    data = data.lstrip()
     depth = count = pending_bytes = 0
 
     def refuse_entities(*_args: object) -> None:
@@ -60,7 +62,9 @@ def parse_tree(data: bytes, max_nodes: int) -> Element:
     parser.buffer_text = True
     parser.StartDoctypeDeclHandler = lambda _name, _system, _public, subset: refuse_entities() if subset else None
     parser.SkippedEntityHandler = refuse_entities
-    parser.StartElementHandler, parser.EndElementHandler, parser.CharacterDataHandler = start, end, add_text
+    parser.StartElementHandler = start
+    parser.EndElementHandler = end
+    parser.CharacterDataHandler = add_text
     try:
         for offset in range(0, len(data), _CHUNK_BYTES):
             if (pending_bytes := pending_bytes + _CHUNK_BYTES) > MAX_TAG_BYTES:

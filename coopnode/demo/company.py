@@ -16,11 +16,18 @@ from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceL
 from coopnode.modules.trade_accounts.rpc_schemas import SetCustomerTerms
 from coopnode.protocol.orders.price_lines import PriceLine
 
-COMPANY_NAME, COMPANY_PATH = "Valley School Canteen", "/account/company"
-REQUESTER, APPROVER = "requester@canteen.example", "approver@canteen.example"
-HOME_SHOP, SUPPLIER_SHOP = "garden", "mill"
-CONTRACT_SKU, CONTRACT_PRICE_MINOR, ORDER_QUANTITY = "M-W405-5", 490, 12
-ORDER_LIMIT, PRICE_LIST, COST_CENTER = "50", "Canteens", "Kitchen"
+COMPANY_NAME = "Valley School Canteen"
+COMPANY_PATH = "/account/company"
+REQUESTER = "requester@canteen.example"
+APPROVER = "approver@canteen.example"
+HOME_SHOP = "garden"
+SUPPLIER_SHOP = "mill"
+CONTRACT_SKU = "M-W405-5"
+CONTRACT_PRICE_MINOR = 490
+ORDER_QUANTITY = 12
+ORDER_LIMIT = "50"
+PRICE_LIST = "Canteens"
+COST_CENTER = "Kitchen"
 _BILLING_DETAILS = {
     "billing_name": COMPANY_NAME,
     "billing_street": "School Road 2",

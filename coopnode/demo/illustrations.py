@@ -112,10 +112,12 @@ class _Canvas:
             self.draw(kind, partial(_place, transform, scale, complex(x, y) - _CENTER))
             return
         color_name, _, width = style.partition("/")
-        color, unit_px = self._parse_color(color_name), abs(transform(1) - transform(0)) * _UNIT_PX
+        color = self._parse_color(color_name)
+        unit_px = abs(transform(1) - transform(0)) * _UNIT_PX
         if kind == "text":
             x, y, size = map(float, arguments[:3])
-            text, font = arguments[3].replace("$", self._illustration.label), _load_font(round(size * unit_px))
+            text = arguments[3].replace("$", self._illustration.label)
+            font = _load_font(round(size * unit_px))
             self._pen.text(_to_pixels(transform(complex(x, y))), text, color, font, anchor="mm")
             return
         points = [_to_pixels(transform(point)) for point in _trace_outline(kind, arguments)]
@@ -156,7 +158,10 @@ def _trace_outline(kind: str, arguments: list[str]) -> list[complex]:
     x, y, *sizes = map(float, arguments)
     if kind == "rect":
         width, height, radius = sizes
-        left, right, top, bottom = x + radius, x + width - radius, y + radius, y + height - radius
+        left = x + radius
+        right = x + width - radius
+        top = y + radius
+        bottom = y + height - radius
         corners = (complex(right, bottom), complex(left, bottom), complex(left, top), complex(right, top))
         points = [
             point

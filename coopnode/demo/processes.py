@@ -60,7 +60,8 @@ class DemoNode:
         """Return a client for the node, or None if it is not ready yet."""
         self.check_alive()
         if self._client is None and (client := SocketRpcClient.find(self.data_dir)) is not None:
-            self._client, self.url = client, client.runtime_info.url
+            self._client = client
+            self.url = client.runtime_info.url
         return self._client
 
     def check_alive(self) -> None:

@@ -280,7 +280,8 @@ class DemoScenario:
     def _set_up_company(self) -> None:
         """Give a company a trade account with a contract price, and leave a request for its approver."""
         nodes = {node.shop.dir_name: node for node in self.nodes}
-        home, supplier = nodes[company.HOME_SHOP], nodes[company.SUPPLIER_SHOP]
+        home = nodes[company.HOME_SHOP]
+        supplier = nodes[company.SUPPLIER_SHOP]
         approver, requester = (company.DemoBuyer(home, email) for email in (company.APPROVER, company.REQUESTER))
         price = format_amount(company.CONTRACT_PRICE_MINOR, "EUR")
         total = format_amount(company.CONTRACT_PRICE_MINOR * company.ORDER_QUANTITY, "EUR")

@@ -21,9 +21,11 @@ from coopnode.protocol.limits import MAX_CONTAINERS, MAX_DEPTH, MAX_MESSAGE_VALU
 # produced by `unpack` or `_sort_maps`.
 _pack = msgpack.Packer(use_bin_type=True).pack
 _scan = msgspec.msgpack.Decoder(msgspec.Raw).decode
-_decode_fast, _encode_fast = msgspec.msgpack.Decoder().decode, msgspec.msgpack.Encoder().encode
+_decode_fast = msgspec.msgpack.Decoder().decode
+_encode_fast = msgspec.msgpack.Encoder().encode
 _MAX_UNSCANNED_BYTES = 256
-_ARRAY_MARKERS, _MAP_MARKERS = frozenset((*range(0x90, 0xA0), 0xDC, 0xDD)), frozenset((*range(0x80, 0x90), 0xDE, 0xDF))
+_ARRAY_MARKERS = frozenset((*range(0x90, 0xA0), 0xDC, 0xDD))
+_MAP_MARKERS = frozenset((*range(0x80, 0x90), 0xDE, 0xDF))
 
 # nil, bool, int, str, bin, array or map. Typed as Any because callers validate the shape field by field.
 Value = Any
@@ -134,7 +136,9 @@ def check_value_count(data: bytes, max_values: int = MAX_MESSAGE_VALUES) -> None
     """
     if len(data) <= max_values:
         return
-    unpacker, declared, read = msgpack.Unpacker(read_size=len(data), max_buffer_size=len(data)), 1, 0
+    unpacker = msgpack.Unpacker(read_size=len(data), max_buffer_size=len(data))
+    declared = 1
+    read = 0
     for start in range(0, len(data), MIB):
         unpacker.feed(data[start : start + MIB])
     with suppress(IndexError, ValueError, msgpack.UnpackException):

@@ -13,7 +13,8 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 
 FieldValidator = Callable[[Any, str], None]
 """Takes a value and its field name, and raises ProtocolError if the value is invalid."""
-_CLEAN_LINE, _CLEAN_LINES = re.compile(r"[^\0-\x1f\x7f-\x9f]*"), re.compile(r"[^\0-\x08\x0b-\x1f\x7f-\x9f]*")
+_CLEAN_LINE = re.compile(r"[^\0-\x1f\x7f-\x9f]*")
+_CLEAN_LINES = re.compile(r"[^\0-\x08\x0b-\x1f\x7f-\x9f]*")
 
 
 def _shape_error(name: str, expected: str) -> ProtocolError:
@@ -149,7 +150,8 @@ def nullable(inner: FieldValidator) -> FieldValidator:
 
 def string_map(max_count: int, key_bytes: int, value_bytes: int) -> FieldValidator:
     """Return a validator for a string-to-string map with at most `max_count` entries."""
-    check_key, check_value = text(1, key_bytes), text(0, value_bytes)
+    check_key = text(1, key_bytes)
+    check_value = text(0, value_bytes)
 
     def check(value: Any, name: str) -> None:
         if type(value) is not dict:

@@ -36,8 +36,11 @@ from tests.support.web_harness import LocalCoop, MemberNode, RunningNode
 
 pytestmark = pytest.mark.slow
 
-ADA, RITA, COMPANY = "ada@canteen.example", "rita@canteen.example", "Harbor Canteen GmbH"
-ORDER_NUMBER, PASSPHRASE = "4500017", "otter marmalade vaults quietly"
+ADA = "ada@canteen.example"
+RITA = "rita@canteen.example"
+COMPANY = "Harbor Canteen GmbH"
+ORDER_NUMBER = "4500017"
+PASSPHRASE = "otter marmalade vaults quietly"
 SELLERS = ("The Mill", "Bolts and More")
 # The mill: 120 lines of 2 at the contract price of 1.50. The hardware store: 80 lines of 3 at 0.50 to 1.29. Each adds
 # 5.90 for shipping.

@@ -145,7 +145,8 @@ async def test_baker_sells_a_loaf_for_local_delivery(
     baker, buyer = [
         Person(await (await browser.new_context(viewport={"width": 390, "height": 844})).new_page()) for _ in range(2)
     ]
-    site, photo = link.partition("/setup")[0], tmp_path / "loaf.heic"
+    site = link.partition("/setup")[0]
+    photo = tmp_path / "loaf.heic"
     photo.write_bytes(base64.b64decode(get_phone_photo()))
     paths: list[str] = []
     baker.page.on("framenavigated", lambda frame: paths.append(urlsplit(frame.url).path))

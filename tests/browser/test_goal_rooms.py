@@ -108,7 +108,8 @@ async def check_tab(page: Page, name: str) -> None:
 
 @pytest.mark.timeout(280)
 async def test_prospect_grows_revenue_by_19_million(browser: Browser, page: Page, seller_node: ShopProcess) -> None:
-    today, seller = datetime.now(UTC), page
+    today = datetime.now(UTC)
+    seller = page
     await seller.goto(seller_node.rpc("login")["urls"][0])
     await seller.get_by_role("button", name="Log in on this browser").click()
     await seller.goto(f"{seller_node.url}/admin/rooms")

@@ -74,7 +74,8 @@ async def launch_browser(playwright: Playwright, home: Path) -> Browser:
 async def test_guest_orders_over_https(
     shop: ShopProcess, pebble: PebbleAuthority, trusting_home: Path, tmp_path: Path
 ) -> None:
-    http_url, https_url = f"http://shop.test:{pebble.http_port}", f"https://shop.test:{pebble.https_port}"
+    http_url = f"http://shop.test:{pebble.http_port}"
+    https_url = f"https://shop.test:{pebble.https_port}"
     async with async_playwright() as playwright:
         async with await launch_browser(playwright, tmp_path) as browser:
             with pytest.raises(Error, match="ERR_CERT_AUTHORITY_INVALID"):

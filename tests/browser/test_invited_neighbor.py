@@ -15,7 +15,8 @@ from tests.e2e import test_https
 from tests.support.web_harness import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
-link, mail = test_first_day.link, test_https.mail
+link = test_first_day.link
+mail = test_https.mail
 PASSWORD = "kiln walnut harbor violet"
 
 

@@ -189,7 +189,8 @@ async def test_member_proposes_and_votes(page: Page, shop: RunningNode, peer_nod
     await page.get_by_label("Reason (optional)").fill("We need one")
     await page.keyboard.press("Enter")
     await expect(page.get_by_text("We need one")).to_be_visible()
-    context, poll_id = shop.node.context, bytes.fromhex(poll["id"])
+    context = shop.node.context
+    poll_id = bytes.fromhex(poll["id"])
     await wait_until(lambda: context.database.read(get_ballot_status, context, poll_id).stage == "delivered")
     await page.reload()
     await expect(page.get_by_text("Your ballot has been received.")).to_be_visible()

@@ -197,7 +197,8 @@ async def test_treasurer_collects_a_statement_by_direct_debit(
     await page.get_by_role("button", name="Save and request mandates").click()
 
     async def wait_for_mandate_message(node: RunningNode, count: int) -> None:
-        context, ids = node.node.context, (mill.node.context.member_id, hardware.node.context.member_id)
+        context = node.node.context
+        ids = (mill.node.context.member_id, hardware.node.context.member_id)
 
         def count_messages(tx: Transaction) -> int:
             thread = load_mandate(MessageBox(tx, context), *ids)

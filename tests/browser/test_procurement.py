@@ -35,7 +35,8 @@ async def sign_in_to_company(page: Page, shop: RunningNode) -> None:
 
 @cxml.needs_cxml_files
 async def test_cart_goes_back_to_another_origin(page: Page, tmp_path: Path) -> None:
-    coop, posted = create_default_coop(tmp_path), []
+    coop = create_default_coop(tmp_path)
+    posted = []
 
     async def receive(request: web.Request) -> web.Response:
         posted.append(parse_qs(await request.text())["cxml-urlencoded"][0])

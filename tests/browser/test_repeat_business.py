@@ -78,7 +78,8 @@ async def test_carrier_follows_the_stops_until_the_delivery_is_canceled(
 
 
 async def test_weekly_pickup_from_settings_to_standing_order(page: Page, shop: RunningNode) -> None:
-    url, sellers = shop.url, await member_ids(shop)
+    url = shop.url
+    sellers = await member_ids(shop)
     assert page.context.browser is not None
     admin = await (await page.context.browser.new_context()).new_page()
     await log_in(admin, shop)

@@ -35,10 +35,13 @@ def list_prices(shop: ShopProcess) -> list[int]:
 @pytest.fixture
 def restored_shop(tmp_path: Path) -> Iterator[ShopProcess]:
     """A shop whose machine a thief still runs, restored on another to a time before the theft."""
-    sheet, server, laptop = tmp_path / "sheet.html", NodeCli(tmp_path / "server"), NodeCli(tmp_path / "laptop")
+    sheet = tmp_path / "sheet.html"
+    server = NodeCli(tmp_path / "server")
+    laptop = NodeCli(tmp_path / "laptop")
     server.invoke("init", "--name", "Bakery", "--port", "0", "--sheet", str(sheet))
     (recovery_key,) = re.findall(r'class="key">([^<]+)<', sheet.read_text("utf-8"))
-    stolen, restored = ShopProcess(server.home), ShopProcess(laptop.home)
+    stolen = ShopProcess(server.home)
+    restored = ShopProcess(laptop.home)
     buyer = ShopProcess.create(tmp_path, "Mill")
     stolen.write_settings(discovery="false")
     with ExitStack() as stack:

@@ -57,7 +57,8 @@ async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, n
     mill, hardware, corner = network.nodes
     ids = [node.node.context.member_id.hex() for node in network.nodes]
     context = await browser.new_context(viewport=PHONE)
-    curator, seller = await open_admin_page(context, corner), await open_admin_page(context, mill)
+    curator = await open_admin_page(context, corner)
+    seller = await open_admin_page(context, mill)
 
     # The hardware store licenses all members; the mill grants a license on request.
     await hardware.perform(rpc(GrantLicense), commission_bp=2_000)

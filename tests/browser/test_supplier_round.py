@@ -151,7 +151,8 @@ async def distribute(pages: list[Page], story: SimpleNamespace, directory: Path)
 async def test_five_members_buy_from_a_wholesaler(
     browser: Browser, network: ShopNetwork, story: SimpleNamespace, tmp_path: Path
 ) -> None:
-    pages, nodes = [await browser.new_page(viewport=DESKTOP) for _ in MEMBERS], network.nodes
+    pages = [await browser.new_page(viewport=DESKTOP) for _ in MEMBERS]
+    nodes = network.nodes
     for page, node in zip(pages, nodes, strict=True):
         await log_in(page, node)
         await page.goto(f"{node.url}/admin/group-buys")
@@ -169,7 +170,8 @@ async def test_five_members_buy_from_a_wholesaler(
     await press(pages[0], "Remove")
     await expect(pages[0].get_by_role("option", name="Wholesale")).to_have_count(0)
 
-    treasurer, page = nodes[-1].node, pages[-1]
+    treasurer = nodes[-1].node
+    page = pages[-1]
     year, month = divmod(to_month(treasurer.context.env.now_ms()), 100)
     await treasurer.execute(RecordJournalEntry("rebate", "3000", name="Wholesale"))
     await page.goto(f"{nodes[-1].url}/admin/ownership/rebates")
@@ -188,9 +190,11 @@ async def test_five_members_buy_from_a_wholesaler(
     for node in nodes:
         await node.node.write(lambda tx: tx.meta.set_int(LAST_PUBLISHED_KEY, 0))  # skip the hour between reports
         await node.node.write(write_accounts, node.node.context)
-    period, trade = f"{year}-{month:02}", [sum(map(Decimal, story.bills)), *(-Decimal(bill) for bill in story.bills)]
+    period = f"{year}-{month:02}"
+    trade = [sum(map(Decimal, story.bills)), *(-Decimal(bill) for bill in story.bills)]
     for node, name, rebate, traded in zip(nodes, MEMBERS, story.rebates, trade, strict=True):
-        balance, member = Decimal(rebate) + traded, node.node.context.member_id.hex()
+        balance = Decimal(rebate) + traded
+        member = node.node.context.member_id.hex()
         for reader in (node, nodes[-1]):
             page = pages[nodes.index(reader)]
             await page.goto(f"{reader.url}/admin/treasury/statement?period={period}&member={member}")

@@ -38,12 +38,14 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
 async def test_ten_products_take_one_search_and_one_tap_each(browser: Browser, site: str, has_script: bool) -> None:
     page = await browser.new_page(viewport=PHONE, has_touch=True, java_script_enabled=has_script)
     await page.goto(site)
-    titles, sellers = set(), set()
+    titles = set()
+    sellers = set()
     for text in WANTED:
         await page.fill("input[name=q]", text)
         async with page.expect_navigation():
             await page.keyboard.press("Enter")
-        card, results_url = page.locator(CARDS).first, page.url
+        card = page.locator(CARDS).first
+        results_url = page.url
         titles.add(await card.get_by_role("heading").inner_text())
         sellers.add(await card.locator(".seller").inner_text())
         await card.get_by_role("button").tap()

@@ -103,7 +103,8 @@ def test_durable_write_is_atomic(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 
 
 def test_durable_write_syncs_before_renaming(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    path, seen = tmp_path / "small", list[str]()
+    path = tmp_path / "small"
+    seen = list[str]()
     write_durably(path, b"old")
     real_fsync = os.fsync
 

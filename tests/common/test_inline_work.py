@@ -37,7 +37,8 @@ async def test_step_that_needs_a_thread_affects_no_other_work() -> None:
 
 
 async def test_other_callbacks_run_between_pieces_of_work() -> None:
-    runner, events = InlineRunner(int), list[str]()
+    runner = InlineRunner(int)
+    events = list[str]()
 
     def step() -> None:
         events.append("work")

@@ -70,7 +70,8 @@ def test_control_characters_cannot_inject_lines_or_escapes() -> None:
 
 
 def test_library_loggers_are_less_verbose(monkeypatch: pytest.MonkeyPatch) -> None:
-    root, ours = logging.getLogger(), logging.getLogger("coopnode")
+    root = logging.getLogger()
+    ours = logging.getLogger("coopnode")
     for logger in (root, ours):
         monkeypatch.setattr(logger, "level", logger.level)
     monkeypatch.setattr(root, "handlers", [])

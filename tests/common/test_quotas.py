@@ -49,7 +49,8 @@ def test_500_buyers_behind_one_carrier_are_served_after_a_household_took_its_sha
 
 
 def test_use_returns_when_refunded_or_old_but_only_once() -> None:
-    usage, quota = RecentUsage(10), Quota(1, 1)
+    usage = RecentUsage(10)
+    quota = Quota(1, 1)
     first = usage.try_acquire("a", quota, 0)
     assert first is not None
     assert not usage.try_acquire("b", quota, 9)
@@ -62,7 +63,9 @@ def test_use_returns_when_refunded_or_old_but_only_once() -> None:
 
 
 def test_slots_are_limited_per_client_and_in_total() -> None:
-    usage, quota, busy = ClientUsage(), Quota(2, 1), Message("Busy.")
+    usage = ClientUsage()
+    quota = Quota(2, 1)
+    busy = Message("Busy.")
     with usage.hold("192.0.2.1", quota, busy):
         with pytest.raises(NodeError), usage.hold("192.0.2.1", quota, busy):
             pass
@@ -89,7 +92,8 @@ def test_pseudonyms_keep_the_networks(first: str, second: str) -> None:
 
 
 def test_all_strangers_together_guess_100_passwords_an_hour() -> None:
-    throttle, guess_count = LoginThrottle(), 0
+    throttle = LoginThrottle()
+    guess_count = 0
     for number in range(1, 200):
         with suppress(NodeError):
             throttle.begin_attempt(f"{number}.0.0.1", 0)

@@ -12,7 +12,9 @@ from coopnode.protocol.catalog.records import LISTING, PROFILE, STOCK
 from coopnode.protocol.catalog.replica_modes import ReplicaMode, accept_all_collections
 from coopnode.protocol.catalog.trie import SubtreeSummary
 
-ME, ANNA, BERT = bytes(20), b"a" * 20, b"b" * 20
+ME = bytes(20)
+ANNA = b"a" * 20
+BERT = b"b" * 20
 BERLIN: dict[str, Any] = {"country": "DE", "place": {"lat_e7": 525_200_000, "lon_e7": 134_050_000}}
 STATE = {LISTING: SubtreeSummary(100, 1, b""), STOCK: SubtreeSummary(90, 1, b""), PROFILE: SubtreeSummary(1, 1, b"")}
 
@@ -27,7 +29,8 @@ def make_scope(**options: Any) -> ReplicaScope:
 
 
 def test_full_wants_everything_and_light_no_products() -> None:
-    full, light = ReplicaScope(ME), ReplicaScope(ME, ReplicaMode.LIGHT)
+    full = ReplicaScope(ME)
+    light = ReplicaScope(ME, ReplicaMode.LIGHT)
     assert full.get_collection_filter(ANNA, 10**9, {}) is accept_all_collections
     assert get_wanted_collections(light) == {PROFILE}
 

@@ -20,7 +20,8 @@ from coopnode.node.runtime.backups.old_files import INCLUDED_FILES
 from tests.support.operations import load_operations
 
 _ANNOTATIONS = {"description", "summary", "title", "example", "examples", "tags", "discriminator", "deprecated"}
-_LOWER_LIMITS, _UPPER_LIMITS = {"minimum", "minLength", "minItems"}, {"maximum", "maxLength", "maxItems"}
+_LOWER_LIMITS = {"minimum", "minLength", "minItems"}
+_UPPER_LIMITS = {"maximum", "maxLength", "maxItems"}
 REMOVED_OPERATIONS: tuple[str, ...] = ("publish",)
 """Operations whose result was the `--json` output of a replaced command and of no other."""
 
@@ -73,7 +74,8 @@ class ContractComparison:
     """Compares two documents by structure, so that renaming a schema is no change."""
 
     def __init__(self, old: Any, new: Any) -> None:
-        self._old, self._new = old, new
+        self._old = old
+        self._new = new
 
     def list_breaks(self) -> list[str]:
         """Return where the new document breaks a client of the old one."""
@@ -81,7 +83,8 @@ class ContractComparison:
         return list(self._compare(old, self._new, (), frozenset()))
 
     def _compare(self, old: Any, new: Any, path: tuple[str, ...], parents: frozenset[int]) -> Iterator[str]:
-        old, new = _resolve(self._old, old), _resolve(self._new, new)
+        old = _resolve(self._old, old)
+        new = _resolve(self._new, new)
         if isinstance(old, dict) and isinstance(new, dict):
             if id(old) not in parents:
                 yield from self._compare_objects(old, new, path, parents | {id(old)})

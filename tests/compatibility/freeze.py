@@ -33,7 +33,8 @@ def freeze_release(scratch: Path) -> None:
     """Run a small co-op in *scratch*, and store what one of its members has afterwards."""
     cli = NodeCli(scratch)
     recovery_key = cli.run_json("init", "--name", "Mill", "--port", "0")["recovery_key"]
-    mill, bakery = ShopProcess(cli.home), ShopProcess.create(scratch, "Bakery")
+    mill = ShopProcess(cli.home)
+    bakery = ShopProcess.create(scratch, "Bakery")
     mill.write_settings(discovery="false")
     mill.module = bakery.module = clock.__name__
     (scratch / "store").mkdir()
@@ -97,7 +98,8 @@ def _pack_node(scratch: Path) -> bytes:
         for pattern in (*patterns, *(f"home/{name}" for name in INCLUDED_FILES)):
             for path in sorted(filter(Path.is_file, scratch.glob(pattern))):
                 entry = tarfile.TarInfo(str(path.relative_to(scratch)))  # without owner and time
-                entry.size, entry.mode = path.stat().st_size, 0o600
+                entry.size = path.stat().st_size
+                entry.mode = 0o600
                 archive.addfile(entry, io.BytesIO(path.read_bytes()))
     return buffer.getvalue()
 

@@ -32,7 +32,8 @@ def stored(release: Path, tmp_path: Path) -> Iterator[Path]:
     """A release's unpacked files, an hour after they were made."""
     with tarfile.open(release / "node.tar.xz") as archive:
         for entry in archive:
-            path, file = tmp_path / entry.name, archive.extractfile(entry)
+            path = tmp_path / entry.name
+            file = archive.extractfile(entry)
             assert file is not None
             path.parent.mkdir(0o700, parents=True, exist_ok=True)
             path.touch(0o600)

@@ -25,7 +25,9 @@ class LoadStats:
 @contextmanager
 def background_load(url: str, tls: ssl.SSLContext | None = None) -> Iterator[LoadStats]:
     """Send requests from three threads until the block exits. Only one of them uses keep-alive."""
-    stats, stop, lock = LoadStats(), threading.Event(), threading.Lock()
+    stats = LoadStats()
+    stop = threading.Event()
+    lock = threading.Lock()
     url_parts = urlsplit(url)
 
     def send_requests(*, keep: bool) -> None:
@@ -35,7 +37,8 @@ def background_load(url: str, tls: ssl.SSLContext | None = None) -> Iterator[Loa
             connection = HTTPSConnection(url_parts.netloc, timeout=TIMEOUT_SECONDS, context=tls)
         number = 0
         while not stop.is_set():
-            path, number = PATHS[number % len(PATHS)], number + 1
+            path = PATHS[number % len(PATHS)]
+            number = number + 1
             try:
                 connection.request("GET", path)
                 response = connection.getresponse()

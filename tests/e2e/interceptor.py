@@ -21,7 +21,8 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.p2p.channel import ChannelInitiator, SecureChannel, accept_channel
 from coopnode.protocol.p2p.messages import PushMessage, encode_wire_message
 
-BINARY_FRAME, CLOSE_FRAME = 0x82, 0x88
+BINARY_FRAME = 0x82
+CLOSE_FRAME = 0x88
 """First byte of an unfragmented WebSocket frame."""
 FORGED_PUSH = encode_wire_message(PushMessage([bytes(80)], [], []))
 """A malformed head. A member that really sends this is banned."""
@@ -40,7 +41,8 @@ class Victim:
     async def receive(self) -> bytes:
         """Record and return the next binary frame, unmasked. Raises EOFError when the node closes the connection."""
         kind, length = await self.reader.readexactly(2)
-        is_masked, length = length & 0x80, length & 0x7F
+        is_masked = length & 0x80
+        length = length & 0x7F
         if length >= 126:
             length = int.from_bytes(await self.reader.readexactly(2 if length == 126 else 8))
         mask = await self.reader.readexactly(4) if is_masked else bytes(4)
@@ -126,7 +128,8 @@ class FrameTamperer:
         self._rng = random.Random(seed)
 
     async def __call__(self, dialer: Victim, listener: Victim) -> None:
-        fault, target = min(FrameFault, key=self.delivered.__getitem__), self._rng.choice((dialer, listener))
+        fault = min(FrameFault, key=self.delivered.__getitem__)
+        target = self._rng.choice((dialer, listener))
         # Each side sends the Noise handshake, hello, proof, status, a request and a response. Dropping and reordering
         # need a frame whose successor is sent without waiting for a reply.
         if fault in (FrameFault.DROPPED, FrameFault.REORDERED):

@@ -116,7 +116,8 @@ class ShopProcess:
 
     def launch(self) -> None:
         """Start the node without waiting."""
-        args, log_path = ["--home", str(self.home), "run", "--verbose"], self.home / "log.txt"
+        args = ["--home", str(self.home), "run", "--verbose"]
+        log_path = self.home / "log.txt"
         with log_path.open("ab") as log:
             # aiohttp reads the trusted certificates when it is imported.
             if self.command_prefix or self.module != "coopnode" or "SSL_CERT_FILE" in list_changed_variables():

@@ -143,7 +143,8 @@ def test_members_reconnect_after_only_reachable_member_moves(make_shop: ShopMake
 
 
 def test_link_to_a_restored_node_shuts_out_its_old_machine(make_shop: ShopMaker, tmp_path: Path) -> None:
-    anna, bert = make_shop("anna"), make_shop("bert", **BEHIND_ROUTER)
+    anna = make_shop("anna")
+    bert = make_shop("bert", **BEHIND_ROUTER)
     sheet = create_sheet(anna)
     start_all([anna, bert])
     create_coop([anna, bert])

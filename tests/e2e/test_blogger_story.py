@@ -143,7 +143,9 @@ async def test_hosted_blogger_earns_commission_through_embeds(
     mill, tools, _ = sellers = [start_shop(name) for name in PRODUCTS]
     await asyncio.to_thread(prepare_sellers, sellers)
     link = mill.cli_json("host", "add", "blog", "--name", "Blog")["url"]
-    blogger, url, snippets = await log_in(browser, link), f"{mill.url}/at/blog", list[str]()
+    blogger = await log_in(browser, link)
+    url = f"{mill.url}/at/blog"
+    snippets = list[str]()
     tenant = ShopProcess(mill.home / "hosted" / "blog")
     wait_until(lambda: tenant.rpc("status")["publication"]["state"] == "ready", "the blogger to be admitted")
 

@@ -42,7 +42,8 @@ def shops(tmp_path: Path) -> Iterator[list[ShopProcess]]:
     """Yield two public nodes, then two that are each behind a home router and a carrier's NAT."""
     if (skip_reason := get_skip_reason()) is not None:
         pytest.skip(skip_reason)
-    internet, created = VirtualBridge(), []
+    internet = VirtualBridge()
+    created = []
     try:
         # One hidden shop listens on all interfaces, and the other keeps the default.
         for name, listen_address in (("ash", None), ("birch", None), ("cedar", "0.0.0.0"), ("dogwood", "127.0.0.1")):
@@ -90,7 +91,8 @@ def run_beside(shop: ShopProcess, *args: str) -> subprocess.CompletedProcess[str
 
 def test_shops_behind_double_nat_trade_vote_and_survive_the_loss_of_relays(shops: list[ShopProcess]) -> None:
     ash, birch, cedar, dogwood = shops
-    hidden, members = [cedar, dogwood], [ash, cedar, dogwood]
+    hidden = [cedar, dogwood]
+    members = [ash, cedar, dogwood]
     ash.rpc("coop.create", name="Test co-op", charter="fast")
     join(cedar, ash.rpc("coop.invite")["invitation"])
 

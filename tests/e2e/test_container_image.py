@@ -103,7 +103,8 @@ def image(tmp_path_factory: pytest.TempPathFactory) -> ContainerRecipe:
 @pytest.fixture
 def node(image: ContainerRecipe, tmp_path: Path) -> Iterator[tuple[str, dict[str, str]]]:
     """Initialize and run a node as the image does. Yield its URL and environment."""
-    (start,), port = json.loads(image.get_instruction("ENTRYPOINT")), find_free_port()
+    (start,) = json.loads(image.get_instruction("ENTRYPOINT"))
+    port = find_free_port()
     environment = image.get_environment() | {"COOPNODE_PORT": str(port), "HOME": str(tmp_path)}
     program = shutil.which(start, path=environment["PATH"])
     assert program == image.remap_paths("/opt/coopnode/bin/coopnode")

@@ -14,7 +14,8 @@ pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 @pytest.mark.on_file
 def test_repair_recovers_chain_and_all_catalogs(tmp_path: Path) -> None:
-    anna, bert = ShopProcess.create(tmp_path, "anna"), ShopProcess.create(tmp_path, "bert")
+    anna = ShopProcess.create(tmp_path, "anna")
+    bert = ShopProcess.create(tmp_path, "bert")
     try:
         start_all([bert, anna])
         create_coop([bert, anna])

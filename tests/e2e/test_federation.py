@@ -35,7 +35,8 @@ async def check_out(page: Page, shop: ShopProcess) -> int:
 
 
 async def test_assistant_turns_a_list_into_an_order(start_shop: StartShop, browser: Browser) -> None:
-    shop, page = start_shop("grocer"), await browser.new_page()
+    shop = start_shop("grocer")
+    page = await browser.new_page()
     shop.cli("coop", "create", "Valley")
     names = (
         "Wheat flour",

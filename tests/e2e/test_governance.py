@@ -64,7 +64,8 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
     # Delay expulsions to leave time for an appeal.
     rule = [0, 1_000, [0, 1], [3, 4], 15_000]
     pass_proposal(shops, effect={"kind": "set_rule", "decision": "expulsion", "rule": rule})
-    accused, others = shops[7], shops[:7]
+    accused = shops[7]
+    others = shops[:7]
     expulsion = pass_proposal(others, effect={"kind": "expel", "member": ids["h"]})
     wait_until(lambda: get_proposal_state(accused, expulsion) == "passed", "the accused to see the result")
     appeal = open_proposal(accused, shops, effect={"kind": "appeal", "poll": expulsion})

@@ -75,7 +75,8 @@ def search_listings(shop: ShopProcess, text: str) -> list[Any]:
 def test_hosted_seller_migrates_to_other_host_and_own_node(
     start_shop: Callable[[str], ShopProcess], tmp_path: Path
 ) -> None:
-    host, other = start_shop("harbour"), start_shop("baker")
+    host = start_shop("harbour")
+    other = start_shop("baker")
     create_coop([host, other])
     tenant = host.cli_json("host", "add", "mill", "--name", "Mill Street Pottery")
     assert tenant["url"].startswith(f"{host.url}/at/mill/login/")
@@ -142,7 +143,8 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
 def test_hosted_seller_exports_shop_without_help_from_host(
     start_shop: Callable[[str], ShopProcess], tmp_path: Path
 ) -> None:
-    host, other = start_shop("harbour"), start_shop("baker")
+    host = start_shop("harbour")
+    other = start_shop("baker")
     create_coop([host, other])
     tenant = host.cli_json("host", "add", "mill")
     hosted = ShopProcess(host.home / "hosted" / "mill")

@@ -99,7 +99,8 @@ def test_https_survives_renewal_restart_and_an_unreachable_authority(
     shops: list[ShopProcess], pebble: PebbleAuthority, mail: MailServer, tmp_path: Path
 ) -> None:
     anna, bert = shops
-    url, tls = f"https://{LOCALHOST}:{pebble.https_port}", ssl.create_default_context(cafile=pebble.root_pem)
+    url = f"https://{LOCALHOST}:{pebble.https_port}"
+    tls = ssl.create_default_context(cafile=pebble.root_pem)
     wait_until(lambda: "Obtained a certificate" in (anna.home / "log.txt").read_text(), "the first certificate")
     first = get_served_certificate(pebble.https_port, tls)
 
@@ -140,9 +141,11 @@ def test_failed_change_of_address_is_undone(
     shops: list[ShopProcess], pebble: PebbleAuthority, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("REQUESTS_CA_BUNDLE", str(pebble.server_pem))
-    anna, tls = shops[0], ssl.create_default_context(cafile=pebble.root_pem)
+    anna = shops[0]
+    tls = ssl.create_default_context(cafile=pebble.root_pem)
     wait_until(lambda: "Obtained a certificate" in (anna.home / "log.txt").read_text(), "the first certificate")
-    settings, certificate = (anna.home / "config.toml").read_text(), get_served_certificate(pebble.https_port, tls)
+    settings = (anna.home / "config.toml").read_text()
+    certificate = get_served_certificate(pebble.https_port, tls)
     failed = anna.try_cli("https", "enable", "127.0.0.5")  # the node does not listen there
     assert (failed.returncode, "previous settings have been restored" in failed.stderr) == (1, True), failed.stderr
     assert (anna.home / "config.toml").read_text() == settings
@@ -157,7 +160,8 @@ def test_router_forwards_the_http_and_https_ports(tmp_path: Path) -> None:
         pytest.skip(skip_reason)
     with ExitStack() as stack:
         internet = stack.enter_context(closing(VirtualBridge()))
-        outsider, router = internet.add_host(), internet.add_router()
+        outsider = internet.add_host()
+        router = internet.add_router()
         pebble = stack.enter_context(running_pebble(tmp_path / "pebble", outsider.address, outsider.command_prefix))
         router.start_miniupnpd("pcp")
         wait_until(lambda: ":5351" in router.run("ss", "--udp", "--all", "--numeric"), "the router to listen")

@@ -28,7 +28,10 @@ from tests.e2e.test_order_messaging import add_stock, wait_for_order_sync
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]
 ROOT = Path(__file__).resolve().parents[2]
 PORT = 8420
-DISCOUNT, COST, CUSTOMER, SEARCH_TERM = "harvest-rebate", "Rent for the cellar server", "Carla Customer", "elderflower"
+DISCOUNT = "harvest-rebate"
+COST = "Rent for the cellar server"
+CUSTOMER = "Carla Customer"
+SEARCH_TERM = "elderflower"
 FAULT_COUNT = 1_000
 
 
@@ -146,7 +149,8 @@ async def test_keyless_relay_reads_secrets_without_encryption(start_pair: StartP
 
 async def test_tampered_frames_blame_nobody(start_pair: StartPair) -> None:
     pair = await start_pair("tests.e2e.eager_dialer")
-    shops, tamperer = pair.shops, FrameTamperer(seed=21)
+    shops = pair.shops
+    tamperer = FrameTamperer(seed=21)
     await asyncio.to_thread(create_coop, shops)
     for interceptor in pair.interceptors:
         interceptor.attack = tamperer
@@ -178,7 +182,8 @@ def has_delivered(tamperer: FrameTamperer, count: int) -> bool:
 @contextmanager
 def run_impostor(host: VirtualHost, mode: str, victim: ShopProcess, victim_address: str) -> Iterator[list[list[bytes]]]:
     """Pose as `victim` on the LAN. The yielded list receives the capture when the block ends."""
-    status, captured = victim.rpc("status"), list[list[bytes]]()
+    status = victim.rpc("status")
+    captured = list[list[bytes]]()
     arguments = [mode, status["coop_id"], status["member"], host.address, victim_address, str(PORT)]
     command = [*host.command_prefix, sys.executable, "-m", "tests.e2e.mdns_impostor", *arguments]
     with subprocess.Popen(command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:

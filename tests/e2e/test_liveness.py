@@ -40,7 +40,8 @@ def _is_offered_a_call(shop: ShopProcess) -> bool:
 def test_majority_continues_after_a_restart(start_shop: StartShop, size: int, remaining: int, askers: int) -> None:
     shops = [start_shop(name) for name in "abcde"[:size]]
     create_coop(shops)
-    survivors, lost = shops[:remaining], shops[remaining:]
+    survivors = shops[:remaining]
+    lost = shops[remaining:]
     for shop in lost:
         shop.kill()
     wait_until(lambda: survivors[0].try_cli("doctor").returncode == 1, "`doctor` to fail")

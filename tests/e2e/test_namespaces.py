@@ -71,7 +71,8 @@ def start_on_hosts(bridge: VirtualBridge, tmp_path: Path) -> Iterator[StartOnHos
 
 
 def test_drop_rules_lose_packets(bridge: VirtualBridge) -> None:
-    sender, receiver = bridge.add_host(), bridge.add_host()
+    sender = bridge.add_host()
+    receiver = bridge.add_host()
 
     def count_ping_replies(number: int) -> int:
         command = ["ping", "-q", "-c", str(number), "-i", "0.005", "-W", "1", receiver.address]
@@ -95,7 +96,8 @@ def test_drop_rules_lose_packets(bridge: VirtualBridge) -> None:
 
 
 def test_double_nat_masquerades_outbound_connections(bridge: VirtualBridge) -> None:
-    server, carrier = bridge.add_host(), bridge.add_router("100.64.0")
+    server = bridge.add_host()
+    carrier = bridge.add_router("100.64.0")
     client = carrier.add_router().add_host()
     server_script = (
         "import socket; port = socket.create_server(('', 80)); print(flush=True); print(port.accept()[1][0])"
@@ -114,7 +116,8 @@ def test_double_nat_masquerades_outbound_connections(bridge: VirtualBridge) -> N
 
 @pytest.mark.parametrize("defended", [True, False])
 def test_nftables_example_limits_connections_per_client(bridge: VirtualBridge, defended: bool) -> None:
-    server, client = bridge.add_host(), bridge.add_host()
+    server = bridge.add_host()
+    client = bridge.add_host()
     if defended:
         server.run("nft", "-f", str(EXAMPLES / "coopnode.nft"))
     server_script = "import socket; port = socket.create_server(('', 80), backlog=500); print(flush=True); input()"

@@ -48,7 +48,8 @@ def test_ten_nodes_converge_after_partition_on_lossy_links(
         wait_until(lambda shop=shop: get_proposal_state(shop, proposal) == "open", "the vote to be open")  # type: ignore[misc]
     wait_for_sync(shops)
     network.conditions = LOSSY_LINK
-    left, right = shops[:5], shops[5:]
+    left = shops[:5]
+    right = shops[5:]
     network.partition(get_names(left), get_names(right), wall)
     for side in (left, right):
         for shop in side:

@@ -53,7 +53,8 @@ def wait_for_order_sync(buyer: ShopProcess, seller: ShopProcess, order: str, sta
     """Wait until both parties have the same messages and status for an order, with nothing left to send."""
 
     def is_synced() -> bool:
-        buyer_view, seller_view = get_order(buyer, order), get_order(seller, order)
+        buyer_view = get_order(buyer, order)
+        seller_view = get_order(seller, order)
         if not buyer_view or not seller_view or not buyer_view["status"] == seller_view["status"] == status:
             return False
         messages = [[entry["message_id"] for entry in side["history"]] for side in (buyer_view, seller_view)]

@@ -109,7 +109,8 @@ def test_shops_behind_routers_form_a_coop_and_recover(
         assert f"to this node ({protocol})" in (shop.home / "log.txt").read_text().lower()
 
     # Neither the Internet nor the LAN gets anything but the channel, which wants a WebSocket.
-    outsider, paths = internet.add_host(), ("/", "/login", "/metrics", "/api/v1/status", "/gossip/v1")
+    outsider = internet.add_host()
+    paths = ("/", "/login", "/metrics", "/api/v1/status", "/gossip/v1")
     assert get_statuses(outsider, routers[0].address, *paths) == [403, 403, 403, 403, 400]
     assert get_statuses(routers[0].add_host(), machines[0].address, *paths) == [403, 403, 403, 403, 400]
     assert get_statuses(machines[0], "127.0.0.1", "/", "/login", "/api/v1/status") == [200, 200, 200]

@@ -17,10 +17,12 @@ INIT = ("init", "--name", "anna", "--port", "0")
 
 
 def test_recovery_key_from_sheet_restores_member(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:
-    sheet, next_sheet = tmp_path / "sheet.html", tmp_path / "next.html"
+    sheet = tmp_path / "sheet.html"
+    next_sheet = tmp_path / "next.html"
     operator = NodeCli(tmp_path / "desktop")
     operator.invoke(*INIT, "--sheet", str(sheet))
-    anna, others = ShopProcess(operator.home), [start_shop(name) for name in ("bert", "cora")]
+    anna = ShopProcess(operator.home)
+    others = [start_shop(name) for name in ("bert", "cora")]
     anna.write_settings(discovery="false")
     try:
         anna.start()

@@ -197,7 +197,8 @@ def test_duplicate_nodes_halt_until_takeover(start_shop: StartShop, tmp_path: Pa
 
 
 def test_join_rejects_truncated_invitation_and_reconnects_a_member(start_shop: StartShop) -> None:
-    first, second = start_shop("ash"), start_shop("birch")
+    first = start_shop("ash")
+    second = start_shop("birch")
     first.cli("coop", "create", "One")
     invitation = first.cli_json("coop", "invite")["invitation"]
     damaged = second.try_cli("coop", "join", invitation[:-12])

@@ -165,7 +165,9 @@ def reverse_proxy(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempP
     kind: str = request.param
     if shutil.which(kind, path=f"{os.environ['PATH']}:/usr/sbin") is None:
         pytest.skip(f"requires {kind} (Debian package of the same name)")
-    directory, port, http_port = tmp_path_factory.mktemp(kind), find_free_port(), find_free_port()
+    directory = tmp_path_factory.mktemp(kind)
+    port = find_free_port()
+    http_port = find_free_port()
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("SSL_CERT_FILE", str(write_certificate(directory)))
         backend = ShopProcess.create(

@@ -32,7 +32,8 @@ class FormClient:
     """Submits forms with the cookies and the CSRF token of the last page."""
 
     def __init__(self, link: str) -> None:
-        self.url, self.text = f"http://{urlsplit(link).netloc}", ""
+        self.url = f"http://{urlsplit(link).netloc}"
+        self.text = ""
         self._opener = urllib.request.build_opener(urllib.request.HTTPCookieProcessor())
         self.open(urlsplit(link).path)
 
@@ -79,7 +80,8 @@ def test_wizard_hands_its_port_and_its_browser_to_the_node(owner: tuple[ShopProc
 def test_new_port_is_on_trial_and_reverts_if_the_node_cannot_start(owner: tuple[ShopProcess, FormClient]) -> None:
     shop, client = owner
     with socket.create_server(("127.0.0.1", 0)) as first, socket.create_server(("127.0.0.1", 0)) as second:
-        good_port, bad_port = first.getsockname()[1], second.getsockname()[1]
+        good_port = first.getsockname()[1]
+        bad_port = second.getsockname()[1]
     client.open("/admin/settings/address", port=str(good_port))
     assert f":{good_port}/admin" in client.open("/admin/settings/restart", restart="1")
     client.url = f"http://127.0.0.1:{good_port}"

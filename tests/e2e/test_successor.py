@@ -50,8 +50,10 @@ async def test_remaining_members_continue_with_their_catalogs_orders_and_minutes
         add_stock(shop)
     anna.cli("key", "rotate")
     wait_for_sync(shops)
-    anna_id, old_coop_id = anna.rpc("status")["member"], anna.rpc("coop.show")["coop_id"]
-    continued_order, abandoned_order = place_order(bert, anna_id, 2), place_order(cora, anna_id, 3)
+    anna_id = anna.rpc("status")["member"]
+    old_coop_id = anna.rpc("coop.show")["coop_id"]
+    continued_order = place_order(bert, anna_id, 2)
+    abandoned_order = place_order(cora, anna_id, 3)
     wait_for_order_sync(bert, anna, continued_order)
     wait_for_order_sync(cora, anna, abandoned_order)
     pass_proposal(shops, title="Paint the warehouse")

@@ -179,7 +179,8 @@ def test_two_of_four_roll_back_and_lose_nothing(future_source: Path, tmp_path: P
 
 @pytest.mark.on_file
 def test_backups_of_next_version_can_be_restored(future_source: Path, tmp_path: Path) -> None:
-    shop, store = VersionedShop(tmp_path / "anna"), tmp_path / "store"
+    shop = VersionedShop(tmp_path / "anna")
+    store = tmp_path / "store"
     store.mkdir()
     recovery_key = shop.cli_json("init", "--port", "0")["recovery_key"]
     shop.write_settings(discovery="false", backup_directory=f'"{store}"')

@@ -62,7 +62,9 @@ async def log_in(page: Page, shop: ShopProcess) -> None:
 
 async def find_broken_links(page: Page, url: str, *paths: str) -> dict[str, str]:
     """Follow all local links from *paths*, and return those that fail with the page that has them."""
-    pending, sources, broken = list(paths), dict.fromkeys(paths, ""), {}
+    pending = list(paths)
+    sources = dict.fromkeys(paths, "")
+    broken = {}
     while pending:
         path = pending.pop()
         response = await page.request.get(url + path)

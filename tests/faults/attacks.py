@@ -33,7 +33,8 @@ from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_unt
 from tests.faults.replication_delay import add_editable_listing, measure_replication_delay
 from tests.faults.suite import GuaranteeResult, SuiteBudget
 
-BUYER_COUNT, BUYER_REQUESTS_PER_SECOND = 200, 50
+BUYER_COUNT = 200
+BUYER_REQUESTS_PER_SECOND = 50
 MAX_P99_MS = 500.0
 MAX_SLOWDOWN = 3.0
 MAX_EXTRA_MB = 150.0
@@ -84,7 +85,8 @@ async def run_buyers(url: str, pid: int, seconds: float, seed: int, *, own_addre
     With `own_addresses`, each buyer connects from its own address in 203.0.113.0/24, which must be local. Otherwise all
     requests appear to come through a proxy.
     """
-    rng, latencies = random.Random(seed), LatencySamples()
+    rng = random.Random(seed)
+    latencies = LatencySamples()
     timeout = aiohttp.ClientTimeout(total=30)
     buyers = [f"203.0.113.{number + 1}" for number in range(BUYER_COUNT)]
     async with contextlib.AsyncExitStack() as stack:
@@ -100,7 +102,8 @@ async def run_buyers(url: str, pid: int, seconds: float, seed: int, *, own_addre
         async def send_request(number: int) -> None:
             client = clients[number % len(clients)]
             # Timed from the start of the task, so waiting for a connection counts too.
-            started, cpu_before_ms = time.perf_counter(), get_loop_cpu_ms(pid)
+            started = time.perf_counter()
+            cpu_before_ms = get_loop_cpu_ms(pid)
             path = f"/api/v1/products?q={rng.choice(SEARCH_TERMS)}&limit=10"
             if rng.random() < UNCACHED_SHARE:
                 path += f"&price_to={rng.randint(200, 10**9)}"
@@ -116,7 +119,8 @@ async def run_buyers(url: str, pid: int, seconds: float, seed: int, *, own_addre
             except (aiohttp.ClientError, TimeoutError, OSError):
                 latencies.failed += 1
 
-        start, tasks = time.perf_counter(), []
+        start = time.perf_counter()
+        tasks = []
         for number in range(int(seconds * BUYER_REQUESTS_PER_SECOND)):
             await asyncio.sleep(start + number / BUYER_REQUESTS_PER_SECOND - time.perf_counter())
             tasks.append(asyncio.create_task(send_request(number)))
@@ -372,7 +376,8 @@ def count_open_files(pid: int) -> int:
 
 async def _track_peak_usage(pid: int) -> tuple[float, int]:
     """Sample until cancelled, then return the peak memory and the peak number of open files."""
-    peak_mb, files = 0.0, 0
+    peak_mb = 0.0
+    files = 0
     with contextlib.suppress(asyncio.CancelledError):
         while True:
             peak_mb, files = max(peak_mb, get_memory_mb(pid)), max(files, count_open_files(pid))
@@ -403,7 +408,8 @@ async def _measure_attack(shops: tuple[ShopProcess, ShopProcess], name: str, sec
     attacker.start()
     try:
         await asyncio.to_thread(wait_until, lambda: progress.value, f"the attack to begin: {name}")
-        before, started = progress.value, time.perf_counter()
+        before = progress.value
+        started = time.perf_counter()
         latencies = await run_buyers(shop.url, shop.process.pid, seconds, seed + 1)
         attack_rate = (progress.value - before) / (time.perf_counter() - started)
         edit_ms = await asyncio.to_thread(measure_replication_delay, shops, seconds / 3)

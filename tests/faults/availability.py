@@ -34,7 +34,8 @@ from tests.support.postgres import PostgresServer
 
 LISTING_COUNT = 2_000
 WORKERS = 2
-REQUESTS_PER_SECOND, ORDERS_PER_SECOND = 50, 1
+REQUESTS_PER_SECOND = 50
+ORDERS_PER_SECOND = 1
 REQUEST_TIMEOUT_S = 30.0
 """How long a buyer waits for a response."""
 DOWNTIME_S = 5.0
@@ -101,14 +102,16 @@ class BuyerLoad:
         self.requests: list[RequestSample] = []
         self.order_tokens: list[str] = []
         """Access tokens of all checkouts that the node acknowledged."""
-        self._url, self._member = url, member
+        self._url = url
+        self._member = member
         self._rng = random.Random(4)
         self._tasks: set[asyncio.Task[None]] = set()
 
     @asynccontextmanager
     async def generate(self) -> AsyncIterator[None]:
         """Generate load during the block, then wait for outstanding requests."""
-        timeout, connector = aiohttp.ClientTimeout(total=REQUEST_TIMEOUT_S), aiohttp.TCPConnector(limit=0)
+        timeout = aiohttp.ClientTimeout(total=REQUEST_TIMEOUT_S)
+        connector = aiohttp.TCPConnector(limit=0)
         async with aiohttp.ClientSession(self._url, timeout=timeout, connector=connector) as session:
             rates = ((REQUESTS_PER_SECOND, self._search), (ORDERS_PER_SECOND, self._place_order))
             schedulers = [asyncio.create_task(self._send_at_rate(session, *rate)) for rate in rates]
@@ -122,7 +125,8 @@ class BuyerLoad:
     async def _send_at_rate(
         self, session: aiohttp.ClientSession, rate: int, send: Callable[[aiohttp.ClientSession], Awaitable[str]]
     ) -> None:
-        started, number = time.monotonic(), 0
+        started = time.monotonic()
+        number = 0
         while True:
             number += 1
             await asyncio.sleep(max(0.0, started + number / rate - time.monotonic()))
@@ -310,7 +314,10 @@ async def run_outages(
 def run(budget: SuiteBudget) -> list[GuaranteeResult]:
     """Cause outages for the time budget, two thirds of it with socket activation."""
     stock = write_stock_csv(budget.folder / "stock.csv", LISTING_COUNT)
-    server, results, order_count, lost = PostgresServer(is_durable=True), [], 0, []
+    server = PostgresServer(is_durable=True)
+    results = []
+    order_count = 0
+    lost = []
     activated_kinds = {"the node": "kill_node", "a worker": "kill_worker", "PostgreSQL": "kill_database"}
     standalone_kinds = {"the node without socket activation": "kill_node"}
     try:

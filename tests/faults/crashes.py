@@ -79,9 +79,11 @@ def sweep(directory: Path, seconds: float, seed: int, max_points: int, mutation:
 
     All fsyncs and sends come first, followed by the writes between them, which leave a transaction half written.
     """
-    recorder, base = SyscallRecorder(), directory / "base"
+    recorder = SyscallRecorder()
+    base = directory / "base"
     run_forked(lambda: workloads.create_coop(base), directory)
-    points, writes = [], []
+    points = []
+    writes = []
     for name in workloads.WORKLOADS:
         _run_until_crash(recorder, directory, CrashPoint(name), mutation)
         sync_count, write_count = json.loads((directory / "seen").read_text())
@@ -89,7 +91,9 @@ def sweep(directory: Path, seconds: float, seed: int, max_points: int, mutation:
         writes += [CrashPoint(name, kill_write=number + 1) for number in range(write_count)]
     rng = random.Random(seed)
     shuffled = rng.sample(points, len(points)) + rng.sample(writes, len(writes))
-    deadline, killed, failures = time.monotonic() + seconds, 0, []
+    deadline = time.monotonic() + seconds
+    killed = 0
+    failures = []
     for point in shuffled[:max_points]:
         if time.monotonic() > deadline:
             break
@@ -148,7 +152,8 @@ def open_recorded_nodes(recorder: SyscallRecorder, directory: Path) -> OrderEnvi
         recorder.send()
         return False
 
-    market.net.is_lost, market.post.is_lost = on_gossip, on_message
+    market.net.is_lost = on_gossip
+    market.post.is_lost = on_message
     return market
 
 
@@ -176,12 +181,14 @@ def _defer_commits() -> None:
         return function(self._writer, *args, **kwargs)
 
     database_class: Any = Database
-    database_class._run_transaction, database_class.read = transact, read
+    database_class._run_transaction = transact
+    database_class.read = read
 
 
 def verify_recovery(directory: Path) -> list[str]:
     """Check the surviving state against all acknowledged writes, then check that the nodes still work."""
-    acknowledged, published = AcknowledgedStates(), PublishedHeads()
+    acknowledged = AcknowledgedStates()
+    published = PublishedHeads()
     for line in read_log(directory / "log"):
         if line.path.startswith(HEAD_MARKER):
             published.record(bytes.fromhex(line.path.split()[1]))

@@ -97,13 +97,15 @@ class FailoverHub(SupervisedHub):
 
 def run(budget: SuiteBudget) -> list[GuaranteeResult]:
     """Fail over once in each replication mode."""
-    stock, results = write_stock_csv(budget.folder / "stock.csv", LISTING_COUNT), []
+    stock = write_stock_csv(budget.folder / "stock.csv", LISTING_COUNT)
+    results = []
     for number, (kind, text) in enumerate(REPLICATION_MODES.items()):
         pair = ReplicatedServer(kind)
         try:
             hub = FailoverHub(budget.folder / str(number), pair, is_activated=True)
             try:
-                hub.kind, load = kind, hub.start(stock)
+                load = hub.start(stock)
+                hub.kind = kind
                 outages = asyncio.run(run_outages(hub, load, {"primary": "kill_database"}, 0))
                 lost = asyncio.run(hub.find_lost_orders(load.order_tokens))
             finally:

@@ -37,7 +37,8 @@ from tests.support.members import FakeClock, InMemoryCoop, make_environment
 from tests.support.order_environment import OrderEnvironment
 
 PAGE_BYTES = 4096
-VICTIM, PEER = "anna", "bert"
+VICTIM = "anna"
+PEER = "bert"
 Rng = random.Random
 
 
@@ -45,8 +46,11 @@ def torn(path: Path, rng: Rng) -> None:
     """Overwrite the last sectors of a page with those of another page."""
     data = bytearray(path.read_bytes())
     pages = len(data) // PAGE_BYTES
-    page, other, sectors = rng.randrange(1, pages), rng.randrange(1, pages), rng.randrange(1, 8)
-    begin, end = page * PAGE_BYTES + sectors * 512, (page + 1) * PAGE_BYTES
+    page = rng.randrange(1, pages)
+    other = rng.randrange(1, pages)
+    sectors = rng.randrange(1, 8)
+    begin = page * PAGE_BYTES + sectors * 512
+    end = (page + 1) * PAGE_BYTES
     data[begin:end] = data[other * PAGE_BYTES + sectors * 512 : (other + 1) * PAGE_BYTES]
     path.write_bytes(data)
 
@@ -160,7 +164,8 @@ def settle_network(market: OrderEnvironment) -> None:
 
 def capture_state(market: OrderEnvironment, orders: tuple[str, ...]) -> Any:
     """Return all acknowledged data as each node sees it."""
-    anna, bert = market.net[VICTIM], market.net[PEER]
+    anna = market.net[VICTIM]
+    bert = market.net[PEER]
     state: dict[str, Any] = {}
     for name, shop in ((VICTIM, anna), (PEER, bert)):
         views = [market.view_order(name, order) for order in orders]
@@ -214,7 +219,8 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
 
 def _check_full_disk(directory: Path) -> GuaranteeResult:
     """Run the full-disk scenario with a file size limit and, if possible, on a full tmpfs."""
-    failures, tried = [], ["a file size limit of zero"]
+    failures = []
+    tried = ["a file size limit of zero"]
     scenarios: list[tuple[str, DiskAction, DiskAction]] = [("limit", block_writes, unblock_writes)]
     (directory / "full").mkdir()
     with mount_tmpfs(directory / "full" / "anna") as is_mounted:
@@ -244,7 +250,8 @@ def _check_corruption(budget: SuiteBudget, started: float) -> GuaranteeResult:
     failures: list[str] = []
     number = 0
     while time.monotonic() - started < budget.seconds:
-        corruption, seed = list(CORRUPTIONS)[number % len(CORRUPTIONS)], budget.seed * 1_000_000 + number
+        corruption = list(CORRUPTIONS)[number % len(CORRUPTIONS)]
+        seed = budget.seed * 1_000_000 + number
         path = budget.folder / "try"
         try:
             result = run_trial(snapshot, path, corruption, seed)

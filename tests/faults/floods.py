@@ -30,7 +30,8 @@ from tests.faults.replication_delay import measure_replication_delay
 SOURCE = Path(__file__).with_name("flood.c")
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples" / "proxy"
 FLOOD_RATE = 5_000
-PORT, PROXY_PORT = 8420, 80
+PORT = 8420
+PROXY_PORT = 80
 FLOOD_MODES = {
     "rude": f"{FLOOD_RATE:,} connections/s from one host, without reading responses",
     "polite": f"{FLOOD_RATE:,} requests/s on 100 connections from one host",
@@ -93,7 +94,9 @@ def _measure_flood(
     _run_buyers(shops[0], target_host, port, attacks.WARMUP_SECONDS, seed)
     baseline = _run_buyers(shops[0], target_host, port, seconds, seed)
     with _run_attacker(attacker) as counter_file:
-        before_mb, before, started = attacks.get_memory_mb(pid), _read_count(counter_file), time.perf_counter()
+        before_mb = attacks.get_memory_mb(pid)
+        before = _read_count(counter_file)
+        started = time.perf_counter()
         latencies = _run_buyers(shops[0], target_host, port, seconds, seed + 1)
         extra_mb = attacks.get_memory_mb(pid) - before_mb
         attack_rate = (_read_count(counter_file) - before) / (time.perf_counter() - started)
@@ -163,7 +166,8 @@ def _run_buyers(
 def main() -> None:
     """Run the buyer load and print the samples as JSON. Runs inside the namespace."""
     port, pid, seconds, seed = sys.argv[1:]
-    url, own_addresses = f"http://127.0.0.1:{port}", int(port) == PROXY_PORT
+    url = f"http://127.0.0.1:{port}"
+    own_addresses = int(port) == PROXY_PORT
     latencies = asyncio.run(attacks.run_buyers(url, int(pid), float(seconds), int(seed), own_addresses=own_addresses))
     sys.stdout.write(json.dumps(asdict(latencies)))
 

@@ -66,7 +66,8 @@ def run_full_disk_scenario(base: Path, fill: DiskAction, free: DiskAction, *, wi
 
     With `with_restart`, the node is also killed and restarted, and any space that this frees is filled at once.
     """
-    anna, bert = ShopProcess.create(base, "anna"), ShopProcess.create(base, "bert")
+    anna = ShopProcess.create(base, "anna")
+    bert = ShopProcess.create(base, "bert")
     try:
         start_all([anna, bert])
         create_coop([anna, bert])

@@ -48,19 +48,24 @@ def run(budget: SuiteBudget, max_points: int = 1_000_000) -> list[GuaranteeResul
 
 def sweep(directory: Path, seconds: float, seed: int, max_points: int) -> dict[str, object]:
     """Test random points, alternating between workloads. The recorder must be preloaded."""
-    recorder, rng = SyscallRecorder(), random.Random(seed)
+    recorder = SyscallRecorder()
+    rng = random.Random(seed)
     run_forked(lambda: workloads.create_coop(directory / "base"), directory)
-    points, failures = [], []
+    points = []
+    failures = []
     for name in workloads.WORKLOADS:
         failures += _run_trial(recorder, directory, name, 0)
         count, _ = json.loads((directory / "seen").read_text())
         points += [(turn, name, point) for turn, point in enumerate(rng.sample(range(1, count + 1), count))]
-    deadline, tried, reported = time.monotonic() + seconds, 0, 0
+    deadline = time.monotonic() + seconds
+    tried = 0
+    reported = 0
     for _, name, point in sorted(points)[:max_points]:
         if time.monotonic() > deadline:
             break
         failures += _run_trial(recorder, directory, name, point)
-        tried, reported = tried + 1, reported + json.loads((directory / "seen").read_text())[1]
+        tried = tried + 1
+        reported = reported + json.loads((directory / "seen").read_text())[1]
     return {"points": len(points), "tried": tried, "named": reported, "wrong": failures}
 
 
@@ -76,7 +81,8 @@ def _run_trial(recorder: SyscallRecorder, directory: Path, name: str, point: int
 
 def _run_workload(recorder: SyscallRecorder, directory: Path, name: str, point: int) -> list[str]:
     """Run a workload until the injected error, then continue. Return the failures."""
-    market, is_reported = open_recorded_nodes(recorder, directory), False
+    market = open_recorded_nodes(recorder, directory)
+    is_reported = False
     recorder.start(directory / "life", directory / "log")
     recorder.fail_at(point)
     try:

@@ -28,7 +28,9 @@ T = TypeVar("T")
 ROOT = Path(__file__).resolve().parents[2]
 SOURCE = Path(__file__).with_name("recorder.c")
 _EVENT_HEADER = struct.Struct("<cqII")
-PREPARED, DURABLE, DAMAGED = "about", "there", "damaged"
+PREPARED = "about"
+DURABLE = "there"
+DAMAGED = "damaged"
 
 
 def build_recorder(directory: Path) -> Path:
@@ -63,7 +65,9 @@ class SyscallRecorder:
 
     def __init__(self) -> None:
         library = ctypes.CDLL(None)
-        self._begin, self._seen, self._mark = library.watch_begin, library.watch_seen, library.watch_mark
+        self._begin = library.watch_begin
+        self._seen = library.watch_seen
+        self._mark = library.watch_mark
         self._begin.argtypes = [ctypes.c_char_p, ctypes.c_char_p, ctypes.c_int, ctypes.c_long, ctypes.c_long]
         self._seen.restype = library.watch_writes.restype = ctypes.c_long
         self._writes = library.watch_writes
@@ -107,7 +111,9 @@ class SyscallRecorder:
 
 def install_markers(emit: Callable[[str, Path, str], None]) -> None:
     """Patch database and file writes to emit markers before committing and once durable."""
-    write, write_soon, transact = Database.write, Database.write_unsynced, Database._run_transaction
+    write = Database.write
+    write_soon = Database.write_unsynced
+    transact = Database._run_transaction
     write_file = data_dir.write_durably
 
     def marked_transact(self: Database, work: Callable[[], T]) -> T:
@@ -132,11 +138,9 @@ def install_markers(emit: Callable[[str, Path, str], None]) -> None:
         emit(DURABLE, path, "-")
 
     database_class: Any = Database
-    database_class._run_transaction, database_class.write, database_class.write_unsynced = (
-        marked_transact,
-        marked_write,
-        unmarked_write,
-    )
+    database_class._run_transaction = marked_transact
+    database_class.write = marked_write
+    database_class.write_unsynced = unmarked_write
     for module in (data_dir, high_water_mark, keystore, config, image_processing):
         setattr(module, "write_durably", marked_write_file)  # noqa: B010 - (each module imports its own reference)
 
@@ -162,7 +166,8 @@ class RecordedEvent:
 
 def read_log(path: Path) -> Iterator[RecordedEvent]:
     """Yield the complete events in a log."""
-    log, position = path.read_bytes(), 0
+    log = path.read_bytes()
+    position = 0
     while position + _EVENT_HEADER.size <= len(log):
         kind, offset, length, size = _EVENT_HEADER.unpack_from(log, position)
         position += _EVENT_HEADER.size

@@ -27,7 +27,8 @@ from tests.faults.workloads import PublishedHeads
 SECTOR = 512
 RESTART_EVERY = 40
 """Restart the nodes only after every n-th cut, because that is much slower than checking their files."""
-WORKING, FOUNDING = "working", "founding"
+WORKING = "working"
+FOUNDING = "founding"
 TARGET_CUTS = 5_000
 
 
@@ -41,7 +42,8 @@ def run_power_cuts(budget: SuiteBudget, max_cuts: int = 1_000_000, mutation: str
     summary = json.loads(
         run_recorded("tests.faults.power_loss", str(budget.seconds), str(budget.seed), str(max_cuts), mutation or "-")
     )
-    cuts, failures = summary["cuts"], summary["wrong"]
+    cuts = summary["cuts"]
+    failures = summary["wrong"]
     return GuaranteeResult(
         "a power cut loses no acknowledged data",
         f"0 failures after {TARGET_CUTS:,} cuts or more",
@@ -69,7 +71,8 @@ class _SimulatedFile:
         """Return one possible content after a power cut."""
         if not self.unsynced:
             return bytes(self.synced)
-        content, mode = bytearray(self.synced), rng.randrange(4)
+        content = bytearray(self.synced)
+        mode = rng.randrange(4)
         writes = self.unsynced[: rng.randint(0, len(self.unsynced))] if mode < 2 else self.unsynced
         for number, event in enumerate(writes):
             is_last = number == len(writes) - 1
@@ -92,7 +95,8 @@ def _apply(content: bytearray, event: RecordedEvent) -> None:
 def _apply_torn(content: bytearray, event: RecordedEvent, rng: random.Random) -> None:
     if event.kind == "t":
         return _apply(content, event)
-    offset, end = event.offset, event.offset + len(event.data)
+    offset = event.offset
+    end = event.offset + len(event.data)
     while offset < end:
         sector_end = min(end, offset - offset % SECTOR + SECTOR)
         if rng.random() < 0.7:
@@ -132,7 +136,8 @@ class SimulatedDisk:
 
     def apply(self, event: RecordedEvent) -> None:
         """Apply one event from the log."""
-        directory, as_folder = str(PurePosixPath(event.path).parent), f"{event.path or '.'}/"
+        directory = str(PurePosixPath(event.path).parent)
+        as_folder = f"{event.path or '.'}/"
         if event.kind == "r":
             moved = self._visible.pop(event.path)
             self._visible[event.data.decode()] = moved
@@ -172,9 +177,13 @@ class SimulatedDisk:
 
 def sweep(directory: Path, seconds: float, seed: int, max_cuts: int, mutation: str) -> dict[str, object]:
     """Record setup and the workloads, then cut the power at random points until time runs out."""
-    recorder, rng = SyscallRecorder(), random.Random(seed)
+    recorder = SyscallRecorder()
+    rng = random.Random(seed)
     traces = [_record(recorder, directory, name, mutation) for name in (WORKING, FOUNDING)]
-    deadline, cuts, starts, failures = time.monotonic() + seconds, 0, 0, []
+    deadline = time.monotonic() + seconds
+    cuts = 0
+    starts = 0
+    failures = []
     for trace in itertools.cycle((*[traces[0]] * 4, traces[1])):
         if cuts >= max_cuts or time.monotonic() > deadline:
             break
@@ -206,7 +215,9 @@ class WriteTrace:
         self, rng: random.Random, count: int
     ) -> Iterator[tuple[int, SimulatedDisk, AcknowledgedStates, PublishedHeads]]:
         """Replay the trace once, yielding the state at `count` random events."""
-        disk, acknowledged, published = SimulatedDisk(self.initial_dir), AcknowledgedStates(), PublishedHeads()
+        disk = SimulatedDisk(self.initial_dir)
+        acknowledged = AcknowledgedStates()
+        published = PublishedHeads()
         stops = sorted(rng.choices(range(len(self.events)), k=count))
         for number, event in enumerate(self.events):
             if event.kind != "m":
@@ -222,7 +233,9 @@ class WriteTrace:
 
 def _record(recorder: SyscallRecorder, directory: Path, name: str, mutation: str) -> WriteTrace:
     """Run nodes in a forked process and record every write."""
-    live_dir, initial_dir, log = directory / "life", directory / f"before {name}", directory / f"log of {name}"
+    live_dir = directory / "life"
+    initial_dir = directory / f"before {name}"
+    log = directory / f"log of {name}"
     shutil.rmtree(live_dir, ignore_errors=True)
 
     def record_setup() -> None:

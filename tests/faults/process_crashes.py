@@ -31,7 +31,9 @@ def kill_processes(
     """Kill and restart a node until time runs out. Return the number of kills and the failures."""
     anna, bert = (ShopProcess.create(directory, name) for name in ("anna", "bert"))
     failures: list[str] = []
-    kills, rng, counter = 0, random.Random(seed), itertools.count()
+    kills = 0
+    rng = random.Random(seed)
+    counter = itertools.count()
     try:
         start_all([anna, bert])
         create_coop([anna, bert])

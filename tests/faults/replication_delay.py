@@ -29,10 +29,14 @@ def add_editable_listing(shops: tuple[ShopProcess, ShopProcess]) -> None:
 def measure_replication_delay(shops: tuple[ShopProcess, ShopProcess], seconds: float) -> float:
     """Edit stock on each node in turn. Return the p90 delay in ms, or infinity if an edit never arrives."""
     members = [shop.rpc("status")["member"] for shop in shops]
-    delays_ms, deadline = list[float](), time.perf_counter() + seconds
+    delays_ms = list[float]()
+    deadline = time.perf_counter() + seconds
     for number in itertools.count():
-        author, reader, member = shops[number % 2], shops[1 - number % 2], members[number % 2]
-        before, started = _read_heads(author, member), time.perf_counter()
+        author = shops[number % 2]
+        reader = shops[1 - number % 2]
+        member = members[number % 2]
+        before = _read_heads(author, member)
+        started = time.perf_counter()
         author.rpc("stock.set", sku=SKU, quantity_milli=1_000 + time.time_ns() % 1_000_000)
         while (current := _read_heads(author, member)) == before or _read_heads(reader, member) != current:
             if time.perf_counter() - started > TIMEOUT_SECONDS:

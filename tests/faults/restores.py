@@ -122,7 +122,8 @@ class RestoreScenario:
     def restore_random_backup(self) -> None:
         """Replace a member's node with an old backup, with or without its previous data directory."""
         name = self.rng.choice([candidate for candidate in NAMES if self.backups[candidate]])
-        file, is_lost = self.rng.choice(self.backups[name]), self.rng.random() < 0.5
+        file = self.rng.choice(self.backups[name])
+        is_lost = self.rng.random() < 0.5
         self.steps.append(f"restore {name} {self.backups[name].index(file)} {'elsewhere' if is_lost else 'here'}")
         before = self.capture_peer_state(name)
         self.net.stop(name)
@@ -168,13 +169,15 @@ class RestoreScenario:
         name = self.rng.choice(NAMES)
         self.steps.append(f"recover {name}")
         advance_time(self.net)  # A key change voids ballots in an open poll unless the node casts them again.
-        before, member_id = self.capture_peer_state(name), self.net[name].member_id
+        before = self.capture_peer_state(name)
+        member_id = self.net[name].member_id
         self.net.stop(name)
         shutil.rmtree(self.net.get_data_dir(name).path)
         other = next(candidate for candidate in NAMES if candidate != name)
         # Like `coopnode init`, start with unrelated keys. `create_member` would derive the member's first ones again.
         create_data_dir(self.net.get_data_dir(name).path, f"new machine of {name}", port=8420)
-        context, peer_context = self.net.start(name).context, self.net[other].context
+        context = self.net.start(name).context
+        peer_context = self.net[other].context
         bundle = peer_context.database.read(lambda tx: tx.blocks.get_genesis())
         assert bundle is not None
         context.write(context.import_genesis, bundle, peer_context.require_membership().coop_id)
@@ -196,7 +199,8 @@ class RestoreScenario:
     def run_clone(self) -> None:
         """Start an old backup next to its original. Both publish, then the operator keeps one."""
         name = self.rng.choice([node_name for node_name in NAMES if self.backups[node_name]])
-        file, keeps_clone = self.rng.choice(self.backups[name]), self.rng.random() < 0.5
+        file = self.rng.choice(self.backups[name])
+        keeps_clone = self.rng.random() < 0.5
         self.steps.append(f"clone {name} {self.backups[name].index(file)}, {'clone' if keeps_clone else 'first'} stays")
         self.restore_backup(file, "clone")
         self.net.start("clone")
@@ -392,7 +396,9 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
     while not number or time.monotonic() < deadline:
         directory = budget.folder / str(number)
         restores, clones, violation, steps = run_scenario(directory, f"{budget.seed} {number}")
-        restored, cloned, number = restored + restores, cloned + clones, number + 1
+        restored = restored + restores
+        cloned = cloned + clones
+        number = number + 1
         if violation is not None:
             violation_counts[violation.kind] += 1
             failures.append(f"co-op '{budget.seed} {number - 1}': {violation}, after {'; '.join(steps)}")

@@ -65,7 +65,8 @@ def run_scenario(parameters: SimulationParameters) -> ScenarioResult:
 
 def run_chaos_scenarios(first: int, count: int, seconds: float) -> list[ScenarioResult]:
     """Run up to `count` chaos scenarios on all CPUs, starting none after `seconds`."""
-    deadline, seeds = time.monotonic() + seconds, iter(range(first, first + count))
+    deadline = time.monotonic() + seconds
+    seeds = iter(range(first, first + count))
     workers = os.cpu_count() or 1
     results: list[ScenarioResult] = []
     with ProcessPoolExecutor(workers) as pool:

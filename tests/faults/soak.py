@@ -136,8 +136,10 @@ class SoakWorkload:
         self.rounds += 1
         turn = self.rounds
         stable = self.shops[:-1]
-        seller, buyer = stable[turn % len(stable)], stable[(turn + 1) % len(stable)]
-        sku, quantity_milli = f"a{turn % LISTING_COUNT}", (50 + turn % 50) * 1_000
+        seller = stable[turn % len(stable)]
+        buyer = stable[(turn + 1) % len(stable)]
+        sku = f"a{turn % LISTING_COUNT}"
+        quantity_milli = (50 + turn % 50) * 1_000
         self._run_counted("edits", lambda: seller.rpc("stock.set", sku=sku, quantity_milli=quantity_milli))
         self._run_counted(
             "searches", lambda: [buyer.get(f"/api/v1/listings?q={word}") for word in ("oak", f"a{turn % 90}")]
@@ -145,7 +147,8 @@ class SoakWorkload:
         if turn % 5 == 0:
             price_limit = {"max_total_minor": 1_000, "currency": "EUR"}
             items = [[sku, 1]]
-            member, customer = self._ids[seller.home.name], {"name": "Buyer"}
+            member = self._ids[seller.home.name]
+            customer = {"name": "Buyer"}
             self._run_counted(
                 "orders",
                 lambda: buyer.rpc("order.buy", member=member, items=items, customer=customer, price_limit=price_limit),

@@ -30,7 +30,9 @@ SUPERVISORS = {"serve", "rerun_on_change"}
 
 
 async def test_each_failing_task_is_reported_and_resumes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    waiting, repaired, resumed = supervision.waiting, set[str](), set[str]()
+    waiting = supervision.waiting
+    repaired = set[str]()
+    resumed = set[str]()
 
     @contextmanager
     def fail_round() -> Iterator[None]:
@@ -62,7 +64,8 @@ async def test_each_failing_task_is_reported_and_resumes(tmp_path: Path, monkeyp
         names = list_stalled()
         assert names > ESSENTIAL_TASKS | {"backups", "consensus and publishing", "feeds", "standing orders"}
 
-        ready, metrics = await honest.http.get("/readyz"), await read_metrics(honest.http)
+        ready = await honest.http.get("/readyz")
+        metrics = await read_metrics(honest.http)
         dashboard = unescape((await (await log_in_admin(honest.http)).get("/admin")).text)
         command = ["--home", str(context.data_dir.path), "doctor", "--json"]
         doctor = await asyncio.to_thread(run_forked, command, timeout_s=120)

@@ -42,7 +42,8 @@ def test_process_killed_under_load_loses_nothing(tmp_path: Path) -> None:
 
 
 def test_reused_version_is_detected(tmp_path: Path) -> None:
-    net, published = InMemoryCoop(tmp_path), PublishedHeads()
+    net = InMemoryCoop(tmp_path)
+    published = PublishedHeads()
     net.create_coop("anna")
     for root in (bytes(32), bytes(32), b"1" * 32):
         assert not published.conflicts

@@ -100,7 +100,8 @@ def import_catalog(market: OrderEnvironment) -> None:
         rows: list[tuple[str, bytes, bytes | None]] = []
         for number in range(60):
             sku = f"{part}-{number}"
-            key, stock_key = records.make_listing_key(sku), records.make_stock_key(sku)
+            key = records.make_listing_key(sku)
+            stock_key = records.make_stock_key(sku)
             rows.append((LISTING, key, records.encode_record(LISTING, key, {"title": f"Article {number}"})))
             rows.append(
                 (

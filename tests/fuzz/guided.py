@@ -47,7 +47,8 @@ def _run_atheris(name: str, directory: Path, seconds: int) -> None:
         from tests.fuzz.mutators import CaseMutator
         from tests.fuzz.protocol_targets import accept_all_signatures, decode_hex
 
-    target, stats = runner.FUZZ_TARGETS[name], runner.FuzzStats(name)
+    target = runner.FUZZ_TARGETS[name]
+    stats = runner.FuzzStats(name)
     cases = [
         case
         for case in (*target.seeds(), *runner.load_corpus(name))
@@ -86,7 +87,8 @@ def _save_findings(name: str, directory: Path, stderr: str) -> None:
     from tests.fuzz import runner
     from tests.fuzz.protocol_targets import accept_all_signatures, decode_hex
 
-    stats, target = runner.FuzzStats(name), runner.FUZZ_TARGETS[name]
+    stats = runner.FuzzStats(name)
+    target = runner.FUZZ_TARGETS[name]
     with accept_all_signatures():
         for path in directory.iterdir():
             if not path.name.startswith("fault-") and path.stat().st_size:

@@ -192,7 +192,8 @@ def _build_source(import_format: ImportFormat, case: FuzzCase) -> ImportSource:
             write_scratch_file(case["data"])
         )
     if "elements" in case:
-        ancestors, elements = [Element("")], []
+        ancestors = [Element("")]
+        elements = []
         for item in case["elements"]:
             del ancestors[item["depth"] + 1 :]
             attributes = {name[1:]: decode_text(item[name]) for name in item if name[0] == "@"} if len(item) > 3 else {}
@@ -266,7 +267,8 @@ def _shop_target(kind: str, secret: str, make_fake_shop: Callable[[], Any]) -> F
         )  # Shop IDs are not row numbers.
 
     def record_seeds() -> list[FuzzCase]:
-        shop, responses = make_fake_shop(), []
+        shop = make_fake_shop()
+        responses = []
 
         def record_response(request: FeedRequest) -> FeedResponse:
             response = asyncio.run(_call_fake_shop(shop, request))

@@ -257,7 +257,9 @@ def _run_channel_pieces(case: FuzzCase) -> None:
     """Encrypt arbitrary pieces with the right key, as anyone who has completed a key agreement can."""
     initiator = channel.ChannelInitiator(COOP, channel.ChannelService.GOSSIP, derive_bytes("dialer"))
     listener, response = channel.accept_channel(COOP, initiator.request, derive_bytes("listener"))
-    cipher, frames, accepted = initiator.finish(response)._send_cipher, [], []
+    cipher = initiator.finish(response)._send_cipher
+    frames = []
+    accepted = []
     for piece in case["pieces"]:
         frames.append(cipher.encrypt(piece))
         if (message := listener.decrypt(frames[-1])) is not None:
@@ -303,7 +305,8 @@ def _run_session(case: FuzzCase) -> str:
     peer_session = session.PeerSession(_ME, session.SessionRole.LISTENER, derive_bytes("handshake hash"), 0)
     ids = _IDS if case["asks"] else []
     exchange = catchup.CatchUpExchange(None, bytes(32), ids or None, _SALT)
-    now_ms, outcomes = 0, dict[str, None]()
+    now_ms = 0
+    outcomes = dict[str, None]()
     for number, data in enumerate(case["receive"]):
         now_ms += REQUEST_TIMEOUT_MS if number % 7 == 6 else 500
         for event in peer_session.receive(data, now_ms):

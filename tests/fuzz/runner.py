@@ -122,9 +122,12 @@ def summarize(all_stats: Sequence[FuzzStats]) -> list[GuaranteeResult]:
         for stats in all_stats
         for failure in stats.failures.values()
     ]
-    fewest, busiest = min(all_stats, key=lambda stats: stats.inputs), max(all_stats, key=lambda stats: stats.inputs)
-    total, seconds = sum(stats.inputs for stats in all_stats), sum(stats.seconds for stats in all_stats)
-    slowest, largest = max(all_stats, key=lambda stats: stats.slowest_s), max(all_stats, key=lambda stats: stats.memory)
+    fewest = min(all_stats, key=lambda stats: stats.inputs)
+    busiest = max(all_stats, key=lambda stats: stats.inputs)
+    total = sum(stats.inputs for stats in all_stats)
+    seconds = sum(stats.seconds for stats in all_stats)
+    slowest = max(all_stats, key=lambda stats: stats.slowest_s)
+    largest = max(all_stats, key=lambda stats: stats.memory)
     summary = (
         f"{total:,} inputs to {len(all_stats)} parsers, {total / max(seconds, 0.001):,.0f} per CPU second; "
         f"fewest {fewest.inputs:,} ({fewest.name}), most {busiest.inputs:,} ({busiest.name})"
@@ -152,7 +155,9 @@ def summarize(all_stats: Sequence[FuzzStats]) -> list[GuaranteeResult]:
 
 def fuzz_target(name: str, seconds: float, seed: int, max_inputs: int = 2**62) -> FuzzStats:
     """Feed mutated inputs to one target for `seconds` of CPU time."""
-    target, rng, stats = FUZZ_TARGETS[name], FastRandom(f"{seed} {name}"), FuzzStats(name)
+    target = FUZZ_TARGETS[name]
+    rng = FastRandom(f"{seed} {name}")
+    stats = FuzzStats(name)
     with accept_all_signatures(), _hang_watchdog(stats):
         pool = [*target.seeds(), *load_corpus(name)]
         for case in pool:
@@ -163,7 +168,8 @@ def fuzz_target(name: str, seconds: float, seed: int, max_inputs: int = 2**62) -
         mutator = CaseMutator(rng, [part for case in pool for part in iter_byte_strings(case)], target.max_bytes)
         gc.collect()
         gc.freeze()
-        started, before = time.process_time(), _get_peak_memory()
+        started = time.process_time()
+        before = _get_peak_memory()
         while stats.inputs < max_inputs and (stats.inputs % 16 or time.process_time() - started < seconds):
             case = mutator.mutate_case(rng.choice(pool), target.fields)
             if run_case(target, case, stats) and _case_size(case) <= max_bytes:
@@ -185,7 +191,8 @@ def save_corpus(all_stats: Sequence[FuzzStats], max_bytes: int = 12_000) -> None
     """Add new cases to the corpus, shortest first, up to `max_bytes` per target."""
     CORPUS.mkdir(exist_ok=True)
     for stats in all_stats:
-        lines, remaining = set(map(serialize_case, load_corpus(stats.name))), max_bytes
+        lines = set(map(serialize_case, load_corpus(stats.name)))
+        remaining = max_bytes
         for line in sorted(
             {
                 *lines,

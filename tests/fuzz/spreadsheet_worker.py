@@ -46,7 +46,8 @@ def stop_worker() -> None:
 
 @cache
 def _get_worker() -> subprocess.Popen[str]:
-    command, root = [sys.executable, "-m", __name__], Path(__file__).parents[2]
+    command = [sys.executable, "-m", __name__]
+    root = Path(__file__).parents[2]
     return subprocess.Popen(
         command, cwd=root, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
     )

@@ -17,7 +17,8 @@ async def test_pages_offer_unused_modules(tmp_path: Path) -> None:
         mill.run_operation(rpc(AddListing), sku="oil", listing={"title": "Oil", "price_minor": 600, "currency": "EUR"})
         coop.sync()
         async with running_node(anna) as node:
-            admin, mill_id = await log_in_admin(node), mill.context.member_id.hex()
+            admin = await log_in_admin(node)
+            mill_id = mill.context.member_id.hex()
             for path, expected in {
                 "/admin/payments?kind=stripe": 'name="api_key"',
                 "/admin/discounts": 'href="/admin/price-lists"',

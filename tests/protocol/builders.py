@@ -101,7 +101,8 @@ class MemberSigner:
 
 def make_member(number: int) -> MemberSigner:
     """Return the deterministic member with this number."""
-    seed, rotation = derive_bytes(f"key {number}"), derive_bytes(f"rotation {number}")
+    seed = derive_bytes(f"key {number}")
+    rotation = derive_bytes(f"rotation {number}")
     body = identity.encode_identity_body(
         seq=0,
         prev=None,
@@ -139,16 +140,20 @@ class IdentityScenario:
             for step in chain.split("->"):
                 match = self._STEP_PATTERN.match(step.strip())
                 assert match is not None, step
-                name, options = match[1], (match[2] or "").split()
+                name = match[1]
+                options = (match[2] or "").split()
                 if name not in self.statements:
                     self.statements[name] = self._sign_statement(name, previous, options)
                 previous = name
 
     def _sign_statement(self, name: str, previous: str | None, options: list[str]) -> IdentityStatement:
         parent = None if previous is None else self.statements[previous]
-        signer, seq, epoch = "r0", 0, 0
+        signer = "r0"
+        seq = 0
+        epoch = 0
         if parent is not None:
-            seq, epoch = parent.seq + 1, parent.epoch + 1
+            seq = parent.seq + 1
+            epoch = parent.epoch + 1
         for option in options:
             if option in ("r0", "r1", "r2", "paper", "stranger"):
                 signer = option
@@ -367,7 +372,8 @@ class CoopHarness:
 
     def make_confirmations(self, callers: Iterable[MemberSigner], **changes: Any) -> list[SignedStatement]:
         """Sign, for each of *callers*, the confirmation that they reconvene together."""
-        signers, parent = list(callers), changes.get("parent", self.state.block_id)
+        signers = list(callers)
+        parent = changes.get("parent", self.state.block_id)
         group = reconvene.hash_group(parent, {who.member_id for who in signers})
         fields = {"parent": parent, "updated_at_ms": self.now_ms, "group": group, **changes}
         return [self.sign_statement(who, statements.RECONVENE, **fields) for who in signers]
@@ -540,7 +546,8 @@ class MemoryCatalog:
         if order is None:
             order = sorted((hash_key_hex(key), key) for key in self.collections.get(collection, {}))
             self._order[collection] = order
-        start, end = bisect_left(order, (prefix, b"")), bisect_left(order, (prefix + "g", b""))
+        start = bisect_left(order, (prefix, b""))
+        end = bisect_left(order, (prefix + "g", b""))
         return [key for _, key in order[start:end]]
 
     def records_under(self, collection: str, prefix: str) -> list[tuple[bytes, bytes]]:
@@ -649,7 +656,8 @@ def pump(first: PeerSession, second: PeerSession, now_ms: int = 0) -> tuple[list
     """Exchange messages until both sides are idle. Return each side's events."""
     events: tuple[list[SessionEvent], list[SessionEvent]] = ([], [])
     while True:
-        to_second, to_first = first.data_to_send(), second.data_to_send()
+        to_second = first.data_to_send()
+        to_first = second.data_to_send()
         if not to_second and not to_first:
             return events
         for data in to_second:

@@ -21,7 +21,8 @@ from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
 from tests.protocol.builders import OTHER_COOP, MemberSigner, MemoryCatalog, make_listings, make_member
 from tests.protocol.governance.test_state_proofs import RecordingCoop, make_chain, rotate_signing_key
 
-SKU, UPDATED_AT_MS = "bread-7", 1_780_000_000_000
+SKU = "bread-7"
+UPDATED_AT_MS = 1_780_000_000_000
 KEY = SKU.encode()
 PRICE = {"title": "Rye bread", "price_minor": 340, "currency": "EUR"}
 

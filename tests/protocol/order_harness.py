@@ -16,7 +16,8 @@ from tests.protocol.builders import COOP, derive_bytes
 
 START_MS = 1_800_000_000_000
 MINUTE_MS = 60_000
-BUYER, SELLER = messages.make_party_id(derive_bytes("buyer")[:20]), messages.make_party_id(derive_bytes("seller")[:20])
+BUYER = messages.make_party_id(derive_bytes("buyer")[:20])
+SELLER = messages.make_party_id(derive_bytes("seller")[:20])
 
 
 class OrderHarness:

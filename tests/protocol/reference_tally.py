@@ -26,7 +26,8 @@ def tally(question: Json, choices: list[Any]) -> Json:
 
 
 def tally_election(question: Json, ballots: list[list[int]]) -> Any:
-    method, options = question["method"], range(question["options"])
+    method = question["method"]
+    options = range(question["options"])
     named = ballots
     if method in ("score", "star"):
         named = [[option for option in options if ballot[option]] for ballot in ballots]
@@ -47,7 +48,8 @@ def tally_election(question: Json, ballots: list[list[int]]) -> Any:
 
 
 def tally_yes_no(question: Json, ballots: list[str]) -> Any:
-    yes, no = ballots.count("yes"), ballots.count("no")
+    yes = ballots.count("yes")
+    no = ballots.count("no")
     share = Fraction(yes, yes + no)
     threshold = Fraction(*question["threshold"])
     return (
@@ -125,7 +127,8 @@ def rank_by_score(question: Json, ballots: list[list[int]]) -> tuple[list[int], 
 
 
 def tally_ranked(question: Json, ballots: list[list[int]]) -> Any:
-    options, seats = range(question["options"]), question["seats"]
+    options = range(question["options"])
+    seats = question["seats"]
     lots: list[int] = question["tie_break_order"]
     quota = len(ballots) // (seats + 1) + 1
     holder: list[int | None] = [ballot[0] for ballot in ballots]

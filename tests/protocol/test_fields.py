@@ -11,7 +11,8 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.validation import FieldValidator
 from tests.protocol.builders import raises_rejection
 
-SHAPE, RANGE = RejectionReason.WRONG_SHAPE, RejectionReason.OUT_OF_RANGE
+SHAPE = RejectionReason.WRONG_SHAPE
+RANGE = RejectionReason.OUT_OF_RANGE
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,8 @@ from coopnode.protocol import validation
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from tests.protocol.builders import raises_rejection
 
-SHAPE, RANGE = RejectionReason.WRONG_SHAPE, RejectionReason.OUT_OF_RANGE
+SHAPE = RejectionReason.WRONG_SHAPE
+RANGE = RejectionReason.OUT_OF_RANGE
 
 # (name, validator, valid values, invalid values with their rejection reason)
 VALIDATOR_CASES: list[tuple[str, validation.FieldValidator, list[Any], list[tuple[Any, RejectionReason]]]] = [

@@ -228,7 +228,8 @@ def order_env(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OrderEnviron
 @pytest.fixture(scope="module")
 def orders(order_env: OrderEnvironment) -> tuple[str, str]:
     """Return one order awaiting acceptance and one that is partly shipped and invoiced."""
-    pending, in_progress = order_env.buy(), order_env.buy(customer=CUSTOMER | {"billing_address": ADDRESS})
+    pending = order_env.buy()
+    in_progress = order_env.buy(customer=CUSTOMER | {"billing_address": ADDRESS})
     order_env.send_event("anna", in_progress, "accept")
     order_env.send_event("anna", in_progress, "shipment", lines=[[0, 2]])
     order_env.send_event("anna", in_progress, "invoice", lines=[[0, 2]])

@@ -9,7 +9,8 @@ from typing import Any
 
 from lxml import etree
 
-ACCOUNT, DAY = "DE89370400440532013000", "2027-01-14"
+ACCOUNT = "DE89370400440532013000"
+DAY = "2027-01-14"
 
 
 def camt_entry(

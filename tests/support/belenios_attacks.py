@@ -74,7 +74,9 @@ def forge_complaint(trustees: TrusteeGroup, dealer: int, recipient: int) -> byte
 
 def forge_decryption_factor(election: Election, encrypted_sum: bytes, key_share: bytes) -> bytes:
     """Return a partial decryption whose first factor is wrong, but fits Belenios's proof, which does not hash it."""
-    secret, alpha, nonce = decode_scalar(key_share), encrypted_sum[:32], 12345
+    secret = decode_scalar(key_share)
+    alpha = encrypted_sum[:32]
+    nonce = 12345
     commitments = format_points(multiply(nonce), add(multiply(nonce, alpha), GENERATOR))
     challenge = hash_to_scalar(f"decrypt|{election.fingerprint}|{format_points(multiply(secret))}|{commitments}")
     factor = add(multiply(secret, alpha), multiply(pow(challenge, -1, ORDER)))

@@ -19,7 +19,8 @@ from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.protocol.limits import MIB
 from coopnode.protocol.p2p.circuits import ReservationStatus
 
-URL, TIME_MS = "https://shop.example", 1_790_000_000_000
+URL = "https://shop.example"
+TIME_MS = 1_790_000_000_000
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,9 @@ from lxml import etree
 from tests.conftest import SHARED_DIR
 
 SAMPLES = SHARED_DIR / "data" / "cxml"
-IDENTITY, SECRET, RETURN_URL = "canteen", "correct horse battery", "https://buy.example/punchout"
+IDENTITY = "canteen"
+SECRET = "correct horse battery"
+RETURN_URL = "https://buy.example/punchout"
 SHIP_TO = """<ShipTo><Address><Name xml:lang="en">Canteen</Name><PostalAddress><DeliverTo>Gate 2</DeliverTo>
 <Street>Dock 9</Street><City>Hamburg</City><PostalCode>20457</PostalCode><Country isoCountryCode="DE"/>
 </PostalAddress></Address></ShipTo>"""

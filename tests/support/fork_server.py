@@ -71,7 +71,8 @@ def run_forked(
 ) -> subprocess.CompletedProcess[str]:
     """Run `coopnode ARGS` to the end and return its output. Raises subprocess.TimeoutExpired after killing it."""
     with tempfile.TemporaryDirectory() as directory:
-        stdout, stderr = Path(directory, "stdout"), Path(directory, "stderr")
+        stdout = Path(directory, "stdout")
+        stderr = Path(directory, "stderr")
         command = ForkedCommand(args, stdout=stdout, stderr=stderr, setup=setup)
         try:
             status = command.wait(timeout_s)
@@ -86,7 +87,8 @@ def use_source(directory: Path | None) -> Iterator[None]:
     if directory is None:
         yield
         return
-    server, paths = _OTHER_SERVERS.setdefault(directory, forkserver.ForkServer()), [str(directory), *sys.path]
+    server = _OTHER_SERVERS.setdefault(directory, forkserver.ForkServer())
+    paths = [str(directory), *sys.path]
     server.set_forkserver_preload(_PRELOADED)
     with (
         patch.dict(os.environ, PYTHONPATH=os.pathsep.join(paths), PYTHONSAFEPATH="1"),

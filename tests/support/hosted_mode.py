@@ -40,7 +40,8 @@ HOST_URL = "https://host.example"
 def install(patch: pytest.MonkeyPatch) -> None:
     """Make every node that `running_node` starts for a member of a `LocalCoop` a hosted one."""
     coops: dict[bytes, LocalCoop] = {}
-    add_node, copy_stream = LocalCoop.add_node, web_harness._copy_stream
+    add_node = LocalCoop.add_node
+    copy_stream = web_harness._copy_stream
 
     def add_and_remember(coop: LocalCoop, name: str, **options: Any) -> web_harness.MemberNode:
         shop = add_node(coop, name, **options)

@@ -383,7 +383,8 @@ class InMemoryCoop:
         """Join through the node `via` (default: the first one online) and return its ingest results."""
         via = via or next(other for other in self.get_online_names() if other != name)
         parsed = invitation.parse_invitation(text)
-        host, context = self.members[via].context, self.members[name].context
+        host = self.members[via].context
+        context = self.members[name].context
         bundle = host.database.read(lambda tx: tx.blocks.get_genesis())
         assert bundle is not None
 

@@ -26,7 +26,8 @@ class InMemoryRpcClient:
         self._name = name
 
     def execute(self, request: RpcRequest[Any]) -> Any:
-        operation, context = get_operation(get_operation_name(type(request))), self._net[self._name].context
+        operation = get_operation(get_operation_name(type(request)))
+        context = self._net[self._name].context
         if operation.is_read_only:
             result = context.database.read(operation.run, context, request)
         else:

@@ -44,7 +44,8 @@ def find_unused_ports(count: int) -> list[int]:
 
 def create_self_signed_pem(address: str = LOCALHOST) -> bytes:
     """Return a key and a self-signed certificate for an IP address."""
-    key, now = ec.generate_private_key(ec.SECP256R1()), datetime.now(UTC)
+    key = ec.generate_private_key(ec.SECP256R1())
+    now = datetime.now(UTC)
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "test server")])
     certificate = (
         x509.CertificateBuilder(name, name, key.public_key(), 1, now - timedelta(days=1), now + timedelta(days=30))
@@ -63,7 +64,9 @@ class PebbleAuthority:
     """
 
     def __init__(self, path: Path, address: str, namespace_prefix: Sequence[str]) -> None:
-        self._path, self._address, self._namespace_prefix = path, address, namespace_prefix
+        self._path = path
+        self._address = address
+        self._namespace_prefix = namespace_prefix
         self._acme_port, self._admin_port, self._dns_port, self._dns_admin_port, self.http_port, self.https_port = (
             find_unused_ports(6)
         )

@@ -71,7 +71,8 @@ class PostgresServer:
         self._user: str | None = None
         self._group: str | None = None
         if os.getuid() == 0:  # PostgreSQL refuses to run as root
-            self._user, self._group = "nobody", "nogroup"
+            self._user = "nobody"
+            self._group = "nogroup"
             shutil.chown(self.folder, "nobody", "nogroup")
         self._init_data_dir()
         settings = SETTINGS if not is_durable else {name: SETTINGS[name] for name in ("listen_addresses",)}

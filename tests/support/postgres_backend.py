@@ -81,7 +81,8 @@ def _copy_rows(source: Any, target: Any) -> None:
     for name in reversed(_list_nonempty_tables(target)):
         target.execute(f"DELETE FROM {name}")
     for name in _list_nonempty_tables(source):
-        table, after = get_table_layouts()[name], None
+        table = get_table_layouts()[name]
+        after = None
         while rows := transfer._select_batch(source, name, table, after):
             after = rows[-1][: len(table.order_key)]
             target.executemany(transfer._build_insert_sql(name, table), transfer._strip_keys(table, rows))

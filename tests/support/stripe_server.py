@@ -23,7 +23,9 @@ import jsonschema_rs
 import pytest
 from aiohttp import web
 
-API_KEY, TEST_API_KEY, WEBHOOK_SECRET = "rk_live_example", "rk_test_example", "whsec_example"
+API_KEY = "rk_live_example"
+TEST_API_KEY = "rk_test_example"
+WEBHOOK_SECRET = "whsec_example"
 Json = dict[str, Any]
 _INTEGER_PARAMETERS = ("amount", "limit", "quantity", "unit_amount")
 
@@ -109,7 +111,8 @@ class StripeServer:
         return _error(400, "This request is not allowed in the current state.")
 
     def _create_session(self, parameters: Json, mode: str) -> Json:
-        session_id, price = f"cs_{mode}_{len(self.sessions)}", parameters["line_items"][0]["price_data"]
+        session_id = f"cs_{mode}_{len(self.sessions)}"
+        price = parameters["line_items"][0]["price_data"]
         self.sessions[session_id] = {
             "id": session_id,
             "object": "checkout.session",
@@ -129,7 +132,8 @@ class StripeServer:
 @asynccontextmanager
 async def running_stripe(monkeypatch: pytest.MonkeyPatch, now_ms: Callable[[], int]) -> AsyncIterator[StripeServer]:
     """Serve a Stripe account on 127.0.0.1 and point all nodes of this process at it."""
-    server, app = StripeServer(now_ms), web.Application()
+    server = StripeServer(now_ms)
+    app = web.Application()
     app.router.add_route("*", "/{path:.*}", server.handle)
     runner = web.AppRunner(app)
     await runner.setup()

@@ -134,7 +134,8 @@ class LocalCoop:
 
     def add_stranger(self) -> NodeContext:
         """Return a node that has a new identity and knows only the co-op's public genesis."""
-        founder, stranger = self.shops[0].context, self.add_node("Mallory").context
+        founder = self.shops[0].context
+        stranger = self.add_node("Mallory").context
         bundle = founder.database.read(lambda tx: tx.blocks.get_genesis())
         assert bundle is not None
         stranger.write(stranger.import_genesis, bundle, founder.require_membership().coop_id)

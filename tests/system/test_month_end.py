@@ -44,11 +44,13 @@ CUSTOMERS: list[dict[str, Any]] = [
 
 def sell(env: OrderEnvironment, rng: Random, *, is_on_account: bool) -> str:
     """Take one order through to its end, and leave some of its documents to the month end."""
-    customer, is_cash = rng.choice(CUSTOMERS), rng.random() < 0.4
+    customer = rng.choice(CUSTOMERS)
+    is_cash = rng.random() < 0.4
     skus = [sku for sku in LISTINGS if sku != "FIT" or customer["shipping_address"]["country"] != "CH"]
     items = {sku: rng.randint(1, 3) for sku in rng.sample(skus, rng.randint(2, 3))}
     if is_cash:
-        rows, code = [{"sku": sku, "quantity": count} for sku, count in items.items()], rng.choice(("", "SPRING"))
+        rows = [{"sku": sku, "quantity": count} for sku, count in items.items()]
+        code = rng.choice(("", "SPRING"))
         order = sell_for_cash(env, items=rows, discount_code=code, is_paid=False, is_handed_over=False)
     else:
         order = env.buy(*items.items(), customer={"name": "Cèdre"} | customer, data={"requires_shipping": True})
@@ -74,7 +76,8 @@ def sell(env: OrderEnvironment, rng: Random, *, is_on_account: bool) -> str:
 
 def ask_hledger(journal_csv: bytes, *queries: str) -> list[Decimal]:
     """Return the balance for each query. hledger refuses a journal with an unbalanced transaction."""
-    rows, journal = csv.DictReader(journal_csv.decode("utf-8-sig").splitlines()), ""
+    rows = csv.DictReader(journal_csv.decode("utf-8-sig").splitlines())
+    journal = ""
     for (day, number), postings in groupby(rows, lambda row: (row["date"], row["transaction"])):
         journal += f"{day} {number}\n" + "".join(f"  {row['account']}  {row['amount']}\n" for row in postings)
     commands = (["hledger", "-f", "-", "balance", query] for query in queries)
@@ -84,7 +87,9 @@ def ask_hledger(journal_csv: bytes, *queries: str) -> list[Decimal]:
 @pytest.mark.skipif(not shutil.which("hledger"), reason="hledger is not installed")
 @pytest.mark.timeout(1_500)
 def test_journal_report_and_documents_agree(tmp_path: Path) -> None:
-    env, rng, orders = open_shop(tmp_path), Random(0), []
+    env = open_shop(tmp_path)
+    rng = Random(0)
+    orders = []
     run(env, SetInvoiceSettings, tax_free_exports=True)
     run(env, SetDiscountCode, code="SPRING", percent="12.5")
     for number in range(500):

@@ -25,8 +25,11 @@ from tests.e2e.shop_process import wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
 CERTIFICATES = Path("etc/ssl/certs/ca-certificates.crt")
-SUITE, PACKAGES = "bookworm", "python3,python3-venv,ca-certificates"
-BASE_IMAGE, IMAGE, CONTAINER = "localhost/debian-python", "localhost/coopnode", "coopnode-tried"
+SUITE = "bookworm"
+PACKAGES = "python3,python3-venv,ca-certificates"
+BASE_IMAGE = "localhost/debian-python"
+IMAGE = "localhost/coopnode"
+CONTAINER = "coopnode-tried"
 
 
 class ImageBuilder:
@@ -65,7 +68,8 @@ def run_smoke_test(builder: ImageBuilder, data: Path) -> dict[str, object]:
     """Start a node in the built image and return the observations."""
     builder.run("from", "--name", CONTAINER, IMAGE)
     config = json.loads(builder.run("inspect", "--type", "image", IMAGE))["Docker"]["config"]
-    uid, port = int(config["User"]), find_free_ports(1)[0]
+    uid = int(config["User"])
+    port = find_free_ports(1)[0]
     data.mkdir(mode=0o700)
     os.chown(data, uid, uid)
 

@@ -17,7 +17,8 @@ from typing import Any
 from coopnode import __version__
 
 ROOT = Path(__file__).resolve().parents[2]
-LOCK_FILE, DOCS_PAGE = ROOT / "requirements.lock", ROOT / "docs" / "development" / "dependencies.md"
+LOCK_FILE = ROOT / "requirements.lock"
+DOCS_PAGE = ROOT / "docs" / "development" / "dependencies.md"
 _LOCK_ENTRY = re.compile(r"^([a-z0-9.-]+)==(\S+)", re.M)
 _TABLE_ROW = re.compile(r"^\| ([a-z0-9.-]+) \| (\d\S*) \| ([^|]*) \| ([^|]*) \|", re.M)
 _SPDX_EXPRESSION = re.compile(r"[\w.+-]+( (AND|OR|WITH) [\w.+-]+)*")

@@ -53,8 +53,10 @@ def iter_literals(node: ast.expr) -> Iterator[str]:
 def test_python_messages_get_a_value_for_each_placeholder() -> None:
     modules = {path: ast.parse(path.read_text("utf-8")) for path in sorted(PACKAGE.rglob("*.py"))}
     classes = [node for module in modules.values() for node in module.body if isinstance(node, ast.ClassDef)]
-    errors, node_errors = find_subclasses("TranslatableError", classes), find_subclasses("NodeError", classes)
-    problems, checked = [], 0
+    errors = find_subclasses("TranslatableError", classes)
+    node_errors = find_subclasses("NodeError", classes)
+    problems = []
+    checked = 0
     for path, module in modules.items():
         for call in ast.walk(module):
             if not isinstance(call, ast.Call) or ((name := get_name(call.func)) not in KEYWORDS and name not in errors):
@@ -79,7 +81,8 @@ def test_python_messages_get_a_value_for_each_placeholder() -> None:
 
 
 def test_template_messages_get_a_value_for_each_placeholder() -> None:
-    problems, checked = [], 0
+    problems = []
+    checked = 0
     for path in sorted(PACKAGE.rglob("templates/**/*.html")):
         for call in jinja2.Environment(autoescape=True).parse(path.read_text("utf-8")).find_all(nodes.Call):
             if not isinstance(call.node, nodes.Name) or (name := call.node.name) not in KEYWORDS:

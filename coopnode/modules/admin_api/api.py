@@ -70,7 +70,8 @@ def _create_handler(
     uploader = ImageUploader(node)
 
     async def handle(request: web.Request) -> web.Response:
-        context, now_ms = node.context, node.context.env.now_ms()
+        context = node.context
+        now_ms = node.context.env.now_ms()
         scheme, _, secret = request.headers.get(hdrs.AUTHORIZATION, "").partition(" ")
         secret = secret.strip() if scheme.lower() == "bearer" else ""
         token = await node.read(tokens.authorize, secret, endpoint.scopes, now_ms)
@@ -106,7 +107,8 @@ async def _parse_request(
         responses.require_acceptable(request, JSON)
     if "%00" in request.raw_path:  # PostgreSQL cannot compare such a text
         raise InvalidInputError("Invalid request: a text contains invalid characters.")
-    path, fingerprint = dict(request.match_info), None
+    path = dict(request.match_info)
+    fingerprint = None
     if endpoint.body_type is None:
         params = parse_query(request, endpoint.query_type)
     elif endpoint.body_type is ImageInput:  # Decoding a photo must not hold the write lock.
@@ -140,7 +142,9 @@ def _read(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> web
 
 
 def _write(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> web.Response:
-    now_ms, call, fingerprint = context.env.now_ms(), _authorize(tx, context, request), request.fingerprint
+    now_ms = context.env.now_ms()
+    call = _authorize(tx, context, request)
+    fingerprint = request.fingerprint
     if fingerprint and (previous := idempotency.find_previous(tx, fingerprint, now_ms)):
         body = previous.response or b""
         if request.endpoint.response_type is AdminOrder:

@@ -85,7 +85,8 @@ def derive_endpoint(request_type: type[RpcRequest[Any]]) -> AdminEndpoint[Any]:
     ]
     base = ApiRequest if request_type.http.startswith("GET ") else schemas.AdminInput
     input_type: Any = msgspec.defstruct(request_type.__name__, fields, bases=(base,), kw_only=True) if fields else None
-    name, summary = get_operation_name(request_type).replace(".", "_"), str(request_type.__doc__).partition("\n")[0]
+    name = get_operation_name(request_type).replace(".", "_")
+    summary = str(request_type.__doc__).partition("\n")[0]
     endpoint = _declare(
         name, request_type.http, request_type.permission, summary, get_result_type(request_type), input_type
     )

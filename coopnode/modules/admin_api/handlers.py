@@ -167,7 +167,8 @@ def _change_stock(call: ApiCall, body: schemas.StockBatchInput) -> schemas.Stock
 
 
 def _import_products(call: ApiCall, body: schemas.ImportInput) -> schemas.ImportResult:
-    data_dir, currency = call.context.data_dir, call.context.config.currency
+    data_dir = call.context.data_dir
+    currency = call.context.config.currency
     options = runner.ImportOptions(
         currency,
         is_complete=body.complete,
@@ -182,7 +183,8 @@ def _import_products(call: ApiCall, body: schemas.ImportInput) -> schemas.Import
             outcome = runner.run_import(call.execute, data_dir, file, options, lambda _: body.confirm)
         except UnreadableFileError as error:
             raise InvalidInputError(error.message) from error
-    preview, warnings = outcome.preview, [question.translate() for question in outcome.questions]
+    preview = outcome.preview
+    warnings = [question.translate() for question in outcome.questions]
     if preview is None:
         problems = "; ".join(row.translate() for row in outcome.report.bad_rows)
         raise InvalidInputError("Nothing was changed. Invalid rows: {problems}.", problems=problems)
@@ -238,7 +240,8 @@ def _check_quantity(quantity: Quantity) -> Decimal:
 
 
 def _list_orders(call: ApiCall, query: schemas.AdminOrderListRequest) -> schemas.AdminOrderPage:
-    tx, context = call.tx, call.context
+    tx = call.tx
+    context = call.context
     order_filter = order_operations.build_order_filter(
         tx,
         CatalogReader(tx, context),

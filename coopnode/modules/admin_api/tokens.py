@@ -61,13 +61,16 @@ def list_tokens(tx: Transaction, context: NodeContext, _: schemas.ListApiTokens)
 
 
 def _build_view(row: ApiTokenRow, now_ms: int) -> schemas.ApiTokenView:
-    scopes, is_expired = row.scopes.split(), _is_expired(row, now_ms)
+    scopes = row.scopes.split()
+    is_expired = _is_expired(row, now_ms)
     return schemas.ApiTokenView(row.name, scopes, row.created_at_ms, row.expires_at_ms, is_expired, row.last_used_ms)
 
 
 def add_token(tx: Transaction, context: NodeContext, request: schemas.AddApiToken) -> IssuedSecret:
     """Create a token and return its secret."""
-    name, scopes, now_ms = parse_name(request.name), _resolve_scopes(request), context.env.now_ms()
+    name = parse_name(request.name)
+    scopes = _resolve_scopes(request)
+    now_ms = context.env.now_ms()
     if request.expires_days is not None and not 1 <= request.expires_days <= MAX_EXPIRY_DAYS:
         raise InvalidInputError("Enter 1 to {limit} days.", limit=MAX_EXPIRY_DAYS).for_field("expires_days")
     expires_at_ms = None if request.expires_days is None else now_ms + request.expires_days * DAY_MS

@@ -42,7 +42,8 @@ class UcpCatalog:
 
     def search_products(self, request: CatalogSearch) -> Json:
         """Return one page of products in the order of the public API."""
-        price, categories = request.filters.price, request.filters.categories
+        price = request.filters.price
+        categories = request.filters.categories
         query = SearchQuery(
             text=request.query,
             category=parse_category_id(categories[0] if len(categories) == 1 else ""),
@@ -54,7 +55,8 @@ class UcpCatalog:
             cursor=request.pagination.cursor,
             facets=False,
         )
-        results, products = self.search.search(self.tx, query), []
+        results = self.search.search(self.tx, query)
+        products = []
         for hit in results.products:
             listing = next(self._load([hit.offer], request), None)
             if not listing and hit.offer_count > 1:
@@ -98,7 +100,8 @@ class UcpCatalog:
             raise NotFoundError("This product is not currently available from any seller.")
         family = product_details.load_variants(self.search, self.tx, self.reader, featured)
         by_sku = {listing["sku"]: listing for listing in (featured, *family) if _passes(self.reader, listing, request)}
-        family, ranks = list(by_sku.values()), {name: rank for rank, name in enumerate(request.preferences)}
+        family = list(by_sku.values())
+        ranks = {name: rank for rank, name in enumerate(request.preferences)}
         # Each step moves to the closest variant with that value, so the most important option comes last.
         for wanted in sorted(request.selected, key=lambda option: -ranks.get(option.name, len(ranks))):
             options = variants.build_options(featured, family)
@@ -129,7 +132,8 @@ class UcpCatalog:
         return (listing for listing in listings if listing and _passes(self.reader, listing, request))
 
     def _format_product(self, product_id: int, listings: Sequence[ListingView], is_detailed: bool = False) -> Json:
-        featured, rows = listings[0], [self._format_variant(listing, is_detailed) for listing in listings]
+        featured = listings[0]
+        rows = [self._format_variant(listing, is_detailed) for listing in listings]
         lowest = highest = rows[0]["price"]
         for row in rows[1:]:
             if (price := row["price"])["currency"] == lowest["currency"]:
@@ -147,9 +151,12 @@ class UcpCatalog:
         return product
 
     def _format_variant(self, listing: ListingView, is_detailed: bool) -> Json:
-        currency, lot_size = require_price(listing)["currency"], listing.get("base_quantity", 1)
-        unit, deposit_minor = get_measure_unit(listing), listing.get("deposit_minor", 0) * lot_size
-        is_gross, lot = is_tax_included(listing) or "tax_category" in listing, f"{lot_size} {unit}".rstrip()
+        currency = require_price(listing)["currency"]
+        lot_size = listing.get("base_quantity", 1)
+        unit = get_measure_unit(listing)
+        deposit_minor = listing.get("deposit_minor", 0) * lot_size
+        is_gross = is_tax_included(listing) or "tax_category" in listing
+        lot = f"{lot_size} {unit}".rstrip()
         # UCP has no fields for these terms, and platforms may ignore `metadata`.
         terms = f"Price for {lot}, {'including any' if is_gross else 'plus'} tax"
         if deposit_minor:
@@ -197,7 +204,9 @@ def _compute_lot_price(listing: ListingView) -> int:
 
 def _passes(reader: CatalogReader, listing: ListingView, request: CatalogRequest) -> bool:
     """Return whether a listing has a price and passes the filters."""
-    price, limits, categories = listing["price"], request.filters.price, request.filters.categories
+    price = listing["price"]
+    limits = request.filters.price
+    categories = request.filters.categories
     if price is None:
         return False
     if categories and all(category.id not in categories for category in reader.list_listing_categories(listing)):
@@ -210,7 +219,8 @@ def _passes(reader: CatalogReader, listing: ListingView, request: CatalogRequest
 
 
 def _format_options(featured: ListingView, family: Sequence[ListingView]) -> Json:
-    options, selected = [], []
+    options = []
+    selected = []
     for option in variants.build_options(featured, family):
         values = [
             {"label": value.value, "exists": value.state != "missing", "available": value.state == "available"}

@@ -14,9 +14,12 @@ from coopnode.node.p2p.peer_client import fetch_untrusted
 from coopnode.protocol.durations import HOUR_MS, MINUTE_MS
 
 UCP_VERSION = "2026-08-25"
-SEARCH, LOOKUP = "dev.ucp.shopping.catalog.search", "dev.ucp.shopping.catalog.lookup"
-MAX_PROFILE_BYTES, MAX_CACHED_PROFILES = 64 * 1024, 2_000
-FETCHES_PER_MINUTE, CLIENT_FETCHES_PER_MINUTE = 30, 10
+SEARCH = "dev.ucp.shopping.catalog.search"
+LOOKUP = "dev.ucp.shopping.catalog.lookup"
+MAX_PROFILE_BYTES = 64 * 1024
+MAX_CACHED_PROFILES = 2_000
+FETCHES_PER_MINUTE = 30
+CLIENT_FETCHES_PER_MINUTE = 10
 FETCH_TIMEOUT_S = 3.0
 
 

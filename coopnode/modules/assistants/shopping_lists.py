@@ -25,7 +25,8 @@ async def plan_list(node: NodeRuntime, request: PlanShoppingList) -> Json:
     matches = await match_for_guest(
         node, ListMatchRequest(text=request.text, preferences=preferences, near=request.near)
     )
-    lines, items = [], []
+    lines = []
+    items = []
     for line in matches.lines:
         row: Json = {"line": line.raw, "key": line.key, "status": "unavailable"}
         if line.cart_item and not line.is_stale:
@@ -48,11 +49,13 @@ def _list_choices(line: ListLineSchema) -> list[Json]:
 
 
 def _price_items(tx: Transaction, node: NodeRuntime, items: Sequence[CartItem]) -> Json:
-    cart, catalog = ShoppingCart().add_items(items), CatalogReader(tx, node.context, node.catalog_cache)
+    cart = ShoppingCart().add_items(items)
+    catalog = CatalogReader(tx, node.context, node.catalog_cache)
     url = f"{get_site_url(node)}/buy/{permalinks.format_items(cart.items)}" if items else None
     orders = []
     for part in estimate.estimate_cart(tx, node.context, cart, {}):
-        view, total = estimate.build_seller_cart(part, catalog), replace(part, shipping_methods=()).total
+        view = estimate.build_seller_cart(part, catalog)
+        total = replace(part, shipping_methods=()).total
         subtotal = {"amount": total.total_minor, "currency": part.currency}
         orders.append({"member": view.member, "seller": view.member_name, "items": view.lines, "subtotal": subtotal})
     terms = "Subtotals include tax and deposits, but no shipping. Tax can depend on the delivery address."

@@ -59,7 +59,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         The follow-up form carries the file as `content`, so nothing is stored before the import succeeds.
         """
         values: Json = {}
-        data, config = b"", admin.node.context.config
+        data = b""
+        config = admin.node.context.config
         try:
             data = await _read_upload(request, form)
             layout = _parse_layout(form).with_defaults(config.currency, str(config.zone))

@@ -99,10 +99,12 @@ def _read_day(entry: Element, statement: Element) -> date:
 
 def _read_entry(entry: Element, day: date) -> Iterator[StatementEntry]:
     """Yield an entry's transactions. Their amounts always add up to what the bank has booked."""
-    amount, sign = entry.find("Amt"), _read_sign(entry)
+    amount = entry.find("Amt")
+    sign = _read_sign(entry)
     if amount is None:
         raise ParseError("an entry has no amount")
-    total_minor, currency = sign * _read_amount(amount), amount.get("Ccy", "")
+    total_minor = sign * _read_amount(amount)
+    currency = amount.get("Ccy", "")
     details = entry.findall("NtryDtls/TxDtls") or entry.findall("TxDtls")
     amounts = [minor for detail in details if (minor := _find_detail_amount(detail, currency, sign)) is not None]
     if len(details) < 2 or len(amounts) < len(details):
@@ -142,7 +144,8 @@ def _build_entry(entry: Element, day: date, details: list[Element], amount_minor
 
 
 def _read_amount(amount: Element) -> int:
-    text, currency = (amount.text or "").strip(), amount.get("Ccy", "")
+    text = (amount.text or "").strip()
+    currency = amount.get("Ccy", "")
     if not _AMOUNT.fullmatch(text):
         raise ParseError("'{text}' is not a valid amount in {currency}", text=truncate_input(text), currency=currency)
     return to_minor(Decimal(text), currency)

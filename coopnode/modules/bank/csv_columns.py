@@ -77,7 +77,8 @@ def split_amount(text: str) -> tuple[int, str, str]:
         match := _AMOUNT.fullmatch(re.sub(r"[\s\ufffd]", " ", text).replace("’", "'"))
     ):
         return {"+": 1, "-": -1}.get(text[:1], 0), text.strip("-"), ""
-    marks, unit = _SIGN_MARK.findall(rest := f"{match[1]} {match[3]}|"), _SIGN_MARK.sub("", rest)[:-1].strip()
+    marks = _SIGN_MARK.findall(rest := f"{match[1]} {match[3]}|")
+    unit = _SIGN_MARK.sub("", rest)[:-1].strip()
     if unit and unit not in CURRENCIES_BY_SYMBOL and not re.fullmatch("[A-Z]{3}", unit):
         return 0, text, ""
     return (-1 if any(mark[0] in "-−–(DS" for mark in marks) else len(marks[:1])), match[2].strip(), unit

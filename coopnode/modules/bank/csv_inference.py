@@ -110,10 +110,13 @@ def _iter_readings(values: ColumnValues, numbers: Mapping[int, tuple[int, ...]])
 
 def _count_steps(rows: Sequence[tuple[int, int, str]]) -> int:
     """Count the balances that follow from the one before. Some banks state only one per day."""
-    count, previous, moved = 0, None, 0
+    count = 0
+    previous = None
+    moved = 0
     for amount, balance, text in rows:
         moved += amount
         if text:
             count += bool(moved) and previous == balance - moved
-            previous, moved = balance, 0
+            previous = balance
+            moved = 0
     return count

@@ -106,7 +106,9 @@ def _load_months(language: str) -> dict[str, int]:
 def _load_currencies(language: str) -> dict[str, set[str]]:
     from babel import Locale
 
-    locale, names, current = Locale.parse(language), defaultdict(set), _list_current_currencies()
+    locale = Locale.parse(language)
+    names = defaultdict(set)
+    current = _list_current_currencies()
     for code, name in (*locale.currencies.items(), *locale.currency_symbols.items()):
         if code in current:
             names[name.casefold()].add(str(code))

@@ -157,7 +157,10 @@ class _StatementTable:
         cell_rows = [cells for _, cells in booked]
         self._check_signs(cell_rows)
         decimal, order = self._detect_formats(cell_rows)
-        entries, balances, fees, changes = [], [], [], []
+        entries = []
+        balances = []
+        fees = []
+        changes = []
         for line, cells in booked:
             try:
                 entries.append(entry := self._read_entry(cells, self._details.get(line, []), decimal, order))
@@ -208,7 +211,8 @@ class _StatementTable:
         else:
             summaries = set()
         dated = [index for index, (_, cells) in enumerate(self._rows) if any(map(is_date, cells))]
-        edges, rows = {*dated[:2], *dated[-2:]} | (set(range(len(self._rows))) - set(dated)), []
+        edges = {*dated[:2], *dated[-2:]} | (set(range(len(self._rows))) - set(dated))
+        rows = []
         for index, (line, cells) in enumerate(self._rows):
             is_footer = len(dated) > 1 and index > dated[-1] and _TOTAL_LABEL.search(next(filter(None, cells), ""))
             is_summary = line in summaries or (index in edges and _is_balance(cells))
@@ -222,7 +226,8 @@ class _StatementTable:
         """Return the rows with an amount, without totals and the parts of a batch. Keep the text below each."""
         groups: list[tuple[CsvRow, list[CsvRow]]] = []
         for line, cells in self._rows:
-            day, has_amount = self._get(cells, "date"), bool(re.search("[0-9]", "".join(self._get_amounts(cells))))
+            day = self._get(cells, "date")
+            has_amount = bool(re.search("[0-9]", "".join(self._get_amounts(cells))))
             if line in (self._rows[0][0], self._rows[-1][0]) and self._is_total(cells, groups):
                 continue
             if has_amount and (day or not groups or any(map(is_date, cells))):
@@ -263,7 +268,8 @@ class _StatementTable:
         notes = (cell for cell in self._notes if re.search("[0-9:]", cell) or len(cell) == 3)
         words = (word for cell in notes for word in re.findall(r"\b[A-Z]{3}\b|[€£]", cell))
         stated = set(filter(None, codes)) or set(filter(None, map(find_currency, words)))
-        chosen, default = self._layout.currency, self._layout.default_currency
+        chosen = self._layout.currency
+        default = self._layout.default_currency
         if len(stated) == 1:
             return stated.pop()
         if chosen or default in stated:
@@ -309,7 +315,8 @@ class _StatementTable:
 
     def _infer_amounts(self, values: csv_inference.ColumnValues) -> None:
         """Take the amounts that a balance proves, or else those that the header names, or else the only ones."""
-        numbers, fields = csv_inference.list_numbers(values), ("amount", "credit", "debit", "balance")
+        numbers = csv_inference.list_numbers(values)
+        fields = ("amount", "credit", "debit", "balance")
         exact = {name: self.columns.pop(name) for name in fields if name in self.columns}
         named = guess_loosely(self._header, [i for i in numbers if all(i not in old for old in exact.values())]) | exact
         has_amount = len(exact.get("amount", ())) == 1 and any(values.get(exact["amount"][0], ()))
@@ -324,7 +331,8 @@ class _StatementTable:
         proof = csv_inference.prove_by_balance(values, numbers)
         # A card's balance is a debt, and would prove the opposite signs.
         if proof and proof.columns.get("credit", proof.columns.get("amount")) not in named.get("debit", ()):
-            self._proof, inferred = proof, proof.columns
+            self._proof = proof
+            inferred = proof.columns
         elif "amount" in named or "credit" in named:
             self.columns = {name: old for name, old in self.columns.items() if old not in named.values()} | named
             return
@@ -384,7 +392,8 @@ class _StatementTable:
             raise ParseError("several columns could be the currency; choose one")
 
     def _resolve_columns(self) -> None:
-        chosen, names = self._layout.columns, [name.casefold() for name in self._header]
+        chosen = self._layout.columns
+        names = [name.casefold() for name in self._header]
         for name, column in chosen.items():
             if name not in FIELD_LABELS:
                 raise ParseError(

@@ -19,7 +19,8 @@ from coopnode.modules.bank.csv_inference import parse_hundredths
 from coopnode.modules.bank.csv_locale import find_month
 
 DATE_ORDERS = ("dmy", "mdy", "ymd")
-MAX_SAMPLE_ROWS, MAX_SAMPLE_COLUMNS = 200, 100
+MAX_SAMPLE_ROWS = 200
+MAX_SAMPLE_COLUMNS = 100
 _DELIMITERS = ";,\t|"
 _MAX_PREAMBLE_ROWS = 60
 _DATE = re.compile(
@@ -59,9 +60,11 @@ def split_table(text: str) -> CsvTable:
         raise ParseError("it is not a camt.053, MT940 or CSV file")
     if headers:
         index = next((-row[2] for row in headers if row[0]), -max(headers)[2])
-        header, body = rows[index][1], rows[index + 1 :]
+        header = rows[index][1]
+        body = rows[index + 1 :]
     else:
-        header, body = [""] * max(len(head[other]) for other in entries), rows[(index := entries[0]) :]
+        header = [""] * max(len(head[other]) for other in entries)
+        body = rows[(index := entries[0]) :]
     return CsvTable(
         [cell for cells in head[:index] for cell in cells], header, [row for row in body if row[1] != header]
     )
@@ -74,7 +77,8 @@ def is_entry(cells: Sequence[str]) -> bool:
 
 
 def _is_caption(head: list[list[str]], index: int, entries: list[int]) -> bool:
-    cells, below = head[index], head[next(other for other in entries if other > index)]
+    cells = head[index]
+    below = head[next(other for other in entries if other > index)]
     if sum(map(bool, cells)) < max(3, sum(map(bool, below)) - 2) or any(
         is_date(c) or parse_hundredths(c) for c in cells
     ):

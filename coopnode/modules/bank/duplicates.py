@@ -100,7 +100,8 @@ def _get_references(text: str) -> str:
 
 def _is_other_account(entry: BankTransactionRow, row: BankTransactionRow) -> bool:
     """Compare two IBANs, or two account numbers in files of the same format. Anything else may be the same account."""
-    first, second = normalize_text(entry.account), normalize_text(row.account)
+    first = normalize_text(entry.account)
+    second = normalize_text(row.account)
     iban_count = sum(_IBAN.fullmatch(account) is not None for account in (first, second))
     is_comparable = iban_count == 2 or (not iban_count and entry.format == row.format)
     return is_comparable and first not in second and second not in first  # MT940 may append the currency
@@ -122,7 +123,8 @@ def _is_same_in_other_words(entry: IncomingRow, row: BankTransactionRow) -> bool
     new = entry[0]
     if new.bank_reference and new.bank_reference == row.bank_reference and new.format != row.format:
         return True
-    first, second = normalize_text(new.remittance), normalize_text(row.remittance)
+    first = normalize_text(new.remittance)
+    second = normalize_text(row.remittance)
     is_same_payer = (new.iban and new.iban == row.iban) or (
         new.name and normalize_text(new.name) == normalize_text(row.name)
     )

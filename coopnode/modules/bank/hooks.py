@@ -17,7 +17,8 @@ from coopnode.node.storage import Transaction
 @hooks.list_obligations.implement
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the mandates that this member has given or holds, and the transactions that await a decision."""
-    mailbox, obligations = MessageBox(tx, context), []
+    mailbox = MessageBox(tx, context)
+    obligations = []
     threads = (
         (*mandates.list_own_threads(mailbox), *mandates.list_member_threads(mailbox)) if context.membership else ()
     )

@@ -36,7 +36,8 @@ class InvoiceIndex:
     """The issued documents by number, with or without leading letters and punctuation. Loaded on first use."""
 
     def __init__(self, mailbox: MessageBox) -> None:
-        self._mailbox, self._tx = mailbox, mailbox.tx
+        self._mailbox = mailbox
+        self._tx = mailbox.tx
         self.bills = BillIndex(mailbox)
 
     @cached_property
@@ -62,7 +63,8 @@ class InvoiceIndex:
 
     def get_owed(self, documents: list[IssuedInvoiceRow]) -> dict[bytes, int]:
         """Return what each sale on these documents still owes for them. Raises NodeError during a recovery."""
-        numbers, owed = {row.number for row in documents}, {}
+        numbers = {row.number for row in documents}
+        owed = {}
         for thread_id in dict.fromkeys(thread_id for row in documents for thread_id in self._list_sales(row)):
             order = load_sale(self._mailbox, thread_id)
             if any(issued.number in numbers for issued in (*order.invoices, *order.credit_notes)):
@@ -82,7 +84,8 @@ class InvoiceIndex:
 
     def resolve(self, text: str) -> dict[bytes, int]:
         """Return what is owed by sale for comma-separated numbers or IDs that a person entered. Raises NodeError."""
-        documents, owed = [], {}
+        documents = []
+        owed = {}
         for number in map(str.strip, text.split(",")):
             if named := self._documents.get(normalize_text(number)):
                 sales = {
@@ -128,7 +131,8 @@ class BillIndex:
     """What this member collects, by reference and invoice number. Loads nothing for a text that has neither."""
 
     def __init__(self, mailbox: MessageBox) -> None:
-        self._tx, self._context = mailbox.tx, mailbox.context
+        self._tx = mailbox.tx
+        self._context = mailbox.context
         self._list_keys = cache(partial(service.load_balances, self._tx, self._context))
 
     @cached_property

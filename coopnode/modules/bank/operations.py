@@ -85,9 +85,11 @@ def import_statements(tx: Transaction, context: NodeContext, request: ImportBank
 def record_transactions(tx: Transaction, context: NodeContext, _: RecordBankTransactions) -> RecordingResult:
     """Record a batch of queued transactions, including any that an interrupted import has left."""
     require_can_send(context)
-    mailbox, table = MessageBox(tx, context), tx.table(BankTransactionTable)
+    mailbox = MessageBox(tx, context)
+    table = tx.table(BankTransactionTable)
     queued = table.list_by_review_reason(TransactionStatus.REVIEW.value, ReviewReason.QUEUED.value, BATCH_SIZE + 1)
-    batch, builder = queued[:BATCH_SIZE], views.TransactionViewBuilder(mailbox)
+    batch = queued[:BATCH_SIZE]
+    builder = views.TransactionViewBuilder(mailbox)
     doubtful = recovery.find_possibly_spent(mailbox, batch) if batch else set()
     matched = [
         row
@@ -117,7 +119,8 @@ def list_transactions(tx: Transaction, context: NodeContext, request: ListBankTr
 
 def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBankTransaction) -> BankTransactionView:
     """Record all or part of a transaction under review on sales. Of several, none is overpaid."""
-    mailbox, row = MessageBox(tx, context), _require_under_review(tx, request.transaction)
+    mailbox = MessageBox(tx, context)
+    row = _require_under_review(tx, request.transaction)
     if recovery.recall_allocations(mailbox, [row]):
         return _finish(mailbox, row.id)
     _check_restore(tx, row, is_confirmed=request.not_assigned_before)
@@ -156,7 +159,8 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
 
 def settle_transaction(tx: Transaction, context: NodeContext, request: SettleBankTransaction) -> BankTransactionView:
     """Accept a short payment as full payment of the sales that it names or is recorded on."""
-    mailbox, row = MessageBox(tx, context), _require_transaction(tx, request.transaction)
+    mailbox = MessageBox(tx, context)
+    row = _require_transaction(tx, request.transaction)
     if recovery.recall_allocations(mailbox, [row]):
         return _finish(mailbox, row.id)
     _check_restore(tx, row, is_confirmed=request.not_assigned_before)
@@ -172,7 +176,8 @@ def settle_transaction(tx: Transaction, context: NodeContext, request: SettleBan
 
 def credit_transaction(tx: Transaction, context: NodeContext, request: CreditBankTransaction) -> BankTransactionView:
     """Record what is left of a transaction under review as prepaid credit."""
-    mailbox, row = MessageBox(tx, context), _require_under_review(tx, request.transaction)
+    mailbox = MessageBox(tx, context)
+    row = _require_under_review(tx, request.transaction)
     if recovery.recall_allocations(mailbox, [row]):
         return _finish(mailbox, row.id)
     _check_restore(tx, row, is_confirmed=request.not_assigned_before)
@@ -192,7 +197,8 @@ def ignore_transaction(tx: Transaction, context: NodeContext, request: IgnoreBan
 
 def reopen_transaction(tx: Transaction, context: NodeContext, request: ReopenBankTransaction) -> BankTransactionView:
     """Undo a transaction's allocations with correcting entries, and return it to review."""
-    mailbox, row = MessageBox(tx, context), _require_transaction(tx, request.transaction)
+    mailbox = MessageBox(tx, context)
+    row = _require_transaction(tx, request.transaction)
     recovery.recall_allocations(mailbox, [row])
     for allocation in service.list_current_allocations(tx, row.id):
         if allocation.outcome == service.BILLED:
@@ -211,7 +217,8 @@ def reopen_transaction(tx: Transaction, context: NodeContext, request: ReopenBan
 
 def export_transfers(tx: Transaction, context: NodeContext, request: ExportTransfers) -> TransferFile:
     """Return a pain.001 file for this member's purchases."""
-    settings, unpaid = load_invoice_settings(tx), OrderFilter(OrderSide.BUYER.value, payment_statuses=OPEN_STATUSES)
+    settings = load_invoice_settings(tx)
+    unpaid = OrderFilter(OrderSide.BUYER.value, payment_statuses=OPEN_STATUSES)
     holder = request.account_holder or settings.account_holder or settings.name or context.config.name
     account = request if request.iban else settings
     debtor = transfers.parse_party(holder, account.iban, request.bic or account.bic)

@@ -15,7 +15,8 @@ from coopnode.modules.bank.csv_reader import CsvLayout, read_csv
 from coopnode.modules.bank.models import BankStatement
 
 MAX_FILE_BYTES = 20 * 1024 * 1024
-_MAX_LINES, _MAX_LINE_CHARS = 1_000_000, 256 * 1024
+_MAX_LINES = 1_000_000
+_MAX_LINE_CHARS = 256 * 1024
 _MAX_ZIP_FILES = 2_000
 _ZIP_EXTRAS = re.compile(r"^__MACOSX/|(?:/|\.pdf|\.DS_Store)$", re.IGNORECASE)
 _MT940_BALANCE = re.compile(r"^:60[FM]?:", re.MULTILINE)

@@ -76,7 +76,8 @@ def find_possibly_spent(mailbox: MessageBox, rows: list[BankTransactionRow]) -> 
 
 def recall_allocations(mailbox: MessageBox, rows: list[BankTransactionRow], *, with_recent: bool = False) -> set[str]:
     """Update the transactions that predate a restore, and return the IDs of those that changed. Raises NodeError."""
-    table, changed = mailbox.tx.table(BankTransactionTable), set[str]()
+    table = mailbox.tx.table(BankTransactionTable)
+    changed = set[str]()
     if not (restored_ms := mailbox.tx.meta.get_int(RESTORED_AT_KEY)):
         return changed
     if not mailbox.can_auto_reply:
@@ -99,7 +100,8 @@ def recall_allocations(mailbox: MessageBox, rows: list[BankTransactionRow], *, w
 
 def iter_double_counts(mailbox: MessageBox) -> Iterator[Message]:
     """Name the transactions of which more is recorded than the bank has booked. Changes nothing."""
-    restored_ms, watch_ms = mailbox.tx.meta.get_int(RESTORED_AT_KEY), WATCH_DAYS * DAY_MS
+    restored_ms = mailbox.tx.meta.get_int(RESTORED_AT_KEY)
+    watch_ms = WATCH_DAYS * DAY_MS
     if mailbox.context.env.now_ms() > restored_ms + watch_ms or not mailbox.tx.modules.was_used(MODULE):
         return
     for key, payments in _group_payments(mailbox, str(date.min)).items():
@@ -121,7 +123,8 @@ def _group_payments(mailbox: MessageBox, first_day: str) -> defaultdict[str, lis
 
 
 def _add_missing(table: BankTransactionTable, row: BankTransactionRow, payments: list[_Payment]) -> bool:
-    missing, outcomes = Counter[bytes](), {payment.target: payment.outcome for payment in payments}
+    missing = Counter[bytes]()
+    outcomes = {payment.target: payment.outcome for payment in payments}
     for payment in payments:
         missing[payment.target] += payment.amount_minor
     for allocation in table.list_allocations(row.id):
@@ -157,7 +160,9 @@ def _format_day(time_ms: int) -> str:
 
 
 def _iter_payments(mailbox: MessageBox, first_day: str) -> Iterator[_Payment]:
-    tx, context, duplicate = mailbox.tx, mailbox.context, PaymentOutcome.DUPLICATE.value
+    tx = mailbox.tx
+    context = mailbox.context
+    duplicate = PaymentOutcome.DUPLICATE.value
     for sale in tx.table(OrderTable).search(OrderFilter(OrderSide.SELLER.value), 2**31 - 1):
         is_recent = _count_days(_format_day(sale.updated_at_ms), first_day) <= MAX_DATE_SHIFT_DAYS
         if is_recent and (order := reduce_thread(mailbox.load_thread(sale.thread_id))):

@@ -183,10 +183,12 @@ def allocate(
     Raises NodeError as `recording.record_payment` does, before anything is changed.
     """
     table = mailbox.tx.table(BankTransactionTable)
-    earlier, on_order = table.list_allocations(row.id), list_recorded(order, row)
+    earlier = table.list_allocations(row.id)
+    on_order = list_recorded(order, row)
     if forgotten_minor := sum(on_order) - sum(item.amount_minor for item in earlier if item.thread_id == thread_id):
         # A restore from backup recovers the orders, but not this table.
-        amount_minor, outcome = forgotten_minor, PaymentOutcome.DUPLICATE.value
+        amount_minor = forgotten_minor
+        outcome = PaymentOutcome.DUPLICATE.value
     else:
         outcome = _record(mailbox, row, thread_id, order, amount_minor)
     add_allocation(table, row, earlier, BankAllocationRow(row.id, len(earlier), thread_id, amount_minor, outcome))
@@ -339,7 +341,8 @@ def _plan_allocations(row: BankTransactionRow, orders: dict[bytes, OrderState]) 
 
 def _list_collective_shares(row: BankTransactionRow, orders: dict[bytes, OrderState]) -> dict[bytes, int] | None:
     """Return what each order still owes on the collective invoices that a credit names, if it names nothing else."""
-    references, shares = set(find_payment_references(row.remittance)), {}
+    references = set(find_payment_references(row.remittance))
+    shares = {}
     for thread_id, order in orders.items():
         named = [
             invoice
@@ -368,8 +371,10 @@ def _split_collective_payment(
 
 def spread_amount(amount_minor: int, owed: dict[KeyT, int]) -> dict[KeyT, int]:
     """Give each sale in turn what it owes, for as long as the amount lasts."""
-    left_minor, shares = amount_minor, {}
+    left_minor = amount_minor
+    shares = {}
     for thread_id, owed_minor in owed.items():
         if share_minor := min(left_minor, owed_minor):
-            shares[thread_id], left_minor = share_minor, left_minor - share_minor
+            shares[thread_id] = share_minor
+            left_minor = left_minor - share_minor
     return shares

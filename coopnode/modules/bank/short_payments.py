@@ -39,13 +39,15 @@ def plan_discounts(mailbox: MessageBox, row: BankTransactionRow, invoices: Invoi
         ):
             return {}
         owed[thread_id] = order.balance_due_minor + sum(service.list_recorded(order, row))
-    total_minor, discounts = sum(owed.values()), {}
+    total_minor = sum(owed.values())
+    discounts = {}
     left_minor = total_minor - row.amount_minor
     if not 0 < left_minor * 100 <= total_minor * MAX_SHORTFALL_PERCENT:
         return {}
     for thread_id in filter(owed.get, owed):
         discounts[thread_id] = left_minor * owed[thread_id] // total_minor
-        left_minor, total_minor = left_minor - discounts[thread_id], total_minor - owed[thread_id]
+        left_minor = left_minor - discounts[thread_id]
+        total_minor = total_minor - owed[thread_id]
     return discounts
 
 

@@ -94,7 +94,8 @@ class TransactionViewBuilder:
         """Return a transaction's view."""
         allocations = service.list_current_allocations(self._mailbox.tx, row.id)
         unallocated_minor = row.amount_minor - sum(allocation.amount_minor for allocation in allocations)
-        shortfall_minor, needs_review = 0, row.status == TransactionStatus.REVIEW
+        shortfall_minor = 0
+        needs_review = row.status == TransactionStatus.REVIEW
         if not allocations or any(item.outcome == PaymentOutcome.PARTIAL for item in allocations):
             with suppress(NodeError):  # an order is still being recovered
                 shortfall_minor = sum(short_payments.plan_discounts(self._mailbox, row, self.invoices).values())
@@ -124,10 +125,12 @@ class TransactionViewBuilder:
         ]
         if named:
             return [_build_suggestion(self._load(order), [Message("same reference")]) for order in named if order]
-        text, scored = normalize_text(row.remittance), []
+        text = normalize_text(row.remittance)
+        scored = []
         invoiced = {invoice.thread_id for invoice in self.invoices.search(row.remittance)}
         for candidate in self._unpaid if amount_minor > 0 else ():
-            reference, size = candidate.row.payment_reference[4:], _REFERENCE_FRAGMENT_CHARS
+            reference = candidate.row.payment_reference[4:]
+            size = _REFERENCE_FRAGMENT_CHARS
             clues = (
                 (4, "reference", any(reference[i : i + size] in text for i in range(len(reference) - size + 1))),
                 (4, "number", candidate.row.thread_id in invoiced or candidate.numbers.search(row.remittance)),
@@ -161,7 +164,8 @@ class TransactionViewBuilder:
 
 def build_allocation_view(tx: Transaction, allocation: BankAllocationRow, currency: str) -> AllocationView:
     """Return an allocation with what it did to its order at the time."""
-    order, order_id = tx.table(OrderTable).get(allocation.thread_id, OrderSide.SELLER), allocation.thread_id.hex()
+    order = tx.table(OrderTable).get(allocation.thread_id, OrderSide.SELLER)
+    order_id = allocation.thread_id.hex()
     return AllocationView(
         "" if allocation.outcome in (service.PREPAID, service.BILLED) else order_id,
         allocation.thread_id.decode()
@@ -174,6 +178,7 @@ def build_allocation_view(tx: Transaction, allocation: BankAllocationRow, curren
 
 
 def _build_suggestion(candidate: _Candidate, evidence: list[Message]) -> OrderSuggestion:
-    row, order_id = candidate.row, candidate.row.thread_id.hex()
+    row = candidate.row
+    order_id = candidate.row.thread_id.hex()
     balance = PriceSchema.from_minor(candidate.balance_minor, row.currency)
     return OrderSuggestion(order_id, row.number or order_id[:8], candidate.customer, balance, evidence)

@@ -19,14 +19,17 @@ MAX_DOCUMENTS_PER_CHARGE = 50
 
 
 def _parse(message: DirectMessage) -> BillRecord:
-    author, recipient = message.member_id, get_party_member_id(message.recipients[0])
+    author = message.member_id
+    recipient = get_party_member_id(message.recipients[0])
     return service.parse_record(
         message.body, author, recipient, thread_id=message.thread_id, sent_ms=message.sent_at_ms
     )
 
 
 def _admit(mailbox: MessageBox, message: DirectMessage) -> None:
-    tx, context, record = mailbox.tx, mailbox.context, _parse(message)
+    tx = mailbox.tx
+    context = mailbox.context
+    record = _parse(message)
     if record.author == context.member_id or record.event != DOCUMENT:  # another's payment has no effect here
         return
     if record.key.charge == FEE:
@@ -46,15 +49,19 @@ def _admit(mailbox: MessageBox, message: DirectMessage) -> None:
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     if (message := mailbox.load_thread(thread_id).first_message) is None:
         return
-    tx, context, record = mailbox.tx, mailbox.context, _parse(message)
+    tx = mailbox.tx
+    context = mailbox.context
+    record = _parse(message)
     if record.event != DOCUMENT and record.author != context.member_id:
         return  # only kept for its author: saying that one has paid proves nothing
     is_new = tx.table(BillTable).add(record) and thread_id not in mailbox.recovered_threads
     if is_new and record.event == DOCUMENT and record.key.debtor == context.member_id:
-        name, month = CatalogReader(tx, context).get_member_name(record.author), format_month(record.key.month)
+        name = CatalogReader(tx, context).get_member_name(record.author)
+        month = format_month(record.key.month)
         with use_locale(language := context.config.language):
             text = _("{name} sent you a billing document for {month}.", name=name, month=month)
-        address, path = load_confirmed_settings(tx).email or None, f"/admin/bills?period={month}"
+        address = load_confirmed_settings(tx).email or None
+        path = f"/admin/bills?period={month}"
         email = QueuedEmail(address, language, text, text, path, EmailPurpose.BILLING, record.author.hex(), BILL)
         queue_email(tx, context, email, key=f"billing {thread_id.hex()}", thread_id=thread_id)
 

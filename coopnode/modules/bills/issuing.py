@@ -43,7 +43,9 @@ def get_defaults(mailbox: MessageBox, key: BillKey, documents: list[BillRecord])
         )
         reason = invoice.taxes[0].exemption_reason
     else:
-        buyer, tax, reason = settings.suggest_settings(mailbox.tx, mailbox.context, key.debtor), "", ""
+        buyer = settings.suggest_settings(mailbox.tx, mailbox.context, key.debtor)
+        tax = ""
+        reason = ""
     return {name: buyer.get(name, "") for name in _BUYER_FIELDS} | {"tax": tax, "reason": reason}
 
 
@@ -59,13 +61,18 @@ def issue_document(
 
     The amount of *credited* is what earlier credit notes have left of that invoice.
     """
-    tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
+    tx = mailbox.tx
+    context = mailbox.context
+    now_ms = mailbox.context.env.now_ms()
     category, rate_bp = (credited.tax_category, credited.tax_bp) if credited else _parse_tax(fields["tax"])
-    rate, sign = TaxRate(TaxCategory(category or "O"), rate_bp), -1 if credited else 1
+    rate = TaxRate(TaxCategory(category or "O"), rate_bp)
+    sign = -1 if credited else 1
     # What a credit note leaves is taxed like an invoice for that amount, so the parts add up to the whole.
     open_minor = credited.amount_minor if credited else amount_minor
-    before, after = round(rate.to_net(open_minor)), round(rate.to_net(open_minor - amount_minor))
-    net_minor, tax_minor = before - after, rate.compute_tax(before) - rate.compute_tax(after)
+    before = round(rate.to_net(open_minor))
+    after = round(rate.to_net(open_minor - amount_minor))
+    net_minor = before - after
+    tax_minor = rate.compute_tax(before) - rate.compute_tax(after)
     prefix = f"FEE-{context.member_id.hex()[:6].upper()}" if key.charge == FEE else "COM"
     number = f"{prefix}-{allocate_number(tx, prefix, now_ms, context.config.zone)}"
     record = BillRecord(key, DOCUMENT, number, now_ms, amount_minor, net_minor, tax_minor, rate.category.value, rate_bp)
@@ -97,7 +104,8 @@ def _parse_tax(text: str) -> tuple[str, int]:
 
 
 def _load_issuer(mailbox: MessageBox, key: BillKey) -> tuple[DocumentParty, BankAccount | None]:
-    tx, context = mailbox.tx, mailbox.context
+    tx = mailbox.tx
+    context = mailbox.context
     if key.charge == FEE:
         journal = reports.load_journal(tx, context)
         seller = parties.parse_party(journal.issuer, member=context.require_membership().coop_id.hex()[:40])
@@ -105,22 +113,30 @@ def _load_issuer(mailbox: MessageBox, key: BillKey) -> tuple[DocumentParty, Bank
     else:
         own = settings.load_confirmed_settings(tx)
         seller = parties.parse_party(asdict(settings.get_issuer(tx, context, own)), member=context.member_id.hex())
-        holder, iban, bic = own.account_holder or seller.name, own.iban, own.bic
+        holder = own.account_holder or seller.name
+        iban = own.iban
+        bic = own.bic
     return seller, BankAccount(holder, iban, bic, key.reference) if iban else None
 
 
 def _build_invoice(mailbox: MessageBox, record: BillRecord, fields: dict[str, str]) -> Invoice:
-    key, config, net, one = record.key, mailbox.context.config, record.net_minor, Decimal(1)
-    (seller, account), buyer = _load_issuer(mailbox, key), parties.parse_party(fields, member=key.debtor.hex())
+    key = record.key
+    config = mailbox.context.config
+    net = record.net_minor
+    one = Decimal(1)
+    (seller, account) = _load_issuer(mailbox, key)
+    buyer = parties.parse_party(fields, member=key.debtor.hex())
     buyer = replace(
         buyer,
         country=buyer.country and parse_country(buyer.country),
         vat_id=buyer.vat_id and tax_ids.parse_vat_id(buyer.vat_id),
     )
-    seller, buyer = issuing.add_peppol_id(seller), issuing.add_peppol_id(buyer)
+    seller = issuing.add_peppol_id(seller)
+    buyer = issuing.add_peppol_id(buyer)
     tax = models.DocumentTax(TaxCategory(record.tax_category), Decimal(format_tax_rate(record.tax_bp)))
     if tax.category is TaxCategory.OUT_OF_SCOPE:  # BR-O-02
-        seller, buyer = replace(seller, vat_id=""), replace(buyer, vat_id="")
+        seller = replace(seller, vat_id="")
+        buyer = replace(buyer, vat_id="")
     reason = fields["reason"] if tax.category in (TaxCategory.EXEMPT, TaxCategory.OUT_OF_SCOPE) else ""
     if tax.category is TaxCategory.EXEMPT and not reason:
         raise InvalidInputError("Enter the reason for the tax exemption.")
@@ -133,7 +149,8 @@ def _build_invoice(mailbox: MessageBox, record: BillRecord, fields: dict[str, st
         quoted_minor=net,
         quoted_price_minor=Decimal(net),
     )
-    (year, month), gross = divmod(key.month, 100), net + record.tax_minor
+    (year, month) = divmod(key.month, 100)
+    gross = net + record.tax_minor
     first, last = (datetime(year, month, day, 12, tzinfo=config.zone) for day in (1, monthrange(year, month)[1]))
     totals = models.DocumentTotals(lines_minor=net, net_minor=net, tax_minor=record.tax_minor, gross_minor=gross)
     return Invoice(

@@ -30,8 +30,11 @@ from coopnode.shop.treasury.operations import parse_statement_period, publish_jo
 
 def list_bills(tx: Transaction, context: NodeContext, request: schemas.ListBills) -> schemas.BillList:
     """Return the charges that this member owes or collects."""
-    month, catalog = parse_statement_period(request.period, context.env.now_ms()).last, CatalogReader(tx, context)
-    creditors, documents, views = service.list_creditors(tx, context), service.list_documents(tx, context), []
+    month = parse_statement_period(request.period, context.env.now_ms()).last
+    catalog = CatalogReader(tx, context)
+    creditors = service.list_creditors(tx, context)
+    documents = service.list_documents(tx, context)
+    views = []
     for key, balance in sorted(_load_balances(tx, context, month, documents).items()):
         if key.creditor not in creditors and key.debtor != context.member_id:
             continue
@@ -63,12 +66,17 @@ def list_bills(tx: Transaction, context: NodeContext, request: schemas.ListBills
 def issue_bill(tx: Transaction, context: NodeContext, request: schemas.IssueBill) -> schemas.IssuedBills:
     """Issue the documents that bring the invoiced sum to the charge, or to zero."""
     require_recovered(mailbox := MessageBox(tx, context))
-    reference, documents = request.reference.strip().upper(), service.list_documents(tx, context)
+    reference = request.reference.strip().upper()
+    documents = service.list_documents(tx, context)
     month = parse_statement_period(f"{reference[:4]}-{reference[4:6]}", context.env.now_ms()).last
-    balances, creditors = _load_balances(tx, context, month, documents), service.list_creditors(tx, context)
+    balances = _load_balances(tx, context, month, documents)
+    creditors = service.list_creditors(tx, context)
     if len(keys := [key for key in balances if key.reference == reference and key.creditor in creditors]) != 1:
         raise NotFoundError("You collect no fee or commission '{text}'.", text=truncate_input(reference))
-    key, balance, entered, numbers = keys[0], balances[keys[0]], _get_texts(request), []
+    key = keys[0]
+    balance = balances[keys[0]]
+    entered = _get_texts(request)
+    numbers = []
     own = [row for row in documents if row.key == key]
     left_minor = (0 if request.void else balance.total_minor) - sum(row.amount_minor for row in own)
     # A return reduces the fee of its own month, which then corrects an earlier month's invoice.
@@ -103,7 +111,8 @@ def set_coop_details(tx: Transaction, context: NodeContext, request: schemas.Set
 
 def export_bill(tx: Transaction, context: NodeContext, request: schemas.ExportBill) -> schemas.BillFile:
     """Return an archived file."""
-    mailbox, documents = MessageBox(tx, context), service.list_documents(tx, context)
+    mailbox = MessageBox(tx, context)
+    documents = service.list_documents(tx, context)
     ids = [row.thread_id for row in documents if request.document in (row.number, row.thread_id.hex())]
     if len(ids) != 1 or not (file := service.load_attachment(mailbox, ids[0], DocumentFormat(request.format))):
         raise NotFoundError("No single stored document is '{text}'. Use its ID.", text=truncate_input(request.document))

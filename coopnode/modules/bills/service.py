@@ -40,7 +40,8 @@ class BillBalance(NamedTuple):
 
 def load_commissions(tx: Transaction) -> dict[BillKey, BillBalance]:
     """Return the commissions that this member earns or owes."""
-    totals, paid = Counter[BillKey](), Counter[BillKey]()
+    totals = Counter[BillKey]()
+    paid = Counter[BillKey]()
     for load in COMMISSIONS.load_all():
         totals.update(load(tx))
     for payment in list_payments(tx):
@@ -93,8 +94,10 @@ def parse_record(body: Mapping[str, Any], author: bytes, recipient: bytes, **mor
 
 def send_record(mailbox: MessageBox, record: BillRecord, private: Mapping[str, bytes] | None = None) -> bytes:
     """Sign a record, send it to the other side, and return its thread ID. Raises NodeError."""
-    key, fields = record.key, record.key._asdict() | msgspec.structs.asdict(record)
-    body, other = {name: fields[name] for name in FIELDS}, key.creditor if record.event == PAID else key.debtor
+    key = record.key
+    fields = record.key._asdict() | msgspec.structs.asdict(record)
+    body = {name: fields[name] for name in FIELDS}
+    other = key.creditor if record.event == PAID else key.debtor
     party = messages.make_party_id(other, int(other == mailbox.context.member_id))  # the treasurer's own fee
     with checking_input():
         thread_id = mailbox.create_thread_id(BILL, other)
@@ -106,7 +109,8 @@ def send_record(mailbox: MessageBox, record: BillRecord, private: Mapping[str, b
 
 def record_payment(mailbox: MessageBox, key: BillKey, amount_minor: int, at_ms: int, source: str = "manual") -> None:
     """Record money for a commission or a statement. For a statement, a negative amount undoes all from *source*."""
-    tx, context = mailbox.tx, mailbox.context
+    tx = mailbox.tx
+    context = mailbox.context
     if key.charge != FEE:
         count = sum(payment.key == key and payment.number.startswith(source) for payment in list_payments(tx))
         event = RECEIVED if key.creditor == context.member_id else PAID
@@ -152,7 +156,8 @@ def load_attachment(
     mailbox: MessageBox, thread_id: bytes, file_format: DocumentFormat = DocumentFormat.PDF
 ) -> tuple[str, bytes] | None:
     """Return the name and content of a document's file, or None."""
-    message, content = mailbox.load_thread(thread_id).first_message, load_file(mailbox, thread_id, file_format)
+    message = mailbox.load_thread(thread_id).first_message
+    content = load_file(mailbox, thread_id, file_format)
     if message is None or not content.startswith(b"%PDF-" if file_format is DocumentFormat.PDF else b"<"):
         return None
     kind = DocumentKind.CREDIT_NOTE if message.body["credits"] else DocumentKind.INVOICE

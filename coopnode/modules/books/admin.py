@@ -33,7 +33,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def complete(request: web.Request, form: Form) -> web.StreamResponse:
         """Issue the missing documents, in one transaction for each order."""
-        report, problems = await admin.execute(request, GetBookReport(period := form.get("period", ""))), []
+        report = await admin.execute(request, GetBookReport(period := form.get("period", "")))
+        problems = []
         for order in report.undocumented:
             try:
                 await admin.execute(request, IssueMissingDocuments(order, period))

@@ -21,9 +21,11 @@ ID_PREFIX = "bill "
 
 def iter_entries(mailbox: MessageBox, is_seller: bool) -> Iterator[BookEntry]:
     """Yield the documents and payments of one side."""
-    tx, context = mailbox.tx, mailbox.context
+    tx = mailbox.tx
+    context = mailbox.context
     for record in (*service.list_documents(tx, context), *service.list_payments(tx)) if context.membership else ():
-        key, day = record.key, to_entered_date(record.at_ms, context.config.zone)
+        key = record.key
+        day = to_entered_date(record.at_ms, context.config.zone)
         if (key.creditor if is_seller else key.debtor) != context.member_id or not record.thread_id:
             continue
         party = CatalogReader(tx, context).get_member_name(key.debtor if is_seller else key.creditor or record.author)
@@ -41,7 +43,8 @@ def iter_entries(mailbox: MessageBox, is_seller: bool) -> Iterator[BookEntry]:
 def _build_document(mailbox: MessageBox, record: BillRecord, entry: BookEntry, is_seller: bool) -> BookEntry:
     day = to_date(record.at_ms, zone := mailbox.context.config.zone)
     if invoice := service.find_invoice(mailbox, record):
-        other, home = invoice.buyer if is_seller else invoice.seller, invoice.seller.country
+        other = invoice.buyer if is_seller else invoice.seller
+        home = invoice.seller.country
         country = (
             get_vat_country(invoice.buyer.vat_id) or invoice.buyer.country if record.tax_category == "AE" else home
         )

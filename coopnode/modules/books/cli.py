@@ -47,7 +47,8 @@ def export_books(state: CliContext, /, file: Path, **options: object) -> None:
 @click.argument("period", default="")
 def complete_books(state: CliContext, period: str) -> None:
     """Issue the receipts, invoices and credit notes that are missing up to the end of a period."""
-    numbers, problems = [], []
+    numbers = []
+    problems = []
     with state.open_client() as client:
         for order in client.execute(schemas.GetBookReport(period)).undocumented:
             try:

@@ -36,7 +36,8 @@ def list_closings(mailbox: MessageBox, *, only_restored: bool = False) -> list[B
 
 def publish_closing(mailbox: MessageBox, last_day: date, entries: Iterable[BookEntry]) -> None:
     """Add a closing, unless that day is closed already."""
-    rows, ordinal = list_closings(mailbox), last_day.toordinal()
+    rows = list_closings(mailbox)
+    ordinal = last_day.toordinal()
     if not rows or rows[-1].ordinal < ordinal:
         rows.append(BookClosing(ordinal, mailbox.context.env.now_ms(), compute_digest(entries, ordinal)))
         record = {"kind": CLOSINGS_KEY.decode(), "closings": list(map(list, rows[-MAX_CLOSINGS:]))}

@@ -16,7 +16,8 @@ from coopnode.modules.books.rpc_schemas import BookEntry, ExportBooks
 from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
 from coopnode.shop.payments.status import PREPAID_CREDIT
 
-_PREPAID, _ROUNDING = "liabilities:prepaid", "revenue:rounding"
+_PREPAID = "liabilities:prepaid"
+_ROUNDING = "revenue:rounding"
 _DATEV_ACCOUNTS = {
     "assets:receivable": (10000, 10000),
     "assets:co-op": (10001, 10001),
@@ -95,7 +96,9 @@ def write_datev(entries: Sequence[BookEntry], request: ExportBooks, first: date,
         raise InvalidInputError("A DATEV file covers one currency and one calendar year. Choose one of each.")
     chart = {name: str(numbers[request.chart == "04"]) for name, numbers in _DATEV_ACCOUNTS.items()}
     chart |= {name: number for name, _, number in (text.partition("=") for text in request.accounts)}
-    sums, orders = Counter[tuple[str, ...]](), {}  # a monthly invoice's tax is rounded once for all of its orders
+    # a monthly invoice's tax is rounded once for all of its orders
+    sums = Counter[tuple[str, ...]]()
+    orders = {}
     for entry in entries:
         debit, credit = _get_accounts(entry)
         eu_id = entry.party_vat_id if entry.is_foreign and entry.tax_category in ("K", "AE") else ""
@@ -108,7 +111,8 @@ def write_datev(entries: Sequence[BookEntry], request: ExportBooks, first: date,
             _quote(document),
             _quote(f"{entry.order} {entry.party}" if entry.paid_minor else entry.party),
         )
-        key, account = entry.number or entry.id, _find_account(chart, debit)
+        key = entry.number or entry.id
+        account = _find_account(chart, debit)
         orders[key] = entry.order
         sums[key, account, _find_account(chart, credit), *texts, *eu_fields] += (
             entry.net_minor + entry.tax_minor + entry.paid_minor

@@ -40,7 +40,8 @@ _RESTORE_CHECKS = Providers[Callable[[MessageBox], Iterator[Message]]]("restore_
 def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookReport) -> schemas.BookReport:
     """Return the figures of a period."""
     first, last = _parse_period(context, request.period)
-    books, ordinal = service.load_books(MessageBox(tx, context), last), tx.meta.get_int(service.CLOSED_DAY_KEY)
+    books = service.load_books(MessageBox(tx, context), last)
+    ordinal = tx.meta.get_int(service.CLOSED_DAY_KEY)
     ordinal = max([ordinal, *(closing.ordinal for closing in closings.list_closings(MessageBox(tx, context)))])
     closed = str(date.fromordinal(ordinal)) if ordinal else ""
     tables = reports.build_tables(books.entries, first, lambda entry: _get_customer(tx, context, entry))
@@ -58,12 +59,15 @@ def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookRe
 def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportBooks) -> schemas.BookFile:
     """Return a period's entries or documents as a file."""
     if request.format not in schemas.EXPORT_FORMATS:
-        name, choices = truncate_input(request.format), ", ".join(schemas.EXPORT_FORMATS)
+        name = truncate_input(request.format)
+        choices = ", ".join(schemas.EXPORT_FORMATS)
         raise InvalidInputError("Unknown file format '{name}'. Choose one of: {choices}.", name=name, choices=choices)
-    mailbox, (first, last) = MessageBox(tx, context), _parse_period(context, request.period)
+    mailbox = MessageBox(tx, context)
+    (first, last) = _parse_period(context, request.period)
     books = service.load_books(mailbox, last, OrderSide.BUYER if request.format == "purchases" else OrderSide.SELLER)
     entries = [entry for entry in books.entries if entry.day >= first and request.currency in ("", entry.currency)]
-    warnings, stem = _list_warnings(tx, context, books), f"{first}_{last}"
+    warnings = _list_warnings(tx, context, books)
+    stem = f"{first}_{last}"
     if request.format == "zip":
         return schemas.BookFile(f"documents_{stem}.zip", _write_zip(mailbox, entries, warnings), warnings)
     if request.format == "datev":
@@ -77,7 +81,8 @@ def issue_missing(
     tx: Transaction, context: NodeContext, request: schemas.IssueMissingDocuments
 ) -> schemas.IssuedDocuments:
     """Issue an order's missing documents. A consumer whose address is incomplete gets a receipt."""
-    mailbox, last = MessageBox(tx, context), _parse_period(context, request.period)[1]
+    mailbox = MessageBox(tx, context)
+    last = _parse_period(context, request.period)[1]
     thread_id = orders.find_order(tx, request.order, OrderSide.SELLER).thread_id
     before = order = orders.load_order(mailbox, thread_id)
     while missing := service.find_missing_document(mailbox, order, last):
@@ -94,7 +99,8 @@ def issue_missing(
 
 def close_books(tx: Transaction, context: NodeContext, request: schemas.CloseBooks) -> schemas.BookReport:
     """Store all entries up to the end of a period. Closing it again changes nothing."""
-    mailbox, last = MessageBox(tx, context), _parse_period(context, request.period)[1]
+    mailbox = MessageBox(tx, context)
+    last = _parse_period(context, request.period)[1]
     if last >= (today := to_date(context.env.now_ms(), context.config.zone)):
         raise InvalidInputError("A period can be closed only after its last day.")
     seller_automation.require_recovered(mailbox)

@@ -49,7 +49,9 @@ class Books(Struct):
 
 def load_books(mailbox: MessageBox, last_day: date, side: OrderSide = OrderSide.SELLER) -> Books:
     """Return the books of sales, or the entries for purchases, which are never closed."""
-    tx, is_seller, books = mailbox.tx, side is OrderSide.SELLER, Books([], [], {})
+    tx = mailbox.tx
+    is_seller = side is OrderSide.SELLER
+    books = Books([], [], {})
     open_day = date.fromordinal(is_seller * tx.meta.get_int(CLOSED_DAY_KEY) + 1)
     derived = list(_iter_prepaid_entries(mailbox)) if is_seller else []
     derived += bills.iter_entries(mailbox, is_seller)
@@ -81,7 +83,8 @@ def load_books(mailbox: MessageBox, last_day: date, side: OrderSide = OrderSide.
 
 def find_missing_document(mailbox: MessageBox, order: OrderState, last_day: date) -> tuple[OrderEventKind, Json] | None:
     """Return the kind and fields of the next document for what happened by a day."""
-    zone, now_ms = mailbox.context.config.zone, mailbox.context.env.now_ms()
+    zone = mailbox.context.config.zone
+    now_ms = mailbox.context.env.now_ms()
     issued_ms = [issued.body.get("booked_ms", issued.issued_ms) for issued in (*order.invoices, *order.credit_notes)]
     if invoices.list_invoices_to_credit(order):
         causes = status.iter_events(order, *_CORRECTIONS, OrderEventKind.RECEIVE_RETURN)
@@ -89,7 +92,8 @@ def find_missing_document(mailbox: MessageBox, order: OrderState, last_day: date
         return (OrderEventKind.CREDIT_NOTE, {"booked_ms": at_ms}) if to_date(at_ms, zone) <= last_day else None
     if status.is_invoiced_monthly(order):  # not yet due for this month
         last_day = min(last_day, to_date(now_ms, zone).replace(day=1) - timedelta(days=1))
-    quantities, times_ms = [-line.returned - line.invoiced for line in order.lines], []
+    quantities = [-line.returned - line.invoiced for line in order.lines]
+    times_ms = []
     for at_ms, lines in _iter_supplies(order):
         if to_date(at_ms, zone) <= last_day:
             times_ms.append(at_ms)
@@ -120,9 +124,12 @@ def _iter_supplies(order: OrderState) -> Iterator[tuple[int, Iterable[tuple[int,
 
 
 def _iter_prepaid_entries(mailbox: MessageBox) -> Iterator[BookEntry]:
-    tx, context, counts = mailbox.tx, mailbox.context, Counter[str]()
+    tx = mailbox.tx
+    context = mailbox.context
+    counts = Counter[str]()
     for row in customer_accounts.get_accounts(tx).list_prepaid_entries(context, CatalogReader(tx, context)):
-        key, day = f"{row.at_ms} {row.amount_minor} {row.currency}", to_entered_date(row.at_ms, context.config.zone)
+        key = f"{row.at_ms} {row.amount_minor} {row.currency}"
+        day = to_entered_date(row.at_ms, context.config.zone)
         counts[key] += 1
         kind = "credit_top_up" if row.amount_minor > 0 else "credit_repayment"
         entry = BookEntry(f"{key} {counts[key]}", kind, day, day, row.currency, row.at_ms, party=row.customer_name)
@@ -149,7 +156,8 @@ def _iter_order_entries(
 
 
 def _build_payment(mailbox: MessageBox, order: OrderState, event: OrderEvent, base: BookEntry) -> BookEntry:
-    body, is_refund = event.body, event.kind is OrderEventKind.REFUND
+    body = event.body
+    is_refund = event.kind is OrderEventKind.REFUND
     day = to_entered_date(body.get("paid_ms", base.sent_ms), mailbox.context.config.zone)
     method = " ".join(body.get("method", status.get_payment_kind(order) or "").lower().split())
     return replace(
@@ -168,10 +176,14 @@ def _iter_document_entries(
     mailbox: MessageBox, order: OrderState, issued: OrderInvoice, base: BookEntry, is_seller: bool
 ) -> Iterator[BookEntry]:
     """Yield one entry for each tax and country. The first one carries the rounding amount."""
-    body, zone, corrections = issued.body, mailbox.context.config.zone, {}
-    home, destination = body.get("seller", {}).get("country", ""), (order.request or {}).get("country", "")
+    body = issued.body
+    zone = mailbox.context.config.zone
+    corrections = {}
+    home = body.get("seller", {}).get("country", "")
+    destination = (order.request or {}).get("country", "")
     if document := archive.find_invoice(mailbox, issued):
-        other, zone = document.buyer if is_seller else document.seller, document.zone
+        other = document.buyer if is_seller else document.seller
+        zone = document.zone
         base = replace(base, party=other.name, party_vat_id=other.vat_id)
         corrections = collective.get_tax_corrections(document, base.order_id)
     base = replace(
@@ -185,9 +197,11 @@ def _iter_document_entries(
     )
     business = tax_ids.get_vat_country(base.party_vat_id) or base.party_vat_id[:2]
     countries = {"K": business, "AE": business, "G": destination}
-    sign, rounding_minor = -1 if issued.credited_invoice else 1, issued.total.rounding_minor
+    sign = -1 if issued.credited_invoice else 1
+    rounding_minor = issued.total.rounding_minor
     for index, (tax_country, part) in enumerate(_split_by_country(order, issued)):
-        category, percent = part.tax.category, format_tax_rate(part.tax.rate_bp)
+        category = part.tax.category
+        percent = format_tax_rate(part.tax.rate_bp)
         country = countries.get(category, tax_country or home)
         correction = corrections.pop(DocumentTax(category, Decimal(percent)), 0)
         yield replace(

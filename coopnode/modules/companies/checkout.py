@@ -38,7 +38,9 @@ class PurchaseForm(CheckoutExtension):
         never becomes a guest's order.
         """
         access = users.require_access(tx, self._user_id, CompanyRole.REQUESTER)
-        session, form, is_submitted = self.buyer, self.form, self.request.method == "POST"
+        session = self.buyer
+        form = self.form
+        is_submitted = self.request.method == "POST"
         assert session is not None
         if is_submitted and not admin_sessions.is_valid_csrf_token(session.token, form.get(TOKEN_FIELD, "")):
             raise NodeError("The form was invalid and nothing was ordered. Open your cart and try again.", status=403)
@@ -51,7 +53,8 @@ class PurchaseForm(CheckoutExtension):
 
     def build_values(self, tx: Transaction, review: CheckoutReview) -> Json:
         """Return the cost centers, and why the purchase would need approval."""
-        access, totals = users.require_access(tx, self._user_id), {row.currency: row.minor for row in review.totals}
+        access = users.require_access(tx, self._user_id)
+        totals = {row.currency: row.minor for row in review.totals}
         center = self.form.get("cost_center", "")
         return {
             "cost_centers": [

@@ -50,5 +50,6 @@ def _decrypt_seed(context: NodeContext, encrypted: bytes) -> bytes:
 
 def load_credentials(context: NodeContext, company: CompanyRow) -> CompanyCredentials:
     """Return what this node needs to speak for a company. Raises NodeError."""
-    seed, transfer_seed = load_company_seed(context, company), load_transfer_seed(context, company)
+    seed = load_company_seed(context, company)
+    transfer_seed = load_transfer_seed(context, company)
     return CompanyCredentials(company.customer_id, seed, company.home_sequence, transfer_seed)

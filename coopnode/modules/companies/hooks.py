@@ -39,7 +39,8 @@ def find_business(tx: Transaction, context: NodeContext, token: str, user: Buyer
     """Return a signed-in user's company."""
     if user is None or (access := users.find_access(tx, user.user_id)) is None:
         return None
-    company, can_edit = access.company, access.has_role(CompanyRole.REQUESTER | CompanyRole.ADMINISTRATOR)
+    company = access.company
+    can_edit = access.has_role(CompanyRole.REQUESTER | CompanyRole.ADMINISTRATOR)
     return BusinessBuyer(company.account_id, company.customer_id, company.name, can_edit, checkout_extension="company")
 
 

@@ -43,7 +43,8 @@ def notify_administrators(
 
 def notify_company(mailbox: MessageBox, order: OrderState, checkout_id: bytes | None, seen_count: int) -> None:
     """Email the billing address and the approvers about a seller's events after the first *seen_count*."""
-    tx, purchase = mailbox.tx, mailbox.tx.table(CompanyTable).get_purchase(checkout_id)
+    tx = mailbox.tx
+    purchase = mailbox.tx.table(CompanyTable).get_purchase(checkout_id)
     if purchase is None:
         return
     thread_id = order.history[0].message.thread_id

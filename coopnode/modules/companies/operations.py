@@ -13,7 +13,8 @@ from coopnode.node.storage import Transaction
 
 def list_companies(tx: Transaction, _context: NodeContext, _request: ListCompanies) -> HostedCompanies:
     """Return the companies whose home this node is, by name."""
-    table, hosted = tx.table(CompanyTable), []
+    table = tx.table(CompanyTable)
+    hosted = []
     for company in table.list_all():
         emails = [user.email for user in users.list_active_users(tx, company.account_id, CompanyRole.ADMINISTRATOR)]
         purchase_count = table.get_last_purchase_number(company.account_id)

@@ -22,7 +22,8 @@ from coopnode.shop.invoices import tax_ids
 from coopnode.shop.orders.sending import checking_input
 from coopnode.shop.schemas import PostalAddress
 
-MAX_COST_CENTERS, MAX_COST_CENTER_CHARS = 200, 60
+MAX_COST_CENTERS = 200
+MAX_COST_CENTER_CHARS = 60
 _ACCOUNT_ID_BYTES = 6
 
 

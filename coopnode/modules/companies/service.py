@@ -39,7 +39,9 @@ from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.schemas import PostalAddress
 
 ORDERS_PATH = f"{users.COMPANY_PATH}/orders"
-MAX_ORDER_NUMBER_BYTES, MAX_NOTE_CHARS, MAX_PENDING_PER_USER = 100, 1_000, 50
+MAX_ORDER_NUMBER_BYTES = 100
+MAX_NOTE_CHARS = 1_000
+MAX_PENDING_PER_USER = 50
 UNSOLD_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
 UNPLACED_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED)
 _ENCRYPTION_LABEL = "purchase token"
@@ -130,8 +132,10 @@ def submit_purchase(
     Raises:
         NodeError: The user may not order for a company (403), or the request is invalid. The caller must roll back.
     """
-    access, cart_id = users.require_access(tx, user_id, CompanyRole.REQUESTER), checkout.hash_access_token(access_token)
-    account_id, existing = access.company.account_id, tx.table(CompanyTable).get_purchase(cart_id)
+    access = users.require_access(tx, user_id, CompanyRole.REQUESTER)
+    cart_id = checkout.hash_access_token(access_token)
+    account_id = access.company.account_id
+    existing = tx.table(CompanyTable).get_purchase(cart_id)
     if existing is not None and existing.account_id == account_id:
         return existing
     if existing is not None or tx.table(OrderTable).list_by_cart(cart_id):
@@ -174,7 +178,8 @@ def list_approval_reasons(
     An amount in another currency than the company's cannot be compared, and therefore exceeds every limit. With
     *changed*, the totals replace those of that purchase, in the month in which it counts.
     """
-    company, user = access.company, access.user
+    company = access.company
+    user = access.user
     budget_minor = tx.table(CompanyTable).list_cost_centers(company.account_id).get(cost_center)
     own_minor = center_minor = 0
     if user.monthly_limit_minor is not None or budget_minor is not None:
@@ -189,7 +194,8 @@ def list_approval_reasons(
         (user.monthly_limit_minor, own_minor, Message("Over the monthly limit")),
         (budget_minor, center_minor, Message("Over the cost center's monthly budget")),
     )
-    is_foreign, total_minor = bool(totals.keys() - {company.currency}), totals.get(company.currency, 0)
+    is_foreign = bool(totals.keys() - {company.currency})
+    total_minor = totals.get(company.currency, 0)
     return [
         reason
         for limit_minor, used_minor, reason in limits
@@ -306,7 +312,8 @@ def _build_customer(company: CompanyRow, email: str, request: PurchaseRequest) -
 
 def _send_orders(tx: Transaction, context: NodeContext, company: CompanyRow, purchase: PurchaseRow) -> PurchaseRow:
     purchase = replace(purchase, status=PurchaseStatus.ORDERED, decided_at_ms=context.env.now_ms())
-    request, access_token = load_request(purchase), get_access_token(context, purchase)
+    request = load_request(purchase)
+    access_token = get_access_token(context, purchase)
     if not access_token:
         raise InvalidInputError("This request can no longer be ordered. Ask the requester to submit it again.")
     tx.table(CompanyTable).save_purchase(purchase)

@@ -93,7 +93,8 @@ class SpendSummary(Struct, frozen=True):
 
 def list_orders(mailbox: MessageBox, catalog: CatalogReader, purchases: Sequence[PurchaseRow]) -> list[PurchasedOrder]:
     """Return the orders of some of one company's purchases, including those from earlier home nodes."""
-    tx, past = mailbox.tx, dict[int, list[CompanyOrder]]()
+    tx = mailbox.tx
+    past = dict[int, list[CompanyOrder]]()
     if any(not purchase.encrypted_token for purchase in purchases):
         for summary in tx.table(CompanyTable).list_past_orders(purchases[0].account_id):
             order = msgspec.json.decode(summary, type=CompanyOrder)
@@ -149,7 +150,8 @@ def load_documents(mailbox: MessageBox, account_id: int, order: CompanyOrder) ->
     if order.is_imported:
         stored = mailbox.tx.table(CompanyTable).get_past_documents(account_id, order.thread_id)
         return {} if stored is None else msgspec.msgpack.decode(stored, type=dict[str, bytes])
-    state, documents = load_order(mailbox, order.thread_id), {}
+    state = load_order(mailbox, order.thread_id)
+    documents = {}
     for issued in (*state.invoices, *state.credit_notes):
         kind = DocumentKind.CREDIT_NOTE if issued.credited_invoice else DocumentKind.INVOICE
         for file_format in DocumentFormat:
@@ -201,12 +203,15 @@ def build_csv(mailbox: MessageBox, orders: Iterable[PurchasedOrder]) -> str:
 
 def build_invoice_zip(mailbox: MessageBox, orders: Iterable[PurchasedOrder]) -> bytes:
     """Return all invoices and credit notes as PDF, UBL and CII, in one folder per seller. Raises NodeError."""
-    output, written, size_bytes = io.BytesIO(), dict[str, int](), 0
+    output = io.BytesIO()
+    written = dict[str, int]()
+    size_bytes = 0
     with zipfile.ZipFile(output, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as zip_file:
         for purchase, order in orders:
             folder = f"{_to_filename(order.seller_name)}-{order.seller.hex()[:6]}"
             for name, compressed in load_documents(mailbox, purchase.account_id, order).items():
-                path, checksum = f"{folder}/{_to_filename(name)}", zlib.crc32(compressed)
+                path = f"{folder}/{_to_filename(name)}"
+                checksum = zlib.crc32(compressed)
                 if written.get(path, checksum) != checksum:  # different numbers can give the same filename
                     path = f"{folder}/{order.thread_id.hex()[:8]}-{_to_filename(name)}"
                 if path not in written:  # a monthly invoice belongs to several orders

@@ -29,7 +29,9 @@ _LINK_TEXT = Message("See your suppliers, terms and balances:")
 
 class _LocalCompany:
     def __init__(self, mailbox: MessageBox, company: CompanyRow) -> None:
-        self._mailbox, self._company, self.transfer_key = mailbox, company, company.transfer_key
+        self._mailbox = mailbox
+        self._company = company
+        self.transfer_key = company.transfer_key
         self._notify_administrators = partial(notify_administrators, mailbox.tx, mailbox.context, company.account_id)
 
     def announce_key(self, seller: bytes) -> None:
@@ -48,7 +50,8 @@ class _LocalCompany:
         self._notify_administrators(subject, _LINK_TEXT, SUPPLIERS_PATH)
 
     def report_terms(self, subject: Message) -> None:
-        tx, roles = self._mailbox.tx, CompanyRole.ADMINISTRATOR | CompanyRole.ACCOUNTS_PAYABLE
+        tx = self._mailbox.tx
+        roles = CompanyRole.ADMINISTRATOR | CompanyRole.ACCOUNTS_PAYABLE
         for user in users.list_active_users(tx, self._company.account_id, roles):
             with i18n.use_locale(user.language):
                 texts = subject.translate(), f"{subject.translate()} {_LINK_TEXT.translate()}"
@@ -66,7 +69,8 @@ def apply_to_sellers(
     tx: Transaction, context: NodeContext, user_id: int, sellers: Sequence[str], text: str = ""
 ) -> None:
     """Apply for trade accounts with the billing data of an administrator's company. Raises NodeError."""
-    access, mailbox = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR), MessageBox(tx, context)
+    access = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR)
+    mailbox = MessageBox(tx, context)
     company = access.company
     details = {
         "name": company.name,
@@ -85,7 +89,8 @@ def list_supplier_ids(tx: Transaction, company: CompanyRow) -> list[bytes]:
 
 def announce_home(mailbox: MessageBox, company: CompanyRow, sellers: Iterable[bytes]) -> None:
     """Tell those of *sellers* who are members, and the suppliers known here, that the company is on this node."""
-    roster, credentials = mailbox.context.require_membership().roster, load_credentials(mailbox.context, company)
+    roster = mailbox.context.require_membership().roster
+    credentials = load_credentials(mailbox.context, company)
     for seller in dict.fromkeys([*sellers, *list_supplier_ids(mailbox.tx, company)]):
         if roster.is_member(seller):
             accounts.announce_move(mailbox, seller, credentials)
@@ -93,7 +98,8 @@ def announce_home(mailbox: MessageBox, company: CompanyRow, sellers: Iterable[by
 
 def confirm_move(tx: Transaction, context: NodeContext, user_id: int, site: str) -> None:
     """As an administrator, let the trade accounts follow to the member whose hex ID is *site*. Raises NodeError."""
-    company, mailbox = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR).company, MessageBox(tx, context)
+    company = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR).company
+    mailbox = MessageBox(tx, context)
     rows = [row for row in _list_own_accounts(mailbox, company) if site and row.candidate.hex() == site]
     if not rows:
         raise InvalidInputError("There is no open request to move to this site. Nothing was changed.")

@@ -134,7 +134,8 @@ def export_company(
 ) -> bytes:
     """Return an administrator's company as an unencrypted archive, for `encrypt_archive`. Raises NodeError."""
     company = users.require_access(tx, user_id, tables.CompanyRole.ADMINISTRATOR).company
-    mailbox, account_id = MessageBox(tx, context), company.account_id
+    mailbox = MessageBox(tx, context)
+    account_id = company.account_id
     rows = tx.table(tables.CompanyTable).list_purchases(account_id) if with_history else []
     archive = CompanyArchive(
         coop_id=context.require_membership().origin_id,
@@ -185,7 +186,8 @@ def report_export(tx: Transaction, context: NodeContext, user_id: int) -> None:
 
 def replace_key(tx: Transaction, context: NodeContext, user_id: int) -> None:
     """Replace the transfer key, so that suppliers refuse all earlier exports and open moves. Raises NodeError."""
-    access, mailbox = users.require_access(tx, user_id, tables.CompanyRole.ADMINISTRATOR), MessageBox(tx, context)
+    access = users.require_access(tx, user_id, tables.CompanyRole.ADMINISTRATOR)
+    mailbox = MessageBox(tx, context)
     sequence = max(access.company.home_sequence + 1, context.env.now_ms())
     company = replace(company_keys.set_transfer_key(context, access.company), home_sequence=sequence)
     tx.table(tables.CompanyTable).save(company)
@@ -269,7 +271,8 @@ def import_company(tx: Transaction, context: NodeContext, user_id: int, archive:
         raise InvalidInputError(
             "This site does not offer standing orders. End yours and export again, or choose another site."
         )
-    mailbox, company = MessageBox(tx, context), tx.table(tables.CompanyTable).find(keys.derive_public_key(archive.seed))
+    mailbox = MessageBox(tx, context)
+    company = tx.table(tables.CompanyTable).find(keys.derive_public_key(archive.seed))
     if company is None:
         company = _create_company(tx, context, user_id, archive)
     elif (access := users.find_access(tx, user_id)) is None or access.company != company:
@@ -306,7 +309,8 @@ def delete_company(tx: Transaction, context: NodeContext, company: tables.Compan
     Placed orders continue under their links as guest orders, and are deleted when those would be. Quotes are canceled,
     since anyone with the link could otherwise accept them in the company's name, without approval.
     """
-    mailbox, account_id = MessageBox(tx, context), company.account_id
+    mailbox = MessageBox(tx, context)
+    account_id = company.account_id
     emails = {user.email for user in users.list_active_users(tx, account_id)}
     quotes: list[OrderRow] = []
     unlinked: list[OrderRow] = []
@@ -350,7 +354,8 @@ def _import_history(tx: Transaction, context: NodeContext, account_id: int, arch
     known: defaultdict[tuple[object, ...], list[tables.PurchaseRow]] = defaultdict(list)
     for row in rows:
         known[_identify(row)].append(row)
-    taken, numbers = {row.number for row in rows}, dict[int, int]()
+    taken = {row.number for row in rows}
+    numbers = dict[int, int]()
     unused = count(max((0, *taken, *(purchase.number for purchase in archive.purchases))) + 1)
     for purchase in sorted(archive.purchases, key=lambda purchase: purchase.number):
         previous = matches.pop() if (matches := known[_identify(purchase)]) else None
@@ -382,7 +387,8 @@ def _identify(purchase: tables.PurchaseRow | ArchivedPurchase) -> tuple[object, 
 
 def _create_company(tx: Transaction, context: NodeContext, user_id: int, archive: CompanyArchive) -> tables.CompanyRow:
     company = registration.register_company(tx, context, user_id, archive.details, archive.seed)
-    access, account_id = users.require_access(tx, user_id), company.account_id
+    access = users.require_access(tx, user_id)
+    account_id = company.account_id
     for site in archive.sites:
         saved_details.save_address(tx, account_id, site)
     for name, budget_minor in archive.cost_centers.items():

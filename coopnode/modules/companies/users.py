@@ -95,7 +95,8 @@ def save_user(
 
     Raises InvalidInputError, and EmailQuotaError unless the invitation's email *can_wait* for its quota.
     """
-    account_id, email = access.company.account_id, parse_email(entered.email, is_required=True).lower()
+    account_id = access.company.account_id
+    email = parse_email(entered.email, is_required=True).lower()
     if not entered.roles:
         raise InvalidInputError("Choose at least one role.")
     known = {user.email: user for user in tx.table(CompanyTable).list_users(account_id)}
@@ -121,7 +122,8 @@ def _send_invitation(
     tx: Transaction, context: NodeContext, access: CompanyAccess, invitee: CompanyUserRow, *, can_wait: bool
 ) -> None:
     """Email an invitation, within the limits on email to strangers. It has no secret: the invitee signs in."""
-    purpose, sender = EmailPurpose.INVITATION, email_quotas.hash_address(context, access.user.email)
+    purpose = EmailPurpose.INVITATION
+    sender = email_quotas.hash_address(context, access.user.email)
     if can_wait or email_quotas.reserve(tx, context, purpose, invitee.email, sender):
         # The company's name is left out, because anyone can register one and would have it sent to strangers.
         text = Message(
@@ -172,7 +174,8 @@ def end_roles(tx: Transaction, context: NodeContext, user: CompanyUserRow, lost:
 
     Sessions, order links and standing orders need nothing, since they check the user's roles whenever they are used.
     """
-    account_id, now_ms = user.account_id, context.env.now_ms()
+    account_id = user.account_id
+    now_ms = context.env.now_ms()
     table = tx.table(CompanyTable)
     for purchase in table.list_purchases(account_id, PurchaseStatus.PENDING):
         if CompanyRole.REQUESTER in lost and purchase.requester == user.email:

@@ -77,7 +77,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         "accept" runs the feed and approves the changes that a safety check held back.
         """
-        name, action = request.match_info["name"], form.get("action", "")
+        name = request.match_info["name"]
+        action = form.get("action", "")
         if action == "preview":
             preview = await admin.execute(request, RunFeed(name, dry_run=True))
             return await show_feed(request, preview)

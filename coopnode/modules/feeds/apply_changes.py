@@ -139,7 +139,8 @@ async def apply_feed_plan(
     Removed records are deleted or marked sold out, as configured. A feed claims records only from the commit on, since
     it may later delete them. If a crash leaves some unclaimed, the run is repeated.
     """
-    context, remote_ids = host.context, {} if source.shop_sync is None else source.shop_sync.remote_ids
+    context = host.context
+    remote_ids = {} if source.shop_sync is None else source.shop_sync.remote_ids
 
     async def run_step(step: Callable[[Transaction], T]) -> T:
         await host.yield_to_writers()
@@ -210,7 +211,9 @@ def _load_confirmed_doubts(tx: Transaction, feed: FeedConfig) -> list[str]:
 
 def _find_removed(tx: Transaction, draft: ImportDraft, feed: FeedConfig, source: FetchResult) -> RemovedKeys:
     """Return the keys of previously imported records that are definitely no longer in the feed's source."""
-    shop, table, policy = source.shop_sync, tx.table(FeedTable), feed.missing_policy
+    shop = source.shop_sync
+    table = tx.table(FeedTable)
+    policy = feed.missing_policy
     if policy is MissingProductPolicy.KEEP or (shop is not None and not shop.is_complete):
         return []
     if shop is None:
@@ -245,7 +248,8 @@ def _find_paused(
     tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, removed: set[bytes]
 ) -> list[bytes]:
     """Return the keys of the published listings that the source has, but that are unreadable or not for sale there."""
-    shop, stream = source.shop_sync, StreamId(context.member_id, STREAM_PUBLIC)
+    shop = source.shop_sync
+    stream = StreamId(context.member_id, STREAM_PUBLIC)
     if shop is None and (not source.report.invalid or feed.missing_policy is MissingProductPolicy.KEEP):
         return []
     # An unreadable row of a file has no reliable SKU, so it may be any of the missing products.
@@ -293,14 +297,18 @@ def _compare_draft(
     stock records whose listings still exist.
     """
     stream = StreamId(context.member_id, STREAM_PUBLIC)
-    diff, priced, price_drops, price_rises = ImportDiff(MAX_LOGGED_DETAILS), 0, 0, 0
+    diff = ImportDiff(MAX_LOGGED_DETAILS)
+    priced = 0
+    price_drops = 0
+    price_rises = 0
     planner = ImportPlanner(tx, context)
     for pair in planner.diff_listings():
         diff.add_listing(pair)
         if pair.published == pair.drafted:
             priced += pair.drafted is not None and _PRICE_KEY in pair.drafted
             continue
-        before, after = _decode_price(pair.key, pair.published), _decode_price(pair.key, pair.drafted)
+        before = _decode_price(pair.key, pair.published)
+        after = _decode_price(pair.key, pair.drafted)
         if before and after and before[1] == after[1]:
             priced += 1
             price_drops += 0 < before[0] >= 10 * after[0]

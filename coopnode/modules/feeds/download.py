@@ -121,7 +121,8 @@ async def _sync_shop(
     now_ms: int,
 ) -> FetchResult:
     """Fetch a web shop's products, or only the changes since a checkpoint. Raises FullSyncRequiredError."""
-    file, report = directory / "shop.records", ImportReport()
+    file = directory / "shop.records"
+    report = ImportReport()
     validator = ShopProductValidator(report, {} if checkpoint is None else checkpoint.errors, now_ms)
 
     async def save_batch(batch: ProductBatch) -> None:

@@ -92,7 +92,8 @@ class FeedHttpClient:
 
     async def send_request(self, request: FeedRequest, *, allow_private: bool = True) -> FeedResponse:
         """Send a request and follow redirects."""
-        url, method = request.url, request.method
+        url = request.url
+        method = request.method
         redirect_kinds = frozenset({AddressKind.PUBLIC})
         if allow_private:
             redirect_kinds |= {classify_url(_base_url(url))}

@@ -96,7 +96,8 @@ class OdooConnector:
 
         `idempotency_key` is saved in the name of the Odoo stock move, so that a retry does not apply the change twice.
         """
-        product_filter, name = ("product_id", "=", int(remote_id)), f"coopnode {idempotency_key}"
+        product_filter = ("product_id", "=", int(remote_id))
+        name = f"coopnode {idempotency_key}"
         domain = [product_filter, ("location_id.usage", "=", "internal"), ("lot_id", "=", False)]
         quants: list[Json] = yield from self._call(
             "stock.quant", "search_read", domain=domain, fields=["id", "quantity"], order="quantity desc", limit=1
@@ -124,7 +125,8 @@ class OdooConnector:
 
         Stock records are queried separately, because a stock change does not update the product's modification time.
         """
-        newest_s, response = 0, FeedResponse(200)
+        newest_s = 0
+        response = FeedResponse(200)
         latest: Json = {"domain": [], "order": "write_date desc", "limit": 1}
         for model in _TRACKED_MODELS if has_stock else _TRACKED_MODELS[:1]:
             response = yield from self._request(model, "search_read", fields=["write_date"], may_fail=True, **latest)
@@ -211,7 +213,8 @@ class OdooConnector:
         return response
 
     def _parse_product(self, record: Json, default_currency: str) -> models.RowResult:
-        product_id, code = record["id"], _get_text(record, "default_code")
+        product_id = record["id"]
+        code = _get_text(record, "default_code")
         if not (record.get("sale_ok", True) and record.get("active", True)):
             return models.SkippedRow(product_id, Message("not for sale"))
         try:

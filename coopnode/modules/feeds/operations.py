@@ -36,7 +36,9 @@ _NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,39}")
 
 def add_feed(tx: Transaction, context: NodeContext, request: rpc_schemas.AddFeed) -> rpc_schemas.FeedView:
     """Add an inventory feed, or update an existing one."""
-    name, source, url_query = request.name, request.source, ""
+    name = request.name
+    source = request.source
+    url_query = ""
     if source.startswith(("http://", "https://")):
         source, _, url_query = source.partition("?")
     allow_private = request.allow_private and not context.is_tenant

@@ -63,7 +63,8 @@ class FeedRunResult(msgspec.Struct, frozen=True):
 
     def to_log_entry(self) -> str:
         """Serialize the result for the feed's log, truncating long details."""
-        bad_rows, differences = self.bad_rows[:MAX_LOGGED_DETAILS], self.differences[:MAX_LOGGED_DETAILS]
+        bad_rows = self.bad_rows[:MAX_LOGGED_DETAILS]
+        differences = self.differences[:MAX_LOGGED_DETAILS]
         return msgspec.json.encode(replace(self, bad_rows=bad_rows, differences=differences)).decode()
 
 

@@ -182,7 +182,8 @@ class FeedScheduler:
 
     async def report_sale(self, request: ReportFeedSale) -> FeedSaleView:
         """Queue a sale for a feed's source system and wait briefly for the first attempt. Raises NotFoundError."""
-        name, sku = request.name, request.sku
+        name = request.name
+        sku = request.sku
         origin = await self._host.read(lambda tx: tx.table(FeedTable).get_origin(sku))
         if origin is None or origin[0] != name:
             raise NotFoundError("Feed '{name}' has not imported a listing with SKU '{sku}'.", name=name, sku=sku)
@@ -295,7 +296,9 @@ class FeedScheduler:
 
     async def _stage(self, name: str, fetched: FetchResult, currency: str) -> tuple[FileReading | None, int]:
         """Add the source's records to the draft. Return the reading of its file, and how many other feeds own."""
-        context, reading, foreign_count = self._host.context, None, 0
+        context = self._host.context
+        reading = None
+        foreign_count = 0
 
         def add_rows(tx: Transaction, rows: list[import_pipeline.EncodedRecord]) -> int:
             own_rows = tx.table(FeedTable).drop_foreign_records(name, rows)
@@ -305,7 +308,8 @@ class FeedScheduler:
             from coopnode.shop.imports.review import FileReading  # loads every format
 
             country = await self._host.read(import_operations.get_seller_country, context)
-            options, now_ms = import_pipeline.ImportOptions(currency, fetched.format_name), context.env.now_ms()
+            options = import_pipeline.ImportOptions(currency, fetched.format_name)
+            now_ms = context.env.now_ms()
             reading = await asyncio.to_thread(
                 FileReading, context.data_dir, fetched.file, options, country, fetched.report, now_ms
             )

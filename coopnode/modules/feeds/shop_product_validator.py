@@ -26,7 +26,8 @@ class ShopProductValidator:
 
     def __init__(self, report: ImportReport, previous_errors: Mapping[str, Message], now_ms: int) -> None:
         """`previous_errors` has the last sync's errors; they still apply to products that are not fetched again."""
-        self._report, self._now_ms = report, now_ms
+        self._report = report
+        self._now_ms = now_ms
         self._product_by_sku: dict[str, int] = {}
         self._previous_errors = previous_errors
         self.remote_ids: dict[str, str] = {}
@@ -72,7 +73,8 @@ class ShopProductValidator:
         if isinstance(result, BadRow):
             self._add_error(remote_id, _describe_error(listing.row, result.cause))
         else:
-            self._product_by_sku[listing.sku], self.remote_ids[listing.sku] = listing.row, remote_id
+            self._product_by_sku[listing.sku] = listing.row
+            self.remote_ids[listing.sku] = remote_id
             self._report.imported += 1
         return records
 

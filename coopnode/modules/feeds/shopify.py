@@ -173,14 +173,16 @@ class ShopifyConnector:
 
     def _fetch_variants(self, query: str | None, currency: str) -> Steps[None]:
         """Yield the variants that match `query`, or all of them if it is None."""
-        page_size, after = PAGE_SIZE, None
+        page_size = PAGE_SIZE
+        after = None
         while True:
             variables = {"first": page_size, "after": after, "query": query}
             response = yield from self._query(_VARIANTS_QUERY, variables, allow_cost_exceeded=page_size > 1)
             if not response:
                 page_size = max(1, page_size // 2)
                 continue
-            page, results = response["productVariants"], {}
+            page = response["productVariants"]
+            results = {}
             for variant in page["nodes"]:
                 item = variant["inventoryItem"]
                 if item["inventoryLevels"]["pageInfo"]["hasNextPage"]:  # rare: more than ten locations
@@ -276,7 +278,8 @@ class ShopifyConnector:
 
 def _to_export_row(variant: Json) -> TableRow:
     """Convert a variant from the API to a row of Shopify's CSV export, so that the CSV importer can parse it."""
-    product, item = variant["product"], variant["inventoryItem"]
+    product = variant["product"]
+    item = variant["inventoryItem"]
     weight = ((item.get("measurement") or {}).get("weight")) or {"unit": "GRAMS", "value": 0}
     image = ((product.get("featuredMedia") or {}).get("preview") or {}).get("image") or {}
     cells = {

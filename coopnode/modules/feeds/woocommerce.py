@@ -123,7 +123,9 @@ class WooCommerceConnector:
         Orders are checked too, because they reduce stock without updating the product's date (WooCommerce issue 40060).
         If the shop has product variations, WooCommerce 10.3 or later is required.
         """
-        newest_s, count, first_response = 0, 0, None
+        newest_s = 0
+        count = 0
+        first_response = None
         latest_query = {"orderby": "modified", "order": "desc", "per_page": 1, "_fields": "id,date_modified_gmt"}
         for path in ("products", "orders", "variations"):
             response = yield from self._request(f"{path}?{urlencode(latest_query)}", may_fail=True)
@@ -137,7 +139,8 @@ class WooCommerceConnector:
                 for item in _parse_list(response):
                     newest_s = max(newest_s, checkpoints.parse_timestamp_s(item.get("date_modified_gmt")))
             if first_response is None:
-                first_response, count = response, _get_total(response)
+                first_response = response
+                count = _get_total(response)
         assert first_response is not None
         return checkpoints.build_cursor(newest_s, count, first_response, settings)
 

@@ -24,12 +24,15 @@ from coopnode.shop.site.redirects import see_other
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the DFC routes."""
-    node, building = services.node, asyncio.Lock()
+    node = services.node
+    building = asyncio.Lock()
     bodies: dict[str, tuple[bytes, bytes]] = {}  # the latest catalog by its ETag, plain and compressed
 
     def build_catalog(tx: Transaction) -> str:
-        context, currency = node.context, node.context.config.currency
-        head, visibility = context.publisher.get_own_head(tx), load_visibility(tx, context)
+        context = node.context
+        currency = node.context.config.currency
+        head = context.publisher.get_own_head(tx)
+        visibility = load_visibility(tx, context)
         # OFN resets the stock of every absent product.
         if head is None or context.publisher.phase in (PublisherPhase.MERGING, PublisherPhase.HALTED):
             raise NodeError("The catalog may be incomplete right now. Try again later.", status=503, code="busy")

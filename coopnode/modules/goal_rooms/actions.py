@@ -91,7 +91,8 @@ def leave_room(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 def propose_goal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Propose a goal. An omitted field keeps its last proposed or adopted value; an empty field is cleared."""
-    pending, adopted = get_pending_proposals(actor.room), actor.room.adopted_proposal
+    pending = get_pending_proposals(actor.room)
+    adopted = actor.room.adopted_proposal
     current = pending[-1].terms if pending else {} if adopted is None or actor.room.outcome else adopted.terms
     metrics = current.get("metrics", [])
     terms: ChangeDict = {
@@ -217,14 +218,16 @@ def save_commitment(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 def answer_commitment(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Accept a commitment, or decline it with a reason if `response` is "declined"."""
-    item, response = resolve_item(actor.room, get_text(form, "key"), COMMITMENT), get_text(form, "response").lower()
+    item = resolve_item(actor.room, get_text(form, "key"), COMMITMENT)
+    response = get_text(form, "response").lower()
     reason = require_text(form, "reason", _REASON_REQUIRED) if response == "declined" else get_text(form, "reason")
     return [edit_item(item, response=response or "accepted", reason=reason)]
 
 
 def hand_over(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Hand the customer over to a colleague, with the agreed goal and the promises of the actor's side."""
-    room, side = actor.room, actor.room.participants[actor.party].side
+    room = actor.room
+    side = actor.room.participants[actor.party].side
     party = parsing.resolve_participant(room, require_text(form, "participant", Message("Choose a participant.")))
     if room.adopted_proposal is None:
         raise InvalidInputError("Agree on the goal before handing over.")

@@ -34,7 +34,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load_list(request: web.Request, form: Form) -> PageValues:
         """List goal rooms with their pending actions and updates. `invite` preselects an invitee for a new room."""
-        form, guest_key = form or request.query, _get_requested_link(admin, request)
+        form = form or request.query
+        guest_key = _get_requested_link(admin, request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             guests = room_guests.list_guests(tx, node.context, rpc_schemas.ListRoomGuests()).guests
@@ -77,7 +78,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return response
 
     async def load_room(request: web.Request, form: Form) -> PageValues:
-        room, user = request.match_info["room"], admin.get_user(request).username
+        room = request.match_info["room"]
+        user = admin.get_user(request).username
         _get_requested_link(admin, request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:

@@ -23,7 +23,8 @@ from coopnode.node.server.services.container import WebServices
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the goal room API routes."""
-    node, limits = services.node, services.get(GuestRoomLimits)
+    node = services.node
+    limits = services.get(GuestRoomLimits)
 
     async def create_room(request: web.Request) -> web.Response:
         """Open a goal room for a guest (a buyer without an account)."""
@@ -47,7 +48,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def post_action(request: web.Request) -> web.Response:
         """Perform an action in a goal room as a guest."""
-        body, guest = await parse_json_body(request, RoomActionRequest), await require_guest(request)
+        body = await parse_json_body(request, RoomActionRequest)
+        guest = await require_guest(request)
         limits.check_action_limit(guest)
         room = await node.execute(PerformRoomAction(guest.room_id.hex(), body.action, body.data, guest.seat))
         return no_store_json_response(room)

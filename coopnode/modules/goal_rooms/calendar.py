@@ -76,7 +76,8 @@ def render_member_calendar(tx: Transaction, context: NodeContext, token: str) ->
     if not expected or not hmac.compare_digest(expected.encode(), token.encode(errors="replace")):
         raise NotFoundError("Calendar not found. Run `coopnode room calendar` to get your calendar URL.")
     destinations.require_confirmed(tx, _get_key(tx))
-    governance, now_ms = GovernanceView(tx, context), context.env.now_ms()
+    governance = GovernanceView(tx, context)
+    now_ms = context.env.now_ms()
     unvoted = {poll.id for poll in governance.list_awaiting_ballot()}
     events = list(calendar.iter_events(governance.list_polls(), now_ms, unvoted))
     for summary in tx.table(GoalRoomTable).list_summaries():

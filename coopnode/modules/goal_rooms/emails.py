@@ -27,7 +27,8 @@ def build_notification(
 
     Returns None if the guest it is for has lost access or may not be emailed, or the room was deleted.
     """
-    rooms, room_id = tx.table(GoalRoomTable), notice.thread_id
+    rooms = tx.table(GoalRoomTable)
+    room_id = notice.thread_id
     seat = int(notice.side.removeprefix(NOTIFICATION_SCOPE) or MEMBER_SEAT)
     summary = "" if notice.event_kind == CONSENT_REQUEST_EVENT else describe_update(notice.event_kind)
     details = {"kind": "room", "room": room_id.hex()}

@@ -52,7 +52,8 @@ def apply_erasure_request(mailbox: MessageBox, room_id: bytes) -> None:
 
 
 def _erase_everywhere(mailbox: MessageBox, loaded: LoadedRoom) -> None:
-    room_id, own_id = loaded.room_id, mailbox.context.member_id
+    room_id = loaded.room_id
+    own_id = mailbox.context.member_id
     holders = set(mailbox.tx.table(GoalRoomTable).list_holders(room_id))
     holders.update(map(get_party_member_id, loaded.room.participants))
     _delete_copy(mailbox, loaded)
@@ -64,7 +65,8 @@ def _erase_everywhere(mailbox: MessageBox, loaded: LoadedRoom) -> None:
 
 
 def _delete_copy(mailbox: MessageBox, loaded: LoadedRoom) -> None:
-    tx, room_id = mailbox.tx, loaded.room_id
+    tx = mailbox.tx
+    room_id = loaded.room_id
     testimonial_operations.archive_testimonials(tx, mailbox.context, loaded)
     for guest in tx.table(GoalRoomTable).list_guests(room_id):
         _delete_guest(mailbox, room_id, guest.seat)

@@ -61,8 +61,10 @@ def check_file(name: str, content: bytes) -> str:
 
 def attach_file(tx: Transaction, context: NodeContext, request: AttachRoomFile) -> RoomReference:
     """Encrypt a file and add it to a room. Raises InvalidInputError."""
-    mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, request.seat)
-    name, secret = check_file(request.name, request.content), context.env.random_bytes(encryption.KEY_BYTES)
+    mailbox = MessageBox(tx, context)
+    loaded = service.resolve_room(tx, context, request.room, request.seat)
+    name = check_file(request.name, request.content)
+    secret = context.env.random_bytes(encryption.KEY_BYTES)
     ciphertext = encryption.encrypt_content(request.content, loaded.room_id, secret)
     parts = [
         ciphertext[start : start + MAX_FILE_PART_BYTES] for start in range(0, len(ciphertext), MAX_FILE_PART_BYTES)

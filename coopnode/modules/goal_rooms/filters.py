@@ -22,7 +22,9 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.orders import descriptions as order_descriptions
 
 _ = i18n._
-WIDTH, HEIGHT, PADDING = 1_000, 100, 8
+WIDTH = 1_000
+HEIGHT = 100
+PADDING = 8
 
 
 # Labels
@@ -137,7 +139,8 @@ def build_progress_chart(metric: TrackedMetricSchema, created_at_ms: int) -> Jso
     start_ms = min([created_at_ms, *(at_ms for at_ms, _value in points)])
     end_ms = max([metric.due_ms or 0, start_ms + DAY_MS, *(at_ms for at_ms, _value in points)])
     values = [baseline, target, *(value for _at_ms, value in points)]
-    lowest, highest = min(values), max(values)
+    lowest = min(values)
+    highest = max(values)
 
     def to_xy(time_ms: int, value: float) -> str:
         x = WIDTH * (time_ms - start_ms) / (end_ms - start_ms)
@@ -174,7 +177,8 @@ def build_goal_charts(scenarios: Sequence[RoomScenarioSchema]) -> list[Json]:
 
 def _build_bars(rows: Sequence[tuple[str, tuple[str, str, str]]], target: str) -> Json:
     values = [Decimal(text) for text in ("0", target, *(text for _name, figures in rows for text in figures))]
-    lowest, extent = min(values), (max(values) - min(values)) or 1
+    lowest = min(values)
+    extent = (max(values) - min(values)) or 1
 
     def to_x(text: str) -> int:
         return round((WIDTH - PADDING) * (Decimal(text) - lowest) / extent)

@@ -92,7 +92,8 @@ def list_member_choices(catalog: CatalogReader, *excluded: str) -> Sequence[tupl
 
 def parse_action(room: str, form: Form, seat: int = MEMBER_SEAT, user: str = "") -> RpcRequest[Any]:
     """Return the operation for the `action` of a form that the member or a guest has submitted."""
-    action, key = form.get("action", ""), form.get("key", "")
+    action = form.get("action", "")
+    key = form.get("key", "")
     if action == "invite":
         email = form.get("email", "") if seat == MEMBER_SEAT else ""  # Guests must not make this node send email.
         member, guest, role = (form.get(name, "") for name in ("member", "guest", "role"))
@@ -109,7 +110,8 @@ async def read_upload(request: web.Request, session_token: str | None = None) ->
 
     Reading stops once the file is too large, which `files.check_file` then reports.
     """
-    form, content = dict[str, str](), bytearray()
+    form = dict[str, str]()
+    content = bytearray()
     with suppress(InvalidInputError):
         body = MultipartBody(request, 2 * MAX_FILE_BYTES)
         while (part := await body.next_part()) is not None:
@@ -122,7 +124,8 @@ async def read_upload(request: web.Request, session_token: str | None = None) ->
                 content += chunk
             if len(content) <= MAX_FILE_BYTES:
                 await body.next_part()  # Fails if the upload was cut off.
-            name, posted = (part.filename or "").encode(errors="replace").decode(), PostedForm()
+            name = (part.filename or "").encode(errors="replace").decode()
+            posted = PostedForm()
             posted.texts = {key: [text] for key, text in form.items()} | {"file": [name, sha256(content).hexdigest()]}
             await check_resubmission(request, posted)
             return name, bytes(content)
@@ -151,8 +154,10 @@ def build_room_context(
 
     The query selects the `tab`, the item to `edit`, and the seat of the guest whose private `link` is displayed.
     """
-    loaded, viewer = service.resolve_room(tx, context, room, seat), messages.make_party_id(context.member_id, seat)
-    view, link = views.serialize_room(tx, context, loaded.room, viewer, user=user), request.query.get("link", "")
+    loaded = service.resolve_room(tx, context, room, seat)
+    viewer = messages.make_party_id(context.member_id, seat)
+    view = views.serialize_room(tx, context, loaded.room, viewer, user=user)
+    link = request.query.get("link", "")
     guest_seat = int(link) if link in GUEST_SEATS else MEMBER_SEAT
     guest_token = seats.get_shareable_token(tx, context, loaded.room, viewer, guest_seat) if guest_seat else ""
     has_testimonials = bool(loaded.room.testimonials.get(viewer))

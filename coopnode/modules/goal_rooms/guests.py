@@ -68,14 +68,16 @@ def reset_guest_link(tx: Transaction, context: NodeContext, request: schemas.Res
 
 def erase_room_guest(tx: Transaction, context: NodeContext, request: schemas.EraseRoomGuest) -> ErasedGuestData:
     """Erase one guest of a room; see `erasure.erase_guest`. Raises NotFoundError or InvalidInputError."""
-    hosted, mailbox = _find_guest(tx, context, request.room, request.guest), MessageBox(tx, context)
+    hosted = _find_guest(tx, context, request.room, request.guest)
+    mailbox = MessageBox(tx, context)
     erasure.erase_guest(mailbox, bytes.fromhex(hosted.room), hosted.seat)
     return ErasedGuestData(checkouts=0, rooms=1, reports=0)
 
 
 def erase_by_token(tx: Transaction, context: NodeContext, token: str) -> None:
     """Erase the guest who owns a private link. Raises NotFoundError."""
-    mailbox, guest = MessageBox(tx, context), seats.require_guest_by_token(tx, token)
+    mailbox = MessageBox(tx, context)
+    guest = seats.require_guest_by_token(tx, token)
     erasure.erase_guest(mailbox, guest.room_id, guest.seat)
 
 
@@ -101,7 +103,8 @@ def register_guest(tx: Transaction, context: NodeContext, room_id: bytes, seat: 
 
 def request_email_consent(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str) -> None:
     """Ask the owner of an address whether they want email about a room."""
-    subscription_id, scope = seats.get_subscription_id(room_id, seat), notifications.get_notification_scope(seat)
+    subscription_id = seats.get_subscription_id(room_id, seat)
+    scope = notifications.get_notification_scope(seat)
     email_consent.request_consent(tx, context, subscription_id, email, room_id, scope)
 
 

@@ -67,9 +67,11 @@ def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]
     loaded, causal_order = service.load_room(mailbox.tx, room_id)
     if loaded is None:
         return
-    rooms, own_id = mailbox.tx.table(GoalRoomTable), mailbox.context.member_id
+    rooms = mailbox.tx.table(GoalRoomTable)
+    own_id = mailbox.context.member_id
     applied = _get_newly_applied(causal_order, new)
-    membership, was_removed = get_room_membership(loaded, own_id), rooms.is_removed(room_id)
+    membership = get_room_membership(loaded, own_id)
+    was_removed = rooms.is_removed(room_id)
     is_removed = membership is RoomMembership.REMOVED
     rooms.set_removed(room_id, is_removed=is_removed)
     notifications.update_summaries(mailbox, loaded, applied, was_removed=is_removed and not was_removed)
@@ -147,7 +149,8 @@ def _send_entries(mailbox: MessageBox, loaded: LoadedRoom, member_id: bytes, owe
         row_size = sum(len(part or b"") for part in row)
         if batch and (size + row_size > MAX_BATCH_BYTES or len(batch) == MAX_BATCH_ENTRIES):
             _send_message(mailbox, loaded.room_id, member_id, {"entries": batch})
-            batch, size = [], 0
+            batch = []
+            size = 0
         batch.append(row)
         size += row_size
     _send_message(mailbox, loaded.room_id, member_id, {"entries": batch})
@@ -208,10 +211,12 @@ def _validate_message(message: DirectMessage, first: DirectMessage | None) -> No
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     """Process new direct messages about goal rooms: store their log entries and answer requests for more."""
-    rooms, new = mailbox.tx.table(GoalRoomTable), dict[tuple[bytes, bytes], list[bytes]]()
+    rooms = mailbox.tx.table(GoalRoomTable)
+    new = dict[tuple[bytes, bytes], list[bytes]]()
     for count, data in mailbox.tx.messages.list_after(thread_id, rooms.get_thread_cursor(thread_id)):
         message = messages.decode_direct_message(data)
-        room_id, sender = message.body["room"], message.member_id
+        room_id = message.body["room"]
+        sender = message.member_id
         if rooms.is_erased(room_id):
             if sender != mailbox.context.member_id or not message.body.get("erase"):  # Our request is still to be sent.
                 mailbox.tx.messages.delete_thread(thread_id)
@@ -240,7 +245,8 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
 
 def _ingest_entries(mailbox: MessageBox, room_id: bytes, message: DirectMessage) -> list[bytes]:
     """Store the goal room log entries in a direct message and return the IDs of the new ones."""
-    stored_ids, new_ids = [], []
+    stored_ids = []
+    new_ids = []
     for data, payload in message.body.get("entries", ()):
         try:
             result = service.ingest_entry(mailbox, room_id, data, payload)
@@ -261,7 +267,8 @@ def _ingest_entries(mailbox: MessageBox, room_id: bytes, message: DirectMessage)
 
 def _request_missing_entries(mailbox: MessageBox, room_id: bytes, member_id: bytes) -> None:
     """Ask a member's node for the entries and file parts that we are missing, rate-limiting repeats."""
-    rooms, now_ms = mailbox.tx.table(GoalRoomTable), mailbox.context.env.now_ms()
+    rooms = mailbox.tx.table(GoalRoomTable)
+    now_ms = mailbox.context.env.now_ms()
     loaded, causal_order = service.load_room(mailbox.tx, room_id)
     missing = sorted(causal_order.missing | files.list_missing_parts(mailbox.tx, loaded))
     if not missing or member_id == mailbox.context.member_id or not mailbox.can_send or rooms.is_removed(room_id):
@@ -313,7 +320,9 @@ def _run_maintenance(mailbox: MessageBox) -> None:
     ):
         with mailbox.isolate(ROOM_ENTRY_KIND, part=task.__name__):
             task(mailbox)
-    rooms, now_ms, own_id = mailbox.tx.table(GoalRoomTable), mailbox.context.env.now_ms(), mailbox.context.member_id
+    rooms = mailbox.tx.table(GoalRoomTable)
+    now_ms = mailbox.context.env.now_ms()
+    own_id = mailbox.context.member_id
     for room_id in rooms.list_pending_deliveries() if mailbox.can_send else ():
         with mailbox.isolate(ROOM_ENTRY_KIND, part=room_id.hex()):
             service.run_new_entries_hooks(mailbox, room_id, ())

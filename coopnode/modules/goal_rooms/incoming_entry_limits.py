@@ -58,7 +58,8 @@ def get_room_membership(
     A log entry is not applied while earlier entries are missing, and a removed member never receives those. *offered*
     adds entries that were received but are not stored yet.
     """
-    room, statuses = loaded.room, dict[bytes, RoomMembership]()
+    room = loaded.room
+    statuses = dict[bytes, RoomMembership]()
     for participant in room.participants.values():
         if participant.leave_entry_id is None:
             statuses[participant.party] = RoomMembership.ACTIVE
@@ -76,7 +77,8 @@ def get_room_membership(
                 continue
             if change.get("type") == ChangeKind.INVITE and statuses.get(party) is not RoomMembership.ACTIVE:
                 is_seller = author == room.buyer and change.get("role") == RoomRole.SELLER
-                statuses[party], sides[party] = RoomMembership.ACTIVE, party if is_seller else author
+                statuses[party] = RoomMembership.ACTIVE
+                sides[party] = party if is_seller else author
             elif change.get("type") == ChangeKind.REMOVE and author in (room.buyer, sides.get(party)):
                 statuses[party] = RoomMembership.REMOVED
                 for other in (other for other, side in sides.items() if side == party):
@@ -102,7 +104,8 @@ def charge_work_to(mailbox: MessageBox, member_id: bytes) -> Iterator[None]:
     try:
         yield
     finally:
-        key, hour = (mailbox.context.member_id, member_id), mailbox.context.env.now_ms() // HOUR_MS
+        key = (mailbox.context.member_id, member_id)
+        hour = mailbox.context.env.now_ms() // HOUR_MS
         _work_by_member[key] = hour, _get_work_used(mailbox, member_id) + REDUCER_WORK.changes - before
 
 
@@ -118,7 +121,9 @@ def admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
 
 
 def _check_admission(mailbox: MessageBox, message: DirectMessage) -> None:
-    rooms, room_id, sender = mailbox.tx.table(GoalRoomTable), message.body["room"], message.member_id
+    rooms = mailbox.tx.table(GoalRoomTable)
+    room_id = message.body["room"]
+    sender = message.member_id
     own_id = mailbox.context.member_id
     if sender != own_id and "part" in message.body and not rooms.is_erased(room_id):
         known = load_room(mailbox.tx, room_id)[0]
@@ -158,7 +163,8 @@ def _check_admission(mailbox: MessageBox, message: DirectMessage) -> None:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "you are not in this room")
     if _get_work_used(mailbox, sender) >= MAX_WORK_PER_HOUR:
         raise ProtocolError(RejectionReason.QUOTA, "too many entries with old parents; retry in an hour")
-    incoming, pending = _count_changes_by_member(new), _pending_changes.setdefault(mailbox, Counter())
+    incoming = _count_changes_by_member(new)
+    pending = _pending_changes.setdefault(mailbox, Counter())
     exceeds_quota = any(
         pending[room_id, decoded] + count > service.MAX_MEMBER_CHANGES for decoded, count in incoming.items()
     )

@@ -35,7 +35,8 @@ def get_key_start_epoch(identity: MemberIdentity) -> int:
 
 def announce_key_rotation(mailbox: MessageBox) -> None:
     """Announce this member's new key in rooms that do not know of it yet."""
-    context, rooms = mailbox.context, mailbox.tx.table(GoalRoomTable)
+    context = mailbox.context
+    rooms = mailbox.tx.table(GoalRoomTable)
     epoch = get_key_start_epoch(context.keys.identity)
     key_number = epoch // EPOCHS_PER_KEY
     if not key_number or not mailbox.can_send:

@@ -64,7 +64,8 @@ def update_summaries(
 
     Pass *was_removed* if all local participants were just removed from the room, since `loaded` may not show that yet.
     """
-    room, context = loaded.room, mailbox.context
+    room = loaded.room
+    context = mailbox.context
     changed_ms = min(
         max((record.entry.at_ms for record in room.history), default=room.created_at_ms), context.env.now_ms()
     )
@@ -111,8 +112,10 @@ def _list_notifications(
 def queue_notifications(mailbox: MessageBox, room_id: bytes, seat: int, kinds: Iterable[RoomNotificationKind]) -> None:
     """Queue notifications for a goal room participant, at most one of each kind until they view the room."""
     if seat >= FIRST_STAFF_SEAT:  # Staff share the member's notifications, which cover the other kinds.
-        seat, kinds = MEMBER_SEAT, [kind for kind in kinds if kind in ("task", "commitment", "handover", "due")]
-    notices, scope = mailbox.tx.table(NotificationTable), get_notification_scope(seat)
+        seat = MEMBER_SEAT
+        kinds = [kind for kind in kinds if kind in ("task", "commitment", "handover", "due")]
+    notices = mailbox.tx.table(NotificationTable)
+    scope = get_notification_scope(seat)
     consent = mailbox.tx.table(EmailSubscriptionTable).get_consent(seats.get_subscription_id(room_id, seat))
     channels = order_notifications.get_notification_channels(
         mailbox, is_guest=seat != MEMBER_SEAT, has_email=consent is EmailConsent.CONFIRMED
@@ -131,7 +134,8 @@ def _classify_change(
 ) -> RoomNotificationKind | None:
     """Return the notification, if any, that a participant gets for someone else's change to a goal room."""
     change = record.change or {}
-    kind, is_subject = change.get("type"), change.get("party") == participant.party
+    kind = change.get("type")
+    is_subject = change.get("party") == participant.party
     if kind == ChangeKind.UPSERT:
         return _classify_item_change(room.items[change["key"]], change, participant.party)
     is_adopted = room.adopted_proposal is not None and room.adopted_proposal.proposal_id == change.get("proposal")

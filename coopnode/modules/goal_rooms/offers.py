@@ -52,10 +52,13 @@ _LINE = re.compile(r"(?P<item>.+): (?:(?P<quantity>[^ ]+) x )?(?P<price>[^:+]+?)
 
 def add_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Make a binding offer. Each line names one of the member's SKUs, or describes something that is not listed."""
-    tx, context = actor.mailbox.tx, actor.mailbox.context
+    tx = actor.mailbox.tx
+    context = actor.mailbox.context
     if is_guest_party(actor.party) or make_party_id(context.member_id) == actor.room.buyer:
         raise InvalidInputError("Only a member of the co-op other than the buyer can make an offer.")
-    terms, items, currency = SellerTerms(tx, context, context.member_id), list[OfferItem](), ""
+    terms = SellerTerms(tx, context, context.member_id)
+    items = list[OfferItem]()
+    currency = ""
     for row in parsing.get_rows(form, "lines", _LINE, "Training: 2 x 1500 EUR + 19%"):
         name = " ".join(require_text(row, "item", Message("Describe your offer.")).split())
         listing = terms.get_listing(name)
@@ -97,8 +100,11 @@ def add_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 def _parse_payment(actor: RoomActor, form: ActionInput, currency: str) -> QuotedPayment | None:
     """Return an offer's payment terms, by default the seller's usual ones. None stands for the monthly statement."""
-    tx, context, buyer = actor.mailbox.tx, actor.mailbox.context, actor.room.buyer
-    name, days = get_line(form, "payment"), get_text(form, "payment_days")
+    tx = actor.mailbox.tx
+    context = actor.mailbox.context
+    buyer = actor.room.buyer
+    name = get_line(form, "payment")
+    days = get_text(form, "payment_days")
     if not buyer[-1] and is_central_billing_enabled(context.require_membership().roster.policy):
         if name or days:
             raise InvalidInputError("Members pay through the monthly statement. Leave the payment terms empty.")
@@ -138,8 +144,11 @@ def decode_quote(item: RoomItem) -> SellerOffer | None:
 
 def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Order an offer as the buyer, at the `total` that they saw. A guest enters their contact details."""
-    tx, context, room = actor.mailbox.tx, actor.mailbox.context, actor.room
-    item, is_guest = parsing.resolve_item(room, get_text(form, "key"), OFFER), actor.party[-1] != MEMBER_SEAT
+    tx = actor.mailbox.tx
+    context = actor.mailbox.context
+    room = actor.room
+    item = parsing.resolve_item(room, get_text(form, "key"), OFFER)
+    is_guest = actor.party[-1] != MEMBER_SEAT
     if actor.party != room.buyer:
         raise InvalidInputError("Only the buyer can accept an offer.")
     offer = decode_quote(item)
@@ -148,7 +157,8 @@ def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         return []  # A double submission.
     if offer is None or has_lapsed(room, item) or offer.until_ms < actor.now_ms or is_taken(item) or room.outcome:
         raise InvalidInputError("This offer can no longer be accepted. Ask the seller for a new one.")
-    seen, total = get_text(form, "total"), (offer.compute_total().total_minor, offer.currency)
+    seen = get_text(form, "total")
+    total = (offer.compute_total().total_minor, offer.currency)
     if seen != format_minor(*total) and parse_money(seen) != total:  # Its author can edit an offer.
         raise InvalidInputError(
             "The offer's total is {total}. Review it and accept it again.", total=format_minor(*total)
@@ -194,7 +204,8 @@ def find_checkout(tx: Transaction, context: NodeContext, room_id: bytes, item: R
 def withdraw_lapsed_offers(tx: Transaction, room: service.LoadedRoom) -> None:
     """Withdraw this member's offers that have lapsed in a room, unless they have been ordered."""
     for key, offer_id in tx.table(GoalRoomTable).list_offers(room.room_id):
-        item, row = room.room.items.get(key), tx.table(OfferTable).get(offer_id)
+        item = room.room.items.get(key)
+        row = tx.table(OfferTable).get(offer_id)
         if item and row and has_lapsed(room.room, item) and offers.get_accepting_order(tx, row) is None:
             offers.withdraw_offer(tx, offer_id)
 

@@ -78,7 +78,9 @@ def mark_room_seen(tx: Transaction, context: NodeContext, request: schemas.MarkR
 def create_room(tx: Transaction, context: NodeContext, request: schemas.CreateRoom) -> schemas.RoomInvitation:
     """Create a goal room, invite the sellers, propose the goal and add the template's plan."""
     context.require_member()
-    mailbox, seat, prospect = MessageBox(tx, context), request.seat, " ".join(request.prospect.split())
+    mailbox = MessageBox(tx, context)
+    seat = request.seat
+    prospect = " ".join(request.prospect.split())
     name = " ".join(request.name.split()) or CatalogReader(tx, context).get_member_name(context.member_id)
     fields: ChangeDict = {"title": " ".join(request.title.split()), "name": name}
     if not fields["title"]:
@@ -106,13 +108,15 @@ def create_room(tx: Transaction, context: NodeContext, request: schemas.CreateRo
 
 def _build_plan(actor: RoomActor, template: str) -> list[ChangeDict]:
     """Return the tasks of a built-in template, or of one of the member's rooms with the same relative due dates."""
-    room, tasks = actor.room, list[tuple[str, bool, int | None]]()
+    room = actor.room
+    tasks = list[tuple[str, bool, int | None]]()
     if template in TEMPLATES:
         tasks += [(translate_message(task.title), task.is_for_buyer, task.days) for task in TEMPLATES[template].tasks]
     elif actor.party[-1] == MEMBER_SEAT:
         source = service.resolve_room(actor.mailbox.tx, actor.mailbox.context, template).room
         for item in source.iter_items(TASK):
-            assignee, due_ms = source.participants.get(item.get("assignee")), item.get("due_ms")
+            assignee = source.participants.get(item.get("assignee"))
+            due_ms = item.get("due_ms")
             days = due_ms and max(0, due_ms // DAY_MS - source.created_at_ms // DAY_MS)
             tasks.append((item.get("title"), assignee is not None and assignee.side == source.buyer, days))
     else:
@@ -130,8 +134,10 @@ def perform_room_action(
     tx: Transaction, context: NodeContext, request: schemas.PerformRoomAction
 ) -> RoomActionResponse:
     """Run a named action in a goal room; return the room and the key of the affected item, such as a task."""
-    mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, request.seat)
-    lead, user = messages.make_party_id(context.member_id, request.seat), normalize_username(request.user)
+    mailbox = MessageBox(tx, context)
+    loaded = service.resolve_room(tx, context, request.room, request.seat)
+    lead = messages.make_party_id(context.member_id, request.seat)
+    user = normalize_username(request.user)
     if user and tx.table(UserTable).find(user) is None:
         raise InvalidInputError("There is no user named '{name}'.", name=truncate_input(user))
     author = _choose_author(loaded.room, lead, request)
@@ -251,7 +257,8 @@ def _apply_action(
     if loaded.room.get_active_participant(actor.party) is None:
         raise InvalidInputError("You are no longer in this room. You can still read its earlier contents or delete it.")
     if (known := ROOM_ACTIONS.get(action)) is None:
-        name, names = truncate_input(action), ", ".join(ROOM_ACTIONS)
+        name = truncate_input(action)
+        names = ", ".join(ROOM_ACTIONS)
         raise NotFoundError("Unknown room action '{name}'. Available actions: {actions}.", name=name, actions=names)
     changes = known.handler(actor, parsing.normalize_input(action, known.fields, form))
     return service.append_entry(mailbox, loaded, *changes, seat=seat), changes
@@ -259,9 +266,14 @@ def _apply_action(
 
 def _invite(mailbox: MessageBox, loaded: LoadedRoom, request: schemas.InviteToRoom) -> tuple[LoadedRoom, str, int]:
     """Return the room after an invitation, with the token and seat of a guest."""
-    tx, context, room = mailbox.tx, mailbox.context, loaded.room
-    name, token, seat = " ".join(request.guest.split()), "", MEMBER_SEAT
-    lead, user = messages.make_party_id(context.member_id, request.seat), normalize_username(request.member)
+    tx = mailbox.tx
+    context = mailbox.context
+    room = loaded.room
+    name = " ".join(request.guest.split())
+    token = ""
+    seat = MEMBER_SEAT
+    lead = messages.make_party_id(context.member_id, request.seat)
+    user = normalize_username(request.member)
     is_staff = request.role != RoomRole.SELLER and user in seats.list_invitable(tx, room, lead)
     role = request.role or (RoomRole.SELLER if lead == room.buyer and not name and not is_staff else RoomRole.COLLEAGUE)
     if role not in set(RoomRole) - {RoomRole.BUYER}:
@@ -276,7 +288,8 @@ def _invite(mailbox: MessageBox, loaded: LoadedRoom, request: schemas.InviteToRo
         party = messages.make_party_id(context.member_id, seat)
     elif is_staff:
         seat = seats.find_free_seat(context, room, seats.STAFF_SEATS)
-        party, name = messages.make_party_id(context.member_id, seat), user
+        party = messages.make_party_id(context.member_id, seat)
+        name = user
     else:
         party, name = _identify_member(mailbox, request.member, names)
     access = RoomHistoryAccess.NO_CHAT if request.hide_chat_history else RoomHistoryAccess.ALL

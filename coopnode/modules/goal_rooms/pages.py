@@ -38,7 +38,8 @@ from coopnode.shop.site.admin.forms import FormErrors
 from coopnode.shop.site.redirects import see_other
 from coopnode.shop.site.rendering import render_page
 
-PATH, NEW_GOAL_PATH = "/room", "/goal"
+PATH = "/room"
+NEW_GOAL_PATH = "/goal"
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
@@ -102,7 +103,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def render_room(
         request: web.Request, guest: RoomGuestRow, form: Form, error_message: str, status: int = 200
     ) -> web.Response:
-        room_path, room = _get_room_path(request), guest.room_id.hex()
+        room_path = _get_room_path(request)
+        room = guest.room_id.hex()
         subscription_id = seats.get_subscription_id(guest.room_id, guest.seat)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
@@ -127,7 +129,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def post_action(request: web.Request) -> web.Response:
         """Perform the goal room action named by the form field `action`."""
         csrf.check_origin(request, node.context.config.public_url)
-        guest, form = await require_guest(request), await read_form(request)
+        guest = await require_guest(request)
+        form = await read_form(request)
 
         def perform(tx: Transaction) -> object:
             if form.get("action") == "set_email":
@@ -201,6 +204,7 @@ def _get_room_path(request: web.Request) -> str:
 @hooks.find_subscription_page.implement
 def find_subscription_page(tx: Transaction, context: NodeContext, subscription_id: bytes) -> str | None:
     """Return the room of the guest with this email subscription; see `seats.get_subscription_id`."""
-    room_id, seat = subscription_id[:-1], subscription_id[-1]
+    room_id = subscription_id[:-1]
+    seat = subscription_id[-1]
     token = seats.load_guest_token(tx, context, room_id, seat)
     return f"{PATH}/{token}" if token else None

@@ -99,7 +99,8 @@ def get_list(form: ActionInput, name: str) -> Sequence[str]:
 
 def get_rows(form: ActionInput, name: str, pattern: re.Pattern[str], example: str) -> list[ActionInput]:
     """Return the nonempty rows of a list field as mappings. Lines of text are split by *pattern*."""
-    value, rows = form.get(name, ()), []
+    value = form.get(name, ())
+    rows = []
     entries = value.splitlines() if isinstance(value, str) else value
     if len(entries) > MAX_ROWS:
         raise InvalidInputError("A list can have at most {limit} items.", limit=MAX_ROWS)
@@ -206,7 +207,8 @@ def parse_metrics(form: ActionInput, now_ms: int, previous: Sequence[ActionInput
     """Parse the field `metrics`. A date of the *previous* metrics may have passed. Raises InvalidInputError."""
     metrics = []
     for row in get_rows(form, "metrics", _METRIC, "Energy [kWh]: 5200 -> 2600 by 2027-06-30 (meter)"):
-        unit, due = get_line(row, "unit") or "%" * get_text(row, "target").endswith("%"), get_text(row, "due")
+        unit = get_line(row, "unit") or "%" * get_text(row, "target").endswith("%")
+        due = get_text(row, "due")
         metric: dict[str, Any] = {
             "name": " ".join(require_text(row, "name", Message("Enter a name for the metric.")).split()),
             "target": parse_decimal(require_text(row, "target", Message("Enter a target value.")), unit),

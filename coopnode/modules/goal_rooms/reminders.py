@@ -26,7 +26,9 @@ def list_reminder_times(room: GoalRoom, party: bytes) -> list[int]:
 
 def schedule_reminders(mailbox: MessageBox, loaded: LoadedRoom) -> None:
     """Schedule each local participant's next reminder in a goal room, unless an overdue one is still unsent."""
-    rooms, now_ms, room_id = mailbox.tx.table(GoalRoomTable), mailbox.context.env.now_ms(), loaded.room_id
+    rooms = mailbox.tx.table(GoalRoomTable)
+    now_ms = mailbox.context.env.now_ms()
+    room_id = loaded.room_id
     for party in loaded.room.participants:
         is_local = get_party_member_id(party) == mailbox.context.member_id
         if is_local and (rooms.get_reminder_ms(room_id, party[-1]) or now_ms) >= now_ms:

@@ -25,7 +25,8 @@ from coopnode.shop.users.tables.users import UserTable
 from coopnode.shop.users.users import normalize_username
 
 TOKEN_BYTES = 21
-GUEST_SEATS, STAFF_SEATS = range(MEMBER_SEAT + 1, FIRST_STAFF_SEAT), range(FIRST_STAFF_SEAT, 256)
+GUEST_SEATS = range(MEMBER_SEAT + 1, FIRST_STAFF_SEAT)
+STAFF_SEATS = range(FIRST_STAFF_SEAT, 256)
 
 
 def find_free_seat(context: NodeContext, room: GoalRoom, seats: range = GUEST_SEATS) -> int:

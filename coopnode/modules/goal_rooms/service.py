@@ -128,7 +128,8 @@ def _cache_room(room_id: bytes, cached: _CachedRoom) -> None:
 
 def _build_room(tx: Transaction, room_id: bytes, ids: Mapping[bytes, bool], cached: _CachedRoom | None) -> _CachedRoom:
     """Build a goal room's state from its log entries, reusing cached results where possible."""
-    table, cached_entries = tx.table(GoalRoomTable), {} if cached is None else cached.entries
+    table = tx.table(GoalRoomTable)
+    cached_entries = {} if cached is None else cached.entries
     entries = {key: decoded for key, decoded in cached_entries.items() if ids.get(key) is (decoded.payload is not None)}
     rows = map(table.get_entry, ids.keys() - entries.keys()) if entries else table.list_entries(room_id)
     new_entries = {row.entry_id: DecodedRoomEntry(entry.decode_entry(row.data), row.content) for row in rows}
@@ -166,7 +167,8 @@ def require_room(tx: Transaction, context: NodeContext, room_id: bytes, seat: in
 
     A member who has left keeps their copy as it was. A guest's link shows nothing any more.
     """
-    loaded, party = load_room(tx, room_id)[0], messages.make_party_id(context.member_id, seat)
+    loaded = load_room(tx, room_id)[0]
+    party = messages.make_party_id(context.member_id, seat)
     if loaded is None or (participant := loaded.room.participants.get(party)) is None:
         raise NotFoundError("Room not found. See `coopnode room list`.")
     if seat != MEMBER_SEAT and (not participant.is_active or tx.table(GoalRoomTable).is_removed(room_id)):
@@ -246,7 +248,8 @@ def append_entry(
 def _write_entry(
     mailbox: MessageBox, loaded: LoadedRoom | None, seat: int, new_changes: Sequence[Mapping[str, Any]]
 ) -> LoadedRoom:
-    tx, context = mailbox.tx, mailbox.context
+    tx = mailbox.tx
+    context = mailbox.context
     membership = context.require_membership()
     require_can_send(context)
     author = messages.make_party_id(context.member_id, seat)

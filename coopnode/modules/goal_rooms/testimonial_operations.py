@@ -55,7 +55,8 @@ def write_testimonial(tx: Transaction, context: NodeContext, request: WriteTesti
     It includes the text, result and metrics of the room's closed goal.
     """
     seat = request.seat
-    mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, seat)
+    mailbox = MessageBox(tx, context)
+    loaded = service.resolve_room(tx, context, request.room, seat)
     require_can_send(context)
     own_party = messages.make_party_id(context.member_id, seat)
     if own_party != loaded.room.buyer:
@@ -142,7 +143,8 @@ def _resolve_subject(loaded: LoadedRoom, text: str) -> RoomParticipant:
 
     Raises NotFoundError or InvalidInputError.
     """
-    room, others = loaded.room, [party for party in loaded.room.participants if party != loaded.room.buyer]
+    room = loaded.room
+    others = [party for party in loaded.room.participants if party != loaded.room.buyer]
     subject = room.participants[parsing.resolve_participant(room, text, others)]
     if is_guest_party(subject.party):
         raise InvalidInputError(
@@ -188,13 +190,15 @@ def list_testimonials(tx: Transaction, context: NodeContext, request: ListTestim
         published = testimonials.serialize_published_testimonials(tx, context, catalog, member_id)
         listed = [ListedTestimonial(**structs.asdict(view)) for view in published]
     else:
-        member_id, listed = context.member_id, list_received_testimonials(tx, context, catalog)
+        member_id = context.member_id
+        listed = list_received_testimonials(tx, context, catalog)
     return MemberTestimonials(catalog.get_member_name(member_id), listed)
 
 
 def publish_testimonial(tx: Transaction, context: NodeContext, request: PublishTestimonial) -> PublishedTestimonial:
     """Publish a testimonial, replacing any published one by the same buyer for the same goal."""
-    key, room = request.key, request.room
+    key = request.key
+    room = request.room
     room_id = service.resolve_room(tx, context, room).room_id.hex() if room.strip() else ""
     received = _load_received(tx, context)
     if room_id:

@@ -129,8 +129,13 @@ class _RoomSerializer:
     """Serializes the parts of one room for one viewer. *person* is the viewer or one of their staff."""
 
     def __init__(self, tx: Transaction, context: NodeContext, room: GoalRoom, viewer: bytes, person: bytes) -> None:
-        self._tx, self._context, self._room, self._viewer, self._person = tx, context, room, viewer, person
-        self._catalog, self._now_ms = CatalogReader(tx, context), context.env.now_ms()
+        self._tx = tx
+        self._context = context
+        self._room = room
+        self._viewer = viewer
+        self._person = person
+        self._catalog = CatalogReader(tx, context)
+        self._now_ms = context.env.now_ms()
 
     def get_name(self, party: bytes | None) -> str:
         """Return a participant's name, an ID prefix if they are unknown, or "" for None."""
@@ -141,7 +146,8 @@ class _RoomSerializer:
 
     def serialize_participant(self, participant: RoomParticipant) -> schemas.RoomParticipantSchema:
         """Serialize a current or former participant."""
-        party, member_id = participant.party, get_party_member_id(participant.party)
+        party = participant.party
+        member_id = get_party_member_id(participant.party)
         return schemas.RoomParticipantSchema(
             party=party.hex(),
             name=participant.name,
@@ -277,14 +283,19 @@ class _RoomSerializer:
         for item in self._room.iter_items(OFFER):
             if (offer := offers.decode_quote(item)) is None:
                 continue
-            number, status, path = item.get("number", ""), item.get("status") if offers.is_taken(item) else "", ""
+            number = item.get("number", "")
+            status = item.get("status") if offers.is_taken(item) else ""
+            path = ""
             if self._viewer == self._room.buyer:
                 found = offers.find_checkout(self._tx, self._context, self._room.room_id, item)
                 if (order := found.order) is not None:
                     token = found.access_token
-                    number, status = order.number, order.status
+                    number = order.number
+                    status = order.status
                     path = f"/order/{token}" if self._viewer[-1] else f"/admin/orders/{order.thread_id.hex()}"
-            total, currency, fee_minor = offer.compute_total(), offer.currency, offer.shipping_fee_minor
+            total = offer.compute_total()
+            currency = offer.currency
+            fee_minor = offer.shipping_fee_minor
             yield schemas.RoomOfferSchema(
                 **self._get_common_fields(item),
                 seller=get_party_member_id(item.author).hex(),

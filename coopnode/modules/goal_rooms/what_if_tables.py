@@ -78,7 +78,9 @@ def _parse_estimate(text: str) -> float:
 
 class _Table:
     def __init__(self, rows: Mapping[str, str], max_steps: int) -> None:
-        self.steps, self._max_steps, self._rows = 0, max_steps, rows
+        self.steps = 0
+        self._max_steps = max_steps
+        self._rows = rows
         self._formulas: dict[str, ast.expr] = {}
         self._ranges: dict[str, Interval] = {}
         self._likely: dict[str, Interval] = {}
@@ -89,7 +91,8 @@ class _Table:
     def evaluate_row(self, name: str) -> RowResult:
         try:
             likely = self._get_row(name, self._likely, {}).bounds[0]
-            (low, above_low), (high, below_high) = self._minimize(name, 1, likely), self._minimize(name, -1, -likely)
+            (low, above_low) = self._minimize(name, 1, likely)
+            (high, below_high) = self._minimize(name, -1, -likely)
             texts = [_format_number(value) for value in (low, likely, -high, above_low, -below_high)]
             return RowResult(texts[0], texts[1], texts[2], is_outer_bound=texts[3:] != [texts[0], texts[2]])
         except (InvalidInputError, ParseError) as error:
@@ -110,12 +113,15 @@ class _Table:
             self._formulas[name] = self._parse_formula(source)
             return
         values = [_parse_estimate(part) for part in source.split("-" if is_span else "|")]
-        low, likely, high = min(values), values[len(values) // 2], max(values)
+        low = min(values)
+        likely = values[len(values) // 2]
+        high = max(values)
         if len(values) not in (1, 3) or {values[0], values[-1]} != {low, high}:
             raise InvalidInputError("Enter three values in order: low | likely | high.")
         if re.fullmatch(r"[^A-Za-z]+[A-Za-z]+", source) and 0 < 1_000 * likely <= high:  # "10 | 20 | 30M"
             raise InvalidInputError("Write k or M after each of the three values, or after none.")
-        self._ranges[name], self._likely[name] = (low, high), (likely, likely)
+        self._ranges[name] = (low, high)
+        self._likely[name] = (likely, likely)
 
     def _parse_formula(self, source: str) -> ast.expr:
         """Parse a formula after replacing row names with identifiers, and numbers with Python's notation."""
@@ -239,7 +245,8 @@ def _chain(bounds: Interval, *terms: tuple[_Value, Interval]) -> _Value:
     slopes: dict[str, Interval] = {}
     for operand, derivative in terms:
         for key, slope in operand.slopes.items():
-            (low, high), (sum_low, sum_high) = _times(slope, derivative), slopes.get(key, _ZERO)
+            (low, high) = _times(slope, derivative)
+            (sum_low, sum_high) = slopes.get(key, _ZERO)
             slopes[key] = sum_low + low, sum_high + high
     return _Value(bounds, slopes)
 
@@ -262,7 +269,8 @@ def _negate(value: _Value) -> _Value:
 
 
 def _power(base: _Value, exponent: _Value) -> _Value:
-    bounds, (low, high) = _raise(base.bounds, exponent.bounds), exponent.bounds
+    bounds = _raise(base.bounds, exponent.bounds)
+    (low, high) = exponent.bounds
     by_base = by_exponent = (-math.inf, math.inf)  # The derivatives are unbounded at a base of zero.
     if low >= 1 or not base.bounds[0] <= 0 <= base.bounds[1]:
         by_base = _times(exponent.bounds, _raise(base.bounds, (low - 1, high - 1)))

@@ -56,7 +56,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         if not isinstance(file := (await read_posted_form(request)).get_file("file"), web.FileField):
             raise InvalidInputError("Choose a file first.")
-        defaults, day = await admin.execute(request, schemas.ListOutsideSuppliers()), form.get("day", "")
+        defaults = await admin.execute(request, schemas.ListOutsideSuppliers())
+        day = form.get("day", "")
         listings, questions = await read_upload(
             file, lambda path: read_price_list(node.context.data_dir, path, defaults, day)
         )

@@ -83,7 +83,8 @@ def join_group_buy(state: CliContext, key: str, items: tuple[str, ...], limits: 
     view = state.execute(schemas.GetGroupBuy(key))
     if len(items) == len(view.products) == 1 and "=" not in items[0]:
         items = (f"{view.products[0].sku}={items[0]}",)
-    pieces, currency = _parse_pieces(items), view.freight.currency
+    pieces = _parse_pieces(items)
+    currency = view.freight.currency
     prices = {sku: str(parse_price_input(text, currency, "max_price")) for sku, text in _parse_pairs(limits).items()}
     view = state.execute(schemas.JoinGroupBuy(key, pieces, prices))
     output.exit_if_json(view)
@@ -152,7 +153,8 @@ def _parse_pieces(items: tuple[str, ...]) -> dict[str, Quantity]:
 def _print_group_buys(result: schemas.GroupBuyList) -> None:
     rows = []
     for view in result.group_buys:
-        closes, yours = output.format_time(view.closes_ms), sum(product.own_pieces for product in view.products) or ""
+        closes = output.format_time(view.closes_ms)
+        yours = sum(product.own_pieces for product in view.products) or ""
         rows.append((view.key, view.organizer.member_name, len(view.products), view.status, closes, yours))
     if rows:
         output.print_table(("group buy", "organizer", ">products", "status", "closes", ">yours"), rows)

@@ -33,11 +33,15 @@ def list_attachments(mailbox: MessageBox, key: bytes) -> list[tuple[str, bytes]]
 
 def render_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, file_format: str) -> bytes:
     """Render the purchase order for an outside supplier, with net prices. Its number is the group buy's key."""
-    total, currency = price_lists.compute_purchase(group_buy), group_buy.currency
-    steps, items = {row.sku: Decimal(row.listing["quantity_step"]) for row in group_buy.products}, []
+    total = price_lists.compute_purchase(group_buy)
+    currency = group_buy.currency
+    steps = {row.sku: Decimal(row.listing["quantity_step"]) for row in group_buy.products}
+    items = []
     rows: list[Sequence[object]] = [("order", "sku", "gtin", "title", "cases", "quantity", "unit", "net", "currency")]
     for line in total.lines:
-        sku, title, unit = line.quoted["sku"], line.quoted["title"], labels.describe_unit(line.quoted)
+        sku = line.quoted["sku"]
+        title = line.quoted["title"]
+        unit = labels.describe_unit(line.quoted)
         cases = "" if line.is_deposit or steps[sku] < 1 else decode_decimal(line.quantity / steps[sku])
         price = format_base_price(
             Decimal(line.net_minor) * line.base_quantity / line.quantity, currency, line.base_quantity

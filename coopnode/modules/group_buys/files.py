@@ -25,14 +25,18 @@ def read_price_list(
     data_dir: DataDirectory, file: Path, defaults: OutsideSupplierList, day: str
 ) -> tuple[dict[str, bytes], list[Message]]:
     """Return the listings that have a price on *day* or now, and what the organizer must confirm. Raises NodeError."""
-    at_ms, report = parse_date_ms(day, "day") if day else defaults.now_ms, ImportReport()
+    at_ms = parse_date_ms(day, "day") if day else defaults.now_ms
+    report = ImportReport()
     reading = FileReading(data_dir, file, ImportOptions(defaults.currency), defaults.country, report, at_ms)
-    listings, doubts, assumed = dict[str, bytes](), [], []
+    listings = dict[str, bytes]()
+    doubts = []
+    assumed = []
     for collection, key, value in reading.records:
         state = apply_patch(key, None, decode_patch(value), at_ms, lambda: UTC) if collection == LISTING else None
         if state and len(listings) <= MAX_LISTINGS and "price_minor" in (listing := unpack(state.get_record(at_ms))):
             if get_piece_step(listing) < 1 and "weight_tolerance_bp" not in listing:
-                listing["weight_tolerance_bp"], assumed = ASSUMED_TOLERANCE_BP, [ASSUMED_TOLERANCE]
+                listing["weight_tolerance_bp"] = ASSUMED_TOLERANCE_BP
+                assumed = [ASSUMED_TOLERANCE]
             listings[key.decode()] = encode(select_fields(listing, *TERMS))
             if "tax_included" not in listing:
                 doubts = [

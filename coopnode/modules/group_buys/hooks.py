@@ -37,7 +37,8 @@ def take_over_sale(tx: Transaction, local: LocalOrder) -> bool:
 @sales_hooks.advance_order.implement
 def advance_order(tx: Transaction, local: LocalOrder) -> bool:
     """Advance the group buy that a purchase from a supplier belongs to, if any."""
-    key, context = queries.get_initial_request(local.order).get(FOR_GROUP_BUY, ""), local.mailbox.context
+    key = queries.get_initial_request(local.order).get(FOR_GROUP_BUY, "")
+    context = local.mailbox.context
     group_buy = queries.get_own_group_buy(tx, context, key) if key and local.side is OrderSide.BUYER else None
     if group_buy is not None:
         service.advance_group_buy(local.mailbox, key, group_buy)

@@ -55,7 +55,8 @@ def iter_notes(group_buy: GroupBuy, shares: Sequence[OrderRow], fee_bp: int) -> 
     """Tell the organizer what a round with an outside supplier costs them."""
     if not group_buy.supplier or group_buy.status is GroupBuyStatus.CANCELED:
         return
-    is_received, currency = group_buy.status is GroupBuyStatus.BOUGHT, group_buy.currency
+    is_received = group_buy.status is GroupBuyStatus.BOUGHT
+    currency = group_buy.currency
     total = compute_purchase(group_buy, is_received=is_received)
     if is_received:
         accepted_minor = sum(row.total_minor for row in shares if row.number)
@@ -76,7 +77,8 @@ def iter_notes(group_buy: GroupBuy, shares: Sequence[OrderRow], fee_bp: int) -> 
 
 def describe_unit(listing: Mapping[str, Any]) -> str:
     """Return what follows a quantity of a listing or line: "kg", "x 500 g" with a multiplication sign, or ""."""
-    symbol, pack_milli = get_unit_symbol(listing.get("unit", "")), listing.get("pack_milli", 1_000)
+    symbol = get_unit_symbol(listing.get("unit", ""))
+    pack_milli = listing.get("pack_milli", 1_000)
     return symbol if pack_milli == 1_000 else f"\u00d7 {format_pieces(Decimal(pack_milli) / 1_000, symbol)}"
 
 
@@ -87,7 +89,8 @@ def format_pieces(pieces: Quantity, unit: str) -> str:
 
 def iter_hints(group_buy: GroupBuy, product: GroupBuyProduct, unit: str) -> Iterator[str]:
     """Say how far the next full case and price tier are, and whether the price or the delivery has changed."""
-    claimed, ordered = product.claimed_pieces, product.order_quantity
+    claimed = product.claimed_pieces
+    ordered = product.order_quantity
     if group_buy.status is GroupBuyStatus.OPEN or group_buy.is_unsent:
         if claimed > ordered * product.pieces_per_unit:
             missing = product.missing_pieces or product.round_up(claimed) - claimed - product.max_extra_pieces

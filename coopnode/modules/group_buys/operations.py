@@ -50,7 +50,8 @@ _STATUS_ORDER = tuple(GroupBuyStatus)
 def create_group_buy(tx: Transaction, context: NodeContext, request: schemas.CreateGroupBuy) -> schemas.CreatedGroupBuy:
     """Start a group buy for some of another member's listings, or with an outside supplier."""
     context.require_member()
-    mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
+    mailbox = MessageBox(tx, context)
+    catalog = CatalogReader(tx, context)
     outside = price_lists.get_supplier(mailbox, request.member) or {}
     try:
         supplier = context.member_id if outside else resolve_current_member(tx, context, request.member)
@@ -71,7 +72,8 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: schemas.Cre
         raise InvalidInputError("Add a delivery address to your shop profile first.")
     terms = SellerTerms(tx, context, supplier)
     terms.prefetch(row.sku for row in request.products)
-    name, freight_bp = outside.get("name", ""), parse_percentage(request.max_freight or "0", "max_freight")
+    name = outside.get("name", "")
+    freight_bp = parse_percentage(request.max_freight or "0", "max_freight")
     freight_bp = min(BP_SCALE, freight_bp + _get_fee_bp(context)) if outside else 0
     products = tuple(_build_product(mailbox, name or terms, row, destination, freight_bp) for row in request.products)
     currencies = [product.listing["currency"] for product in products] or [outside["currency"]]
@@ -105,7 +107,8 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: schemas.Cre
 
 def list_group_buys(tx: Transaction, context: NodeContext, request: schemas.ListGroupBuys) -> schemas.GroupBuyList:
     """List all members' group buys: open ones first, by closing time."""
-    mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
+    mailbox = MessageBox(tx, context)
+    catalog = CatalogReader(tx, context)
     entries = sorted(queries.list_known_group_buys(tx, context), key=lambda entry: (entry.organizer, entry.key))
     entries.sort(key=lambda entry: (_STATUS_ORDER.index(entry.group_buy.status), entry.group_buy.closes_ms))
     return schemas.GroupBuyList(
@@ -115,7 +118,8 @@ def list_group_buys(tx: Transaction, context: NodeContext, request: schemas.List
 
 def get_group_buy(tx: Transaction, context: NodeContext, request: schemas.GetGroupBuy) -> schemas.GroupBuyView:
     """Return a group buy. The organizer also sees the participants."""
-    mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
+    mailbox = MessageBox(tx, context)
+    catalog = CatalogReader(tx, context)
     entry = _find_group_buy(tx, context, request.group_buy)
     is_offered = entry.group_buy.offers_price_list and entry.group_buy.status is GroupBuyStatus.OPEN
     skus = price_lists.search(mailbox, entry, request.search) if is_offered else []
@@ -141,7 +145,8 @@ def get_group_buy(tx: Transaction, context: NodeContext, request: schemas.GetGro
 def join_group_buy(tx: Transaction, context: NodeContext, request: schemas.JoinGroupBuy) -> schemas.GroupBuyView:
     """Commit to a share of a group buy, or change it."""
     context.require_member()
-    mailbox, entry = MessageBox(tx, context), _find_group_buy(tx, context, request.group_buy)
+    mailbox = MessageBox(tx, context)
+    entry = _find_group_buy(tx, context, request.group_buy)
     for product in price_lists.add_products(mailbox, entry, request.shown_prices).products:
         price = str(product.max_piece_price_minor)
         if request.pieces.get(product.sku) and request.shown_prices.get(product.sku, price) != price:
@@ -152,7 +157,8 @@ def join_group_buy(tx: Transaction, context: NodeContext, request: schemas.JoinG
 
 def leave_group_buy(tx: Transaction, context: NodeContext, request: schemas.LeaveGroupBuy) -> schemas.GroupBuyView:
     """Withdraw this member's order from a group buy, if its terms allow that."""
-    mailbox, entry = MessageBox(tx, context), _find_group_buy(tx, context, request.group_buy, include_inactive=True)
+    mailbox = MessageBox(tx, context)
+    entry = _find_group_buy(tx, context, request.group_buy, include_inactive=True)
     share = participation.find_own_share(tx, entry)
     if share is None or entry.organizer == context.member_id:
         raise NotFoundError("You have no share in this group buy.")
@@ -162,7 +168,8 @@ def leave_group_buy(tx: Transaction, context: NodeContext, request: schemas.Leav
 
 def close_group_buy(tx: Transaction, context: NodeContext, request: schemas.CloseGroupBuy) -> schemas.GroupBuyView:
     """Close one of this member's group buys early and order the goods."""
-    mailbox, entry = MessageBox(tx, context), _require_organized(tx, context, request.group_buy, GroupBuyStatus.OPEN)
+    mailbox = MessageBox(tx, context)
+    entry = _require_organized(tx, context, request.group_buy, GroupBuyStatus.OPEN)
     if missing := min((row.missing_pieces for row in entry.group_buy.products), default=1):  # would cancel it
         raise InvalidInputError(
             "The minimum has not been reached. Units still needed: {missing_pieces}.",
@@ -186,7 +193,8 @@ def send_purchase_order(
     tx: Transaction, context: NodeContext, request: schemas.SendPurchaseOrder
 ) -> schemas.GroupBuyView:
     """Email the purchase order. A person does this, since nobody has checked the members' quantities yet."""
-    mailbox, entry = MessageBox(tx, context), _require_purchase(tx, context, request.group_buy)
+    mailbox = MessageBox(tx, context)
+    entry = _require_purchase(tx, context, request.group_buy)
     seller_automation.require_recovered(mailbox)
     if not entry.group_buy.is_unsent:
         raise InvalidInputError("This purchase order has already been sent.")
@@ -205,7 +213,8 @@ def send_purchase_order(
 
 def receive_delivery(tx: Transaction, context: NodeContext, request: schemas.ReceiveDelivery) -> schemas.GroupBuyView:
     """Record what an outside supplier has delivered and charged, and quote or amend the shares."""
-    mailbox, entry = MessageBox(tx, context), _require_purchase(tx, context, request.group_buy)
+    mailbox = MessageBox(tx, context)
+    entry = _require_purchase(tx, context, request.group_buy)
     seller_automation.require_recovered(mailbox)
     group_buy = suppliers.apply_delivery(entry.group_buy, request)
     service.check_handed_out(mailbox, entry, group_buy)
@@ -216,7 +225,8 @@ def receive_delivery(tx: Transaction, context: NodeContext, request: schemas.Rec
 
 def export_group_buy(tx: Transaction, context: NodeContext, request: schemas.ExportGroupBuy) -> schemas.GroupBuyFile:
     """Render the purchase order or the distribution list."""
-    mailbox, entry = MessageBox(tx, context), _find_group_buy(tx, context, request.group_buy)
+    mailbox = MessageBox(tx, context)
+    entry = _find_group_buy(tx, context, request.group_buy)
     if request.document == "order":
         _require_purchase(tx, context, entry.key)
         return schemas.GroupBuyFile(documents.render_order(mailbox, entry.key, entry.group_buy, request.format))
@@ -295,7 +305,8 @@ def _build_product(
         )
     listing = listing | {"min_quantity": max(draft.min_quantity, listing.get("min_quantity", 1))}
     product = price_lists.build_product(draft.sku, listing, draft.pieces_per_unit, freight_bp)
-    min_pieces, price_minor = product.min_pieces, product.max_piece_price_minor
+    min_pieces = product.min_pieces
+    price_minor = product.max_piece_price_minor
     participation.check_step(product, *optional)
     if 0 < draft.max_pieces < max(min_pieces - draft.max_extra_pieces, draft.organizer_pieces):
         raise InvalidInputError("The maximum quantity is below the minimum needed to buy.")
@@ -336,8 +347,10 @@ def _reload_view(mailbox: MessageBox, entry: GroupBuyEntry) -> schemas.GroupBuyV
 def _build_view(
     mailbox: MessageBox, entry: GroupBuyEntry, catalog: CatalogReader, skus: Sequence[str] = ()
 ) -> schemas.GroupBuyView:
-    group_buy, own_member_id = entry.group_buy, mailbox.context.member_id
-    supplier, is_organizer = catalog.get_named_member(group_buy.seller), entry.organizer == own_member_id
+    group_buy = entry.group_buy
+    own_member_id = mailbox.context.member_id
+    supplier = catalog.get_named_member(group_buy.seller)
+    is_organizer = entry.organizer == own_member_id
     row = None if is_organizer else participation.find_own_share(mailbox.tx, entry)
     share = _build_share_view(mailbox, entry, row, catalog.get_named_member(own_member_id)) if row else None
     pieces = {item.sku: item.organizer_pieces for item in group_buy.products if is_organizer}
@@ -391,7 +404,8 @@ def _build_share_view(
     mailbox: MessageBox, entry: GroupBuyEntry, row: OrderRow, participant: NamedMember
 ) -> schemas.GroupBuyShareView:
     order = order_operations.load_order(mailbox, row.thread_id)
-    latest, has_ended = queries.list_requests(order)[-1], order.status in (OrderStatus.REJECTED, OrderStatus.CANCELED)
+    latest = queries.list_requests(order)[-1]
+    has_ended = order.status in (OrderStatus.REJECTED, OrderStatus.CANCELED)
     allotted = {} if has_ended else service.get_allotted(order)
     is_quoted = order.status is OrderStatus.QUOTED  # the order's own total still lacks the shipping
     total_minor = compute_quote_total(order.quote, 0).total_minor if order.quote and is_quoted else row.total_minor

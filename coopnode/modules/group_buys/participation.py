@@ -47,7 +47,8 @@ _ENDED_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
 
 def set_share(mailbox: MessageBox, entry: GroupBuyEntry, pieces: Mapping[str, Quantity]) -> None:
     """Commit to *pieces* by SKU, keeping earlier requests for other products. Raises InvalidInputError."""
-    group_buy, is_organizer = entry.group_buy, entry.organizer == mailbox.context.member_id
+    group_buy = entry.group_buy
+    is_organizer = entry.organizer == mailbox.context.member_id
     is_open = group_buy.status is GroupBuyStatus.OPEN and mailbox.context.env.now_ms() <= group_buy.closes_ms
     if not (is_open or (is_organizer and group_buy.is_unsent)):
         raise InvalidInputError("This group buy has closed.")
@@ -120,7 +121,9 @@ def find_own_share(tx: Transaction, entry: GroupBuyEntry) -> OrderRow | None:
 
 def report_purchase(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """Publish this member's own figure for a share, so that the organizer cannot take its part of a rebate."""
-    tx, context, key = mailbox.tx, mailbox.context, f"share/{thread_id.hex()}".encode()
+    tx = mailbox.tx
+    context = mailbox.context
+    key = f"share/{thread_id.hex()}".encode()
     organizer = get_party_member_id(order.seller)
     group_buy = queries.get_member_group_buy(tx, organizer, queries.get_initial_request(order)[GROUP_BUY])
     value = queries.read_record(tx, context, context.member_id, SUPPLIER_PURCHASES, key)
@@ -145,7 +148,8 @@ def check_can_withdraw(mailbox: MessageBox, order: OrderState) -> None:
         return
     if order.status is not OrderStatus.REQUESTED:
         raise InvalidInputError("Your share has already been bought. Ask the organizer to cancel it.")
-    organizer, now_ms = get_party_member_id(order.seller), mailbox.context.env.now_ms()
+    organizer = get_party_member_id(order.seller)
+    now_ms = mailbox.context.env.now_ms()
     if not mailbox.context.require_membership().roster.can_sell(organizer):
         return  # an organizer who cannot sell cannot complete the group buy
     group_buy = queries.get_member_group_buy(mailbox.tx, organizer, key)

@@ -54,7 +54,9 @@ def get_listing(mailbox: MessageBox, organizer: bytes, supplier: str, sku: str) 
 
 def search(mailbox: MessageBox, entry: GroupBuyEntry, text: str) -> list[str]:
     """Return the SKUs of a group buy's price list that have all the words in their title or SKU, by title."""
-    prefix, words, matches = make_key(entry.group_buy.supplier), text.casefold().split(), []
+    prefix = make_key(entry.group_buy.supplier)
+    words = text.casefold().split()
+    matches = []
     for key, value in mailbox.tx.catalogs.iter_records(StreamId(entry.organizer, STREAM_MEMBERS), SUPPLIER_LISTING):
         if key.startswith(prefix):
             with suppress(ProtocolError, UnicodeDecodeError):
@@ -89,7 +91,8 @@ def get_piece_step(listing: ListingRecord) -> Quantity:
 def build_product(sku: str, listing: ListingRecord, pieces_per_unit: int = 1, freight_bp: int = 0) -> GroupBuyProduct:
     """Return a product on the supplier's terms. Its maximum price is that of the smallest order."""
     terms = select_fields(listing, *TERMS) | {"quantity_step": encode_decimal(get_quantity_step(listing))}
-    step, minimum = get_piece_step(listing) if pieces_per_unit == 1 else 1, listing.get("min_quantity", 1)
+    step = get_piece_step(listing) if pieces_per_unit == 1 else 1
+    minimum = listing.get("min_quantity", 1)
     product = GroupBuyProduct(sku, listing["title"], 0, pieces_per_unit, minimum, piece_step=step, listing=terms)
     return replace(product, max_piece_price_minor=get_piece_price_minor(product, minimum, freight_bp))
 

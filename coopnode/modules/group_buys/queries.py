@@ -148,7 +148,8 @@ def list_own_group_buys(tx: Transaction, context: NodeContext) -> dict[str, Grou
 
 def publish_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy | None) -> None:
     """Publish the state of one of this member's group buys to all members; None deletes it."""
-    tx, context = mailbox.tx, mailbox.context
+    tx = mailbox.tx
+    context = mailbox.context
     changes = [(records.GROUP_BUY, key.encode(), None if group_buy is None else group_buy.to_record())]
     rows = [product.to_row() for product in group_buy.products] if group_buy else []
     for start in _PART_STARTS:

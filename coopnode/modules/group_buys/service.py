@@ -209,7 +209,9 @@ def advance_group_buy(
 
 def close_and_purchase(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> None:
     """Close a group buy and order the products that reached their minimum, or cancel it if none did."""
-    tx, context, roster = mailbox.tx, mailbox.context, mailbox.context.require_membership().roster
+    tx = mailbox.tx
+    context = mailbox.context
+    roster = mailbox.context.require_membership().roster
     tx.meta.set(_deadline_key(key), None)
     shares = _load_shares(mailbox, key, group_buy)
     claimed = queries.get_pieces(*(share.request for share in shares))
@@ -291,7 +293,8 @@ def _track_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, purcha
 
 def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id: bytes) -> None:
     """Place the bulk order, or ask again without the products that are sold out or above their price limit."""
-    order, authorization = load_order(mailbox, thread_id), mailbox.tx.table(OrderTable).get_price_limit(thread_id)
+    order = load_order(mailbox, thread_id)
+    authorization = mailbox.tx.table(OrderTable).get_price_limit(thread_id)
     if order.status is not OrderStatus.QUOTED or order.request is None or order.quote is None:
         return
     if authorization is None:  # lost in a restore from backup
@@ -333,7 +336,8 @@ def _divide(
     Idempotent, so it runs again whenever the bulk order changes. *purchase* is None for an outside supplier.
     """
     total = purchase.total if purchase else price_lists.compute_purchase(group_buy, is_received=True)
-    costs, shares = compute_costs(group_buy.products, total), _load_shares(mailbox, key, group_buy)
+    costs = compute_costs(group_buy.products, total)
+    shares = _load_shares(mailbox, key, group_buy)
     products = tuple(
         replace(row, bought_pieces=min(costs.get(row.sku, ProductCost()).pieces, 10**9)) for row in group_buy.products
     )
@@ -383,7 +387,8 @@ def _divide_among_shares(
         order = shares[index - 1].order
         for number, line in enumerate(order.lines):
             if line.quoted["sku"] == product.sku and not is_deposit(line.quoted):
-                kept[index], handed_out[index] = get_max_quantity(line) - line.returned, line.fulfilled - line.returned
+                kept[index] = get_max_quantity(line) - line.returned
+                handed_out[index] = line.fulfilled - line.returned
                 if _is_set_by_hand(order, number):
                     kept[index] = order.get_billable_quantity(line)
                     handed_out[index] = max(handed_out[index], min(kept[index], cost.pieces))
@@ -392,7 +397,8 @@ def _divide_among_shares(
         if not (capped := [index for index, pieces in kept.items() if parts[index].pieces > pieces]):
             return parts
         for index in capped:
-            requested[index], handed_out[index] = 0, kept.pop(index)
+            handed_out[index] = kept.pop(index)
+            requested[index] = 0
 
 
 def _is_set_by_hand(order: OrderState, number: int) -> bool:
@@ -425,7 +431,8 @@ def _amend_share(mailbox: MessageBox, share: _Share, parts: Mapping[str, Product
     if draft.lines == share.order.lines and (not parts or fee_minor <= part_minor + ROUNDING_MINOR * len(parts)):
         return
     kept = {line.quoted["sku"]: line.quantity for line in draft.total.lines}
-    request, quote = cast("RequestBody", share.request.body), share.order.quote or {}
+    request = cast("RequestBody", share.request.body)
+    quote = share.order.quote or {}
     if is_quote_within_limit(request, quote):  # otherwise the participant has agreed to more
         fee_minor -= max(0, draft.total.total_minor - get_price_limit_minor(request, kept))
     fee_minor = max(0, min(fee_minor, part_minor))
@@ -436,7 +443,8 @@ def _amend_share(mailbox: MessageBox, share: _Share, parts: Mapping[str, Product
 
 def _propose_costs(mailbox: MessageBox, order: OrderState, parts: Mapping[str, ProductCost]) -> None:
     """Ask a participant to accept prices or freight that were corrected upward, or withdraw that request."""
-    draft, pending = order, order.pending_amendment
+    draft = order
+    pending = order.pending_amendment
     for number, line in enumerate(order.lines):
         part = _split_deposit(parts.get(line.quoted["sku"], ProductCost()))[0]
         if (
@@ -470,7 +478,8 @@ def _build_share_quote(
     }
     lines: list[QuoteLine] = []
     for product in (product for product in group_buy.products if product.sku in parts):
-        sku, part = product.sku, parts[product.sku]
+        sku = product.sku
+        part = parts[product.sku]
         piece = price_lists.describe_piece(product) | {"price_minor": 0, "deposit_minor": part.deposit_minor}
         if "weight_tolerance_bp" in product.listing:  # a heavier delivery has used up some of it
             left_bp = int(requested[sku] * (BP_SCALE + product.tolerance_bp) // part.pieces) - BP_SCALE
@@ -498,10 +507,13 @@ def _publish_purchases(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> No
     """Publish each member's part of an outside supplier's net invoice, for rebates. It outlasts the group buy."""
     if group_buy.status is not GroupBuyStatus.BOUGHT:
         return
-    tx, context, purchases = mailbox.tx, mailbox.context, Counter[bytes]()
+    tx = mailbox.tx
+    context = mailbox.context
+    purchases = Counter[bytes]()
     orders = [share.order for share in _load_shares(mailbox, key, group_buy) if share.order.number]
     members = [context.member_id, *(get_party_member_id(order.buyer) for order in orders)]
-    allotments, products = list(map(get_allotted, orders)), {row.sku: row for row in group_buy.products}
+    allotments = list(map(get_allotted, orders))
+    products = {row.sku: row for row in group_buy.products}
     for line in price_lists.compute_purchase(group_buy, is_received=True).lines:
         taken = [allotted.get(line.quoted["sku"], 0) for allotted in allotments]
         rest = max(0, products[line.quoted["sku"]].bought_pieces - sum(taken))
@@ -535,7 +547,8 @@ def check_handed_out(mailbox: MessageBox, entry: GroupBuyEntry, corrected: Group
 
 def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Share]:
     """Return the participants' orders that have not ended, oldest first. Also rejects former members' requests."""
-    roster, shares = mailbox.context.require_membership().roster, []
+    roster = mailbox.context.require_membership().roster
+    shares = []
     for row in _list_sales(mailbox, key):
         if row.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
             continue
@@ -555,7 +568,9 @@ def _get_rejection_message(
     """Return why a request cannot join the group buy or replace the *counted* one, or None."""
     if group_buy is None or group_buy.status is not GroupBuyStatus.OPEN or request.sent_at_ms > group_buy.closes_ms:
         return CANCELLATION_MESSAGES.get(group_buy.cancel_reason if group_buy else "", CLOSED_MESSAGE)
-    before, after, items = queries.get_pieces(counted), queries.get_pieces(request), request.body["items"]
+    before = queries.get_pieces(counted)
+    after = queries.get_pieces(request)
+    items = request.body["items"]
     steps = {product.sku: product.piece_step for product in group_buy.products}
     if (
         request.author[-1]
@@ -581,7 +596,8 @@ def _get_rejection_message(
 
 def _is_within_limit(mailbox: MessageBox, request: DirectMessage, group_buy: GroupBuy) -> bool:
     """Return whether a member's shares together leave room for others, or the member has a trade account."""
-    tx, own_id = mailbox.tx, mailbox.context.member_id
+    tx = mailbox.tx
+    own_id = mailbox.context.member_id
     account = customer_accounts.get_accounts(tx).find_terms(own_id, request.member_id)
     if account is not None and account.is_approved:
         return True
@@ -602,7 +618,8 @@ def _is_within_limit(mailbox: MessageBox, request: DirectMessage, group_buy: Gro
 
 def _is_due_to_close(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> bool:
     """Return whether a group buy is full, or past its deadline and grace period."""
-    meta, now_ms = mailbox.tx.meta, mailbox.context.env.now_ms()
+    meta = mailbox.tx.meta
+    now_ms = mailbox.context.env.now_ms()
     if group_buy.products and all(0 < product.max_pieces <= product.claimed_pieces for product in group_buy.products):
         return True
     if now_ms < group_buy.closes_ms:

@@ -46,7 +46,8 @@ def import_price_list(tx: Transaction, context: NodeContext, request: ImportSupp
     """Publish what has changed in a price list."""
     context.require_member()
     own_records.check_disk_quota(context)
-    mailbox, prefix = MessageBox(tx, context), price_lists.make_key(request.supplier)
+    mailbox = MessageBox(tx, context)
+    prefix = price_lists.make_key(request.supplier)
     listings = {sku: _parse_listing(sku, value, request.tax) for sku, value in request.listings.items()}
     currencies = {listing.get("currency") for listing in listings.values()}
     if len(currencies) != 1 or len(listings) > MAX_LISTINGS:
@@ -95,7 +96,8 @@ def _reprice(mailbox: MessageBox, supplier: str, listings: dict[str, ListingReco
             continue
         products = list((queries.get_own_group_buy(mailbox.tx, mailbox.context, key) or listed).products)
         for index, product in enumerate(products):
-            old, new = product.listing, listings.get(product.sku, {})
+            old = product.listing
+            new = listings.get(product.sku, {})
             is_same = all(old.get(name) == new.get(name) for name in ("currency", "unit", "pack_milli"))
             if not is_same or old["quantity_step"] != price_lists.build_product("", new).listing["quantity_step"]:
                 yield _(
@@ -123,9 +125,12 @@ def apply_delivery(group_buy: GroupBuy, request: ReceiveDelivery) -> GroupBuy:
     ordered = {row.sku: row.order_quantity * row.pieces_per_unit for row in group_buy.products}
     if unknown := [sku for sku in (*request.pieces, *request.prices) if not ordered.get(sku)]:
         raise InvalidInputError("'{sku}' is not in this order.", sku=truncate_input(unknown[0]))
-    products, currency, is_correction = [], group_buy.currency, group_buy.status is GroupBuyStatus.BOUGHT
+    products = []
+    currency = group_buy.currency
+    is_correction = group_buy.status is GroupBuyStatus.BOUGHT
     for product in group_buy.products:
-        sku, price_minor = product.sku, get_price(group_buy, product).minor
+        sku = product.sku
+        price_minor = get_price(group_buy, product).minor
         pieces = request.pieces.get(sku, product.bought_pieces if is_correction else ordered[sku])
         check_quantity(pieces, allow_zero=True)
         if pieces % product.division_step:

@@ -30,7 +30,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load(request: web.Request, form: Form) -> PageValues:
         """List the co-op's guides, with a form to add one or to edit the one given by `name` and `language`."""
-        name, language = request.query.get("name", ""), request.query.get("language", i18n.get_locale())
+        name = request.query.get("name", "")
+        language = request.query.get("language", i18n.get_locale())
         if name and not form:
             guide = await admin.execute(request, schemas.GetGuide(name, language))
             stored = {"title": guide.title, "text": guide.text, "name": guide.name, "language": guide.language}

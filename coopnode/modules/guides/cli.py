@@ -54,7 +54,8 @@ def set_guide(state: CliContext, /, file: Path, *, title: str, name: str, **fiel
         raise InvalidInputError("This file is not valid UTF-8 text. Save it as UTF-8 and try again.") from None
     first, _, rest = text.partition("\n")
     if not title and first.startswith("# "):
-        title, text = first[2:].strip(), rest.strip()
+        title = first[2:].strip()
+        text = rest.strip()
     if not title:
         raise InvalidInputError("The guide needs a title. Use --title, or a first line such as '# Opening a shop'.")
     slug = name or ("" if is_stdin else file.stem)

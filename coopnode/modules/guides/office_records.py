@@ -31,7 +31,8 @@ def load_office_records(
 ) -> dict[str, tuple[OfficeRecord, ...]]:
     """Return the valid records of an elected office, grouped by subject (such as a brand), newest first."""
     terms = offices.get_terms(tx, context.require_membership(), office)
-    source, selected = OfficeRecords(tx, context, office, terms), frozenset(collections)
+    source = OfficeRecords(tx, context, office, terms)
+    selected = frozenset(collections)
     rows = (
         (author, *row) for author in terms for row in source.get_valid_records(author).values() if row[0] in selected
     )

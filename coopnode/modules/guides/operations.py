@@ -57,7 +57,8 @@ def load_guides(tx: Transaction, context: NodeContext, *, include_private: bool)
 
 def list_guides(tx: Transaction, context: NodeContext, request: ListGuides, *, is_member: bool = True) -> GuideList:
     """Return all guides sorted by title, preferring `language`, then English, then any other."""
-    summaries, catalog = [], CatalogReader(tx, context)
+    summaries = []
+    catalog = CatalogReader(tx, context)
     for name, languages in load_guides(tx, context, include_private=is_member).items():
         selected_language = _select_language(languages, request.language)
         versions = languages[selected_language]
@@ -68,7 +69,9 @@ def list_guides(tx: Transaction, context: NodeContext, request: ListGuides, *, i
 
 def get_guide(tx: Transaction, context: NodeContext, request: GetGuide, *, is_member: bool = True) -> GuideView:
     """Return a version of a guide with its version history; by default the newest. Raises NotFoundError."""
-    name, number, catalog = request.name, request.version or 0, CatalogReader(tx, context)
+    name = request.name
+    number = request.version or 0
+    catalog = CatalogReader(tx, context)
     languages = load_guides(tx, context, include_private=is_member).get(name)
     if languages is None:
         raise NotFoundError("This guide does not exist.")
@@ -102,8 +105,11 @@ def find_guide_image_url(tx: Transaction, context: NodeContext, name: str, image
 def set_guide(tx: Transaction, context: NodeContext, request: SetGuide) -> SavedGuide:
     """Create a guide or add a version to it. Fails if `base_version_ms` is set and is not the current version."""
     _require_editor(tx, context)
-    title, text, note = request.title.strip(), request.text.strip(), request.note.strip()
-    slug, language_code = slugify(request.name or title), request.language.strip().lower()
+    title = request.title.strip()
+    text = request.text.strip()
+    note = request.note.strip()
+    slug = slugify(request.name or title)
+    language_code = request.language.strip().lower()
     if not slug or not title:
         raise InvalidInputError("The title must contain letters or digits, because the URL is derived from it.")
     if not _LANGUAGE_PATTERN.fullmatch(language_code):
@@ -131,7 +137,8 @@ def set_guide(tx: Transaction, context: NodeContext, request: SetGuide) -> Saved
 def remove_guide(tx: Transaction, context: NodeContext, request: RemoveGuide) -> PublishResult:
     """Remove a guide in one or all languages. Recreating it restores its version history."""
     _require_editor(tx, context)
-    rows, latest_ms = [], 0
+    rows = []
+    latest_ms = 0
     for collection in (GUIDE, HANDBOOK):
         for subject, versions in office_records.load_office_records(tx, context, EDITOR, (collection,)).items():
             slug, _, language_code = subject.rpartition("/")

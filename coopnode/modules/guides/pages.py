@@ -48,7 +48,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
     async def show_guide(request: web.Request) -> web.Response:
         """Show one guide. Query parameters: `language`, and `version` for an earlier revision."""
         is_member = await auth.is_allowed(request, Permission.ADMIN_ACCESS)
-        name, language = request.match_info["name"], request.query.get("language", i18n.get_locale())
+        name = request.match_info["name"]
+        language = request.query.get("language", i18n.get_locale())
         version = catalog.parse_int_param(request, "version", 0, 0, MAX_VERSION)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:

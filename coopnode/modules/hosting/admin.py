@@ -27,7 +27,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load(request: web.Request, form: Form) -> PageValues:
         """List the hosted sellers with their state and resource use."""
-        registry, config = TenantRegistry(node.context.data_dir), node.context.config
+        registry = TenantRegistry(node.context.data_dir)
+        config = node.context.config
         tenants = await asyncio.to_thread(registry.list_all)
         summaries = await asyncio.gather(*(asyncio.to_thread(summarize_tenant, tenant) for tenant in tenants))
         return {

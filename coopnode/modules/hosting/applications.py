@@ -29,7 +29,8 @@ from coopnode.shop.notifications.channels import OutgoingNotification, publish_w
 
 META_KEY = "hosting_applications"
 CODE_CHARS = 8
-MAX_PENDING, MAX_AGE_MS = 20, 30 * DAY_MS
+MAX_PENDING = 20
+MAX_AGE_MS = 30 * DAY_MS
 MAX_EXTRA_PER_INVITATION = 2
 """Applications beyond an invitation's uses, for people who have lost their private link."""
 
@@ -126,14 +127,17 @@ def decide(tx: Transaction, context: NodeContext, code: str, tenant_name: str | 
     if len(matches) != 1:  # an applicant chooses their token, and so can imitate another's code
         raise NotFoundError("No request, or more than one, has this code.")
     application_id = matches[0]
-    application, registry = require(tx, application_id), TenantRegistry(context.data_dir)
+    application = require(tx, application_id)
+    registry = TenantRegistry(context.data_dir)
     if tenant_name is None:
         if application.status == "done" or not _release_name(registry, application_id, application):
             raise InvalidInputError("This shop has already applied to the co-op. You can stop it once it runs.")
-        application.status, application.tenant_name = "declined", ""
+        application.status = "declined"
+        application.tenant_name = ""
     elif application.status == "pending":
         reserve_name(registry, application_id, tenant_name)
-        application.status, application.tenant_name = "approved", tenant_name
+        application.status = "approved"
+        application.tenant_name = tenant_name
     elif not tenant_name or tenant_name != application.tenant_name:
         raise InvalidInputError("This request has already been answered.")
     save(tx, application_id, application)
@@ -151,7 +155,8 @@ def reserve_name(registry: TenantRegistry, application_id: str, name: str) -> Se
 
 def expire(tx: Transaction, context: NodeContext) -> None:
     """Delete old applications, except those whose unfinished setup holds a member's only keys."""
-    stored, registry = load_all(tx), TenantRegistry(context.data_dir)
+    stored = load_all(tx)
+    registry = TenantRegistry(context.data_dir)
     for key, application in list(stored.items()):
         if application.expires_at_ms < context.env.now_ms() and _release_name(registry, key, application):
             del stored[key]

@@ -70,7 +70,8 @@ def add_tenant(
 
     Prints a login link to the seller's dashboard at /at/SELLER.
     """
-    client, key_passphrase = _require_running_node(state), get_new_passphrase() if encrypt else None
+    client = _require_running_node(state)
+    key_passphrase = get_new_passphrase() if encrypt else None
     added = client.execute(schemas.AddTenant(seller, name or "", associate, key_passphrase, max_listings, max_disk_mb))
     if not output.wants_json():
         output.print_line(f"Created a node for '{name or seller}'. Member: {added.member}")
@@ -157,7 +158,8 @@ def start_tenant(
 
     Prompts for the passphrase if the keys are encrypted.
     """
-    tenant, client = _load_tenants(state).get_unless_moved(seller), _require_running_node(state)
+    tenant = _load_tenants(state).get_unless_moved(seller)
+    client = _require_running_node(state)
     allowed = None if domains is None else tuple(domains.replace(",", " ").split())
     client.execute(schemas.StartTenant(seller, get_key_passphrase(tenant.data_dir), max_listings, max_disk_mb, allowed))
     _wait_for_tenant(tenant)
@@ -229,7 +231,8 @@ def import_tenant(
     from coopnode.node.runtime.archives import archive
     from coopnode.node.state import keystore
 
-    tenants, client = _load_tenants(state), _require_running_node(state)
+    tenants = _load_tenants(state)
+    client = _require_running_node(state)
     tenants.check_name_available(seller)
     data_dir = tenants.get_data_dir(seller)
     code = code or str(click.prompt("Archive code", err=True))

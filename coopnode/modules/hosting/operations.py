@@ -25,7 +25,8 @@ from coopnode.node.state.context import NodeContext, open_context
 from coopnode.node.state.rpc import node_operation, query
 from coopnode.node.storage import Transaction
 
-STARTUP_POLLS, STARTUP_POLL_INTERVAL_S = 1_200, 0.05
+STARTUP_POLLS = 1_200
+STARTUP_POLL_INTERVAL_S = 0.05
 
 
 async def add_tenant(node: NodeRuntime, request: rpc_schemas.AddTenant) -> rpc_schemas.AddedTenant:
@@ -161,7 +162,8 @@ async def decide_request(node: NodeRuntime, request: rpc_schemas.DecideHostingRe
 
 def summarize_tenant(tenant: HostedTenant) -> rpc_schemas.TenantSummary:
     """Return a tenant's state and resource use. Blocks while it asks the tenant's node."""
-    client, node = SocketRpcClient.find(tenant.data_dir), None
+    client = SocketRpcClient.find(tenant.data_dir)
+    node = None
     with suppress(NodeError):  # it has just stopped
         node = None if client is None else client.execute(GetStatus())
     label = tenant.status.value

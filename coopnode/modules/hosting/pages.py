@@ -66,14 +66,18 @@ class TenantSetup(wizard.SetupWizard):
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the applicant's routes."""
-    node, context = services.node, services.node.context
+    node = services.node
+    context = services.node.context
 
     async def apply(request: web.Request) -> web.StreamResponse:
         """Ask to be hosted. The invitation page chooses the token, so that sending its form twice asks once."""
         csrf.check_origin(request, context.config.public_url)
-        form, errors, token = await read_form(request), FormErrors(), request.match_info["token"]
+        form = await read_form(request)
+        errors = FormErrors()
+        token = request.match_info["token"]
         with errors.catch():
-            name, email = joining.parse_name(form, "name"), normalize_email(form.get("email", ""))
+            name = joining.parse_name(form, "name")
+            email = normalize_email(form.get("email", ""))
             if not email:
                 raise InvalidInputError("Enter an email address such as shop@example.org.").for_field("email")
             application = applications.HostingApplication(name, email, form.get("invitation", ""), context.env.now_ms())
@@ -105,8 +109,11 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             await asyncio.to_thread(setup.finish, join)
 
     async def advance(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
-        application, sheet, shop_url = await node.read(applications.require, _get_id(request)), None, ""
-        name, registry = application.tenant_name, TenantRegistry(context.data_dir)
+        application = await node.read(applications.require, _get_id(request))
+        sheet = None
+        shop_url = ""
+        name = application.tenant_name
+        registry = TenantRegistry(context.data_dir)
         data_dir = registry.get_data_dir(name)
         defaults = {"name": application.name, "email": application.email, "username": application.email}
         if application.status == "approved" and not data_dir.exists():
@@ -154,7 +161,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 def _build_sheet(context: NodeContext, draft: SetupDraft) -> RecoverySheet | None:
     if not (draft.owner and draft.shop and draft.keys):
         return None
-    coop, member = context.require_membership(), draft.keys.member_keys.identity.member_id.hex()
+    coop = context.require_membership()
+    member = draft.keys.member_keys.identity.member_id.hex()
     return RecoverySheet(
         name=draft.shop.name,
         member=member,

@@ -86,7 +86,8 @@ class HostingService(ModuleService[NodeRuntime]):
 
     def start(self) -> None:
         """Start the tenants' nodes."""
-        config, local_url = self.node.context.config, self.node.local_url
+        config = self.node.context.config
+        local_url = self.node.local_url
         self.supervisor.start(config.public_url or local_url, config.tenant_url_pattern, local_url)
 
     async def stop(self) -> None:
@@ -99,7 +100,8 @@ class HostingService(ModuleService[NodeRuntime]):
         Naming one in a storefront is not enough, since any name that points to the host, such as an alias of its own
         site, would then go to the first tenant to ask.
         """
-        registry, public_url = self.supervisor.tenants, self.node.context.config.public_url
+        registry = self.supervisor.tenants
+        public_url = self.node.context.config.public_url
         self._tenants_by_domain = {
             domain: tenant.name
             for tenant in await asyncio.to_thread(registry.list_all)
@@ -114,7 +116,8 @@ class HostingService(ModuleService[NodeRuntime]):
 
     async def handle_path(self, request: web.Request) -> web.StreamResponse:
         """Serve a request under `/at/NAME`."""
-        name, tenant_url_pattern = request.match_info["name"], self.node.context.config.tenant_url_pattern
+        name = request.match_info["name"]
+        tenant_url_pattern = self.node.context.config.tenant_url_pattern
         if tenant_url_pattern:  # separate origins isolate tenants from each other in the browser
             rest = request.rel_url.raw_path_qs.removeprefix(f"{TENANT_PATH_PREFIX}/{name}")
             address = self.supervisor.tenants.get(name).get_public_url("", tenant_url_pattern)
@@ -180,7 +183,8 @@ class HostingService(ModuleService[NodeRuntime]):
         if request.method != "POST":
             return _render_locked_page(request, prefix, "")
         csrf.check_origin(request, self.node.context.config.public_url)
-        now_ms, throttle = self.node.context.env.monotonic_ms(), self._unlock_throttles[name]
+        now_ms = self.node.context.env.monotonic_ms()
+        throttle = self._unlock_throttles[name]
         throttle.begin_attempt(get_client_key(request), now_ms)
         try:
             await supervisor.start_tenant(name, (await read_posted_form(request)).get_text("passphrase"))

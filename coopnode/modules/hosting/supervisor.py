@@ -33,7 +33,8 @@ INITIAL_BACKOFF_S = 1.0
 MAX_BACKOFF_S = 60.0
 """The longest delay before restarting a node that exited."""
 STOP_TIMEOUT_S = 20.0
-MAX_READY_POLLS, READY_POLL_INTERVAL_S = 150, 0.1
+MAX_READY_POLLS = 150
+READY_POLL_INTERVAL_S = 0.1
 MAX_LOG_BYTES = 1024 * 1024
 """A larger log is truncated at the next start."""
 
@@ -55,14 +56,16 @@ class TenantSupervisor:
         self.tenants = TenantRegistry(host)
         self.lock = asyncio.Lock()
         """Held while a tenant is added, started, stopped or removed."""
-        self._env, self._tasks = env, tasks or TaskSupervisor()
+        self._env = env
+        self._tasks = tasks or TaskSupervisor()
         self._url = self._local_url = self._tenant_url_pattern = ""
         self._processes: dict[str, TenantProcess] = {}
         self._stopping = False
 
     def start(self, url: str, tenant_url_pattern: str = "", local_url: str = "") -> None:
         """Start all enabled tenants. `url` is the host's public URL."""
-        self._url, self._tenant_url_pattern = url.rstrip("/"), tenant_url_pattern
+        self._url = url.rstrip("/")
+        self._tenant_url_pattern = tenant_url_pattern
         self._local_url = local_url
         for tenant in self.tenants.list_all():
             if tenant.status is not TenantStatus.ACTIVE:

@@ -20,7 +20,8 @@ HOST_COMMAND_HEADER = "Coopnode-Host-Command"
 """Response header that carries a command to the host, which strips it: `EXPORT_COMMAND` and a code, or
 `CLOSE_COMMAND`.
 """
-EXPORT_COMMAND, CLOSE_COMMAND = "export", "close"
+EXPORT_COMMAND = "export"
+CLOSE_COMMAND = "close"
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:

@@ -40,7 +40,8 @@ def migrate(state: CliContext, *, backends: tuple[str, ...], replace: bool) -> N
     from coopnode.common import config
 
     *sources, target = backends
-    data_dir, setting = state.data_dir, _resolve_target(target)
+    data_dir = state.data_dir
+    setting = _resolve_target(target)
     data_dir.check_exists()
     kind = POSTGRES if config.load_config(data_dir.config).database_url else SQLITE
     if sources not in ([], [kind]):

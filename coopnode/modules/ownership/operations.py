@@ -54,7 +54,8 @@ _MIN_ID_CHARS = 4
 
 def get_share_register(tx: Transaction, context: NodeContext, _request: GetShareRegister) -> ShareRegister:
     """Return the shares of all current members, and of the former ones who have paid something."""
-    roster, catalog = context.require_membership().roster, CatalogReader(tx, context)
+    roster = context.require_membership().roster
+    catalog = CatalogReader(tx, context)
     prices = reports.get_share_price(roster)
     share_currency = next(iter(prices), context.config.currency)
     totals = {(member_id, share_currency): Counter[JournalEntryKind]() for member_id in roster.current}
@@ -63,9 +64,11 @@ def get_share_register(tx: Transaction, context: NodeContext, _request: GetShare
             totals.setdefault((entry.member_id, entry.currency), Counter())[entry.kind] += entry.amount_minor
     shares = []
     for (member_id, currency), by_kind in totals.items():
-        is_current, price = roster.is_member(member_id), partial(PriceSchema.from_minor, currency=currency)
+        is_current = roster.is_member(member_id)
+        price = partial(PriceSchema.from_minor, currency=currency)
         subscribed = prices[currency] if is_current else 0
-        paid, repaid = by_kind[JournalEntryKind.SHARE_PAYMENT], by_kind[JournalEntryKind.SHARE_REPAYMENT]
+        paid = by_kind[JournalEntryKind.SHARE_PAYMENT]
+        repaid = by_kind[JournalEntryKind.SHARE_REPAYMENT]
         since_ms = roster.members[member_id].since_ms if member_id in roster.members else 0
         amounts = map(price, (subscribed, paid, repaid, subscribed - paid + repaid))
         shares.append(ShareView(member_id.hex(), catalog.get_member_name(member_id), is_current, since_ms, *amounts))
@@ -75,13 +78,15 @@ def get_share_register(tx: Transaction, context: NodeContext, _request: GetShare
 
 def list_rebates(tx: Transaction, context: NodeContext, _request: ListRebates) -> RebateList:
     """Return the rebates. Each node computes the parts itself, from the published purchases."""
-    entries, catalog = reports.load_journal(tx, context).valid_entries, CatalogReader(tx, context)
+    entries = reports.load_journal(tx, context).valid_entries
+    catalog = CatalogReader(tx, context)
     views = [_build_rebate_view(entry, catalog) for entry in entries[::-1] if entry.kind is JournalEntryKind.REBATE]
     return RebateList(views, reports.is_treasurer(tx, context), list(_iter_own_purchases(tx, context)))
 
 
 def _iter_own_purchases(tx: Transaction, context: NodeContext) -> Iterator[OwnPurchasesView]:
-    own_id, tallies = context.member_id, tally_group_buys(tx, context.require_membership().roster.members)
+    own_id = context.member_id
+    tallies = tally_group_buys(tx, context.require_membership().roster.members)
     for row in sorted(tallies.values(), key=lambda row: (-row.year, row.supplier)):
         if row.supplier and (row.billed[own_id] or row.canceled[own_id]):
             columns = row.billed, row.own, row.canceled, row.claimed
@@ -95,7 +100,8 @@ def divide_rebate(tx: Transaction, context: NodeContext, request: DivideRebate) 
     Former members keep their part. Raises NodeError unless this member is a treasurer and the report is consistent.
     """
     require_treasurer(tx, context)
-    rebate, catalog = _find_undivided_rebate(tx, context, request.rebate.strip().lower()), CatalogReader(tx, context)
+    rebate = _find_undivided_rebate(tx, context, request.rebate.strip().lower())
+    catalog = CatalogReader(tx, context)
     roster = context.require_membership().roster
     names = [(member_id, catalog.get_member_name(member_id)) for member_id in roster.members]
     # Earlier names count too, or whoever takes one over would get its former holder's part.
@@ -150,9 +156,11 @@ def _build_rebate_view(entry: JournalEntry, catalog: CatalogReader) -> RebateVie
 
 def get_annual_report(tx: Transaction, context: NodeContext, request: GetAnnualReport) -> AnnualReport:
     """Return a year's members, votes and finances. Raises InvalidInputError for a malformed year."""
-    membership, now_ms = context.require_membership(), context.env.now_ms()
+    membership = context.require_membership()
+    now_ms = context.env.now_ms()
     year = parse_period(request.year, now_ms).first // 100
-    period, roster = AccountingPeriod(year * 100 + 1, year * 100 + 12), membership.roster
+    period = AccountingPeriod(year * 100 + 1, year * 100 + 12)
+    roster = membership.roster
     blocks = get_minutes_cache(context).get_chain(tx, context).blocks
     changes = [(to_month(block.time_ms), change.member_change) for block in blocks for change in block.changes]
     founder_count = len(roster.current) - sum(change for _, change in changes)

@@ -40,7 +40,8 @@ def parse_purchases(text: str, names: Iterable[tuple[bytes, str]], currency: str
     for member_id, name in names:
         for label in (name, member_id.hex(), member_id.hex()[:SHORT_ID_LENGTH]):
             members[_normalize(label)].add(member_id)
-    purchases, rows = Counter[bytes](), _read_rows(text)
+    purchases = Counter[bytes]()
+    rows = _read_rows(text)
     for line, name, amount in rows:
         matches = members[_normalize(name)]
         try:
@@ -127,10 +128,12 @@ def sum_group_buys(
     and cover what each member reports themselves. An organizer's own part is what remains, so they gain by inventing
     a round, or by misnaming, canceling or billing as freight what others got. The treasurer must confirm all of these.
     """
-    supplier, year = rebate.record.get("name", ""), parse_period(request.year, rebate.at_ms).first // 100
+    supplier = rebate.record.get("name", "")
+    year = parse_period(request.year, rebate.at_ms).first // 100
     tallies = tally_group_buys(tx, names)
     tally = tallies.pop((_normalize(supplier), year, rebate.currency), PurchaseTally(supplier, year, rebate.currency))
-    purchases, money = tally.claimed, partial(format_minor, currency=rebate.currency)
+    purchases = tally.claimed
+    money = partial(format_minor, currency=rebate.currency)
 
     def list_amounts(amounts: Counter[bytes]) -> str:
         return ", ".join(f"{names[member]} {money(minor)}" for member, minor in (+amounts).most_common()) or _("none")
@@ -190,7 +193,8 @@ def _describe_other_purchases(tallies: Iterable[PurchaseTally], year: int) -> It
 def _read_rows(text: str) -> list[tuple[int, str, str]]:
     """Return (line number, name, amount) for each row that is not empty."""
     delimiter = next((mark for mark in "\t;" if mark in text), ",")
-    reader, rows = csv.reader(text.lstrip("\ufeff").splitlines(), delimiter=delimiter), []
+    reader = csv.reader(text.lstrip("\ufeff").splitlines(), delimiter=delimiter)
+    rows = []
     try:
         for row in reader:
             if cells := [cell.strip() for cell in row if cell.strip()]:

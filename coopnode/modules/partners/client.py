@@ -66,7 +66,9 @@ class PartnerClient:
     """Methods raise ConnectionError if a site fails or lies, or if the budget is used up. Callers set the deadline."""
 
     def __init__(self, coop_id: bytes, env: Environment, *, allows_loopback: bool) -> None:
-        self._coop_id, self._env, self._allows_loopback = coop_id, env, allows_loopback
+        self._coop_id = coop_id
+        self._env = env
+        self._allows_loopback = allows_loopback
         self._budget = RecentUsage(MINUTE_MS)
         self._verifying = asyncio.Lock()
 
@@ -97,7 +99,8 @@ class PartnerClient:
         prepared = prepare_listing(offer.listing) if offer.listing else None
         if prepared is None or (offer.seller.member_id, offer.sku) != (member_id, sku) or offer.state.slot < min_slot:
             raise ConnectionError("the proof is outdated or not for this listing")
-        name, signed_at_ms = "", offer.head.signed_at_ms
+        name = ""
+        signed_at_ms = offer.head.signed_at_ms
         with suppress(ProtocolError):
             name = records.decode_record(records.PROFILE, records.PROFILE_KEY, offer.profile or b"").get("name", "")
         listing: ListingView = {

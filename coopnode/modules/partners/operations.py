@@ -50,7 +50,8 @@ def switch_partner(
     tx: Transaction, context: NodeContext, request: schemas.DisablePartner | schemas.EnablePartner
 ) -> schemas.PartnerList:
     """Disable or enable a partner or URL on this site. Raises NotFoundError."""
-    partners, target = load_partners(tx, context), request.partner.lower().rstrip("/")
+    partners = load_partners(tx, context)
+    target = request.partner.lower().rstrip("/")
     if all(target not in (*partner.urls, *partner.disabled_urls) for partner in partners):
         target = _require_partner(partners, request.partner).id
     tx.table(PartnerTable).set_blocked(target, isinstance(request, schemas.DisablePartner))

@@ -27,13 +27,16 @@ from coopnode.shop.products.image_proxy import NOT_FOUND_MESSAGE, ImageProxy, cr
 from coopnode.shop.site import csrf
 from coopnode.shop.site.rendering import render_page
 
-MAX_LINES, RESULTS_PER_LINE = 5, 4
+MAX_LINES = 5
+RESULTS_PER_LINE = 4
 ORIGINALS_PER_MINUTE = 120
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the public routes."""
-    node, images, downloads = services.node, services.get(ImageProxy), ClientRateLimiter(ORIGINALS_PER_MINUTE)
+    node = services.node
+    images = services.get(ImageProxy)
+    downloads = ClientRateLimiter(ORIGINALS_PER_MINUTE)
 
     def may_download(request: web.Request) -> bool:
         return not downloads.acquire(get_client_key(request) or "", node.context.env.monotonic_ms()).wait_ms
@@ -49,7 +52,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             csrf.check_origin(request, node.context.config.public_url)
             texts = (await read_posted_form(request)).texts.get("q", [])
         texts = list(dict.fromkeys(text.strip()[:MAX_QUERY_CHARS] for text in texts if text.strip()))
-        service, limit = node.services.get(PartnerService), MAX_RESULTS if len(texts) == 1 else RESULTS_PER_LINE
+        service = node.services.get(PartnerService)
+        limit = MAX_RESULTS if len(texts) == 1 else RESULTS_PER_LINE
 
         async def search(partner: PartnerView) -> tuple[PartnerView, object]:
             answers = await asyncio.gather(

@@ -13,7 +13,8 @@ from coopnode.modules.partners import MODULE
 from coopnode.node.p2p.address_policy import AddressKind, AddressNotAllowedError, classify_url, parse_strict_url
 from coopnode.protocol.governance.state import CoopState, PolicyEntry
 
-MAX_PARTNERS, MAX_URLS = 8, 4
+MAX_PARTNERS = 8
+MAX_URLS = 4
 
 
 class PartnerAgreement(Struct, frozen=True):

@@ -30,8 +30,11 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import HOUR_MS, MINUTE_MS, SECOND_MS
 from coopnode.shop.site.redirects import see_other
 
-DEADLINE_S, NEXT_URL_DELAY_S, POLL_INTERVAL_S = 3.0, 0.7, 5.0
-MAX_RESULTS, MAX_CACHED_ANSWERS = 8, 500
+DEADLINE_S = 3.0
+NEXT_URL_DELAY_S = 0.7
+POLL_INTERVAL_S = 5.0
+MAX_RESULTS = 8
+MAX_CACHED_ANSWERS = 500
 CLIENT_QUERIES_PER_MINUTE = 20
 """For each partner, so that one visitor cannot use up its budget."""
 
@@ -57,10 +60,14 @@ def load_partners(tx: Transaction, context: NodeContext) -> list[PartnerView]:
     """Return the co-ops that ours has voted for, oldest first."""
     if context.membership is None:
         return []
-    roster, table, partners = context.membership.roster, tx.table(PartnerTable), []
-    blocks, is_off = table.list_blocks(), tx.modules.was_enabled(MODULE) and not tx.modules.is_enabled(MODULE)
+    roster = context.membership.roster
+    table = tx.table(PartnerTable)
+    partners = []
+    blocks = table.list_blocks()
+    is_off = tx.modules.was_enabled(MODULE) and not tx.modules.is_enabled(MODULE)
     for agreement in parameters.list_agreements(roster):
-        coop, state = agreement.coop_id.hex(), table.get_state(agreement.coop_id)
+        coop = agreement.coop_id.hex()
+        state = table.get_state(agreement.coop_id)
         urls = tuple(url for url in agreement.urls if url not in blocks)
         status: PartnerStatus = "active" if state.voted_for == roster.coop_id else "waiting"
         if is_off or coop in blocks or not urls:
@@ -111,7 +118,8 @@ class PartnerService(ModuleService[NodeRuntime]):
 
     async def check_partners(self, *, is_forced: bool = False) -> None:
         """Ask all URLs of the partners that are due: often after a vote or a start, and then hourly."""
-        now_ms, checks = self.node.context.env.monotonic_ms(), []
+        now_ms = self.node.context.env.monotonic_ms()
+        checks = []
         for partner in await self.node.read(load_partners, self.node.context):
             due_ms, wait_ms = self._checks.get((partner.id, partner.urls), (now_ms, 5 * SECOND_MS))
             if due_ms <= now_ms:
@@ -139,7 +147,8 @@ class PartnerService(ModuleService[NodeRuntime]):
     async def get_client(self, partner: PartnerView) -> PartnerClient:
         """Return a partner's client. It may call this machine only if our whole co-op runs on it, as in a trial."""
         if partner.id not in self._clients:
-            context, peers = self.node.context, await self.node.read(lambda tx: tx.peers.list_addresses())
+            context = self.node.context
+            peers = await self.node.read(lambda tx: tx.peers.list_addresses())
             urls = [context.config.public_url or self.node.url, *(peer.url for peer in peers)]
             is_local = all(classify_url(url) is AddressKind.LOOPBACK for url in urls)
             client = PartnerClient(bytes.fromhex(partner.id), context.env, allows_loopback=is_local)
@@ -148,7 +157,8 @@ class PartnerService(ModuleService[NodeRuntime]):
 
     async def find_offers(self, partner: PartnerView, query: PartnerQuery) -> list[PartnerOffer] | None:
         """Return the proved offers that this site may show, or None if the partner gave no answer in time."""
-        now_ms, visitor = self.node.context.env.monotonic_ms(), current_client.get()
+        now_ms = self.node.context.env.monotonic_ms()
+        visitor = current_client.get()
         expires_at_ms, offers = self._answers.get((partner.id, partner.urls, query), (now_ms, []))
         if expires_at_ms <= now_ms or any(offer.slot < partner.slot for offer in offers):
             is_limited = visitor and self._visitors.acquire(visitor, now_ms, str(partner.id)).wait_ms
@@ -175,7 +185,8 @@ class PartnerService(ModuleService[NodeRuntime]):
     async def _ask_sites(self, partner: PartnerView, query: PartnerQuery) -> list[PartnerOffer] | None:
         """Ask the sites in turn until one proves all of its results. A slow one does not hold up the next."""
         turn = self._turns[partner.id] = (self._turns.get(partner.id, -1) + 1) % len(partner.urls)
-        urls, best = [*partner.urls[turn:], *partner.urls[:turn]], list[PartnerOffer]()
+        urls = [*partner.urls[turn:], *partner.urls[:turn]]
+        best = list[PartnerOffer]()
         pending: set[asyncio.Task[tuple[list[PartnerOffer], bool]]] = set()
         try:
             with suppress(TimeoutError):

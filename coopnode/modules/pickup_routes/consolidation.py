@@ -114,7 +114,8 @@ def apply_consolidation(
 
 def build_consolidation_view(consolidation: ConsolidatedDelivery, catalog: CatalogReader) -> ConsolidatedDeliverySchema:
     """Return a consolidated delivery as the API and the cart page show it."""
-    route, currency = consolidation.route, consolidation.route.terms.currency
+    route = consolidation.route
+    currency = consolidation.route.terms.currency
     return ConsolidatedDeliverySchema(
         member=route.terms.member_id.hex(),
         member_name=catalog.get_member_name(route.terms.member_id),

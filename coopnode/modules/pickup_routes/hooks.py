@@ -41,7 +41,9 @@ def quote_sale(tx: Transaction, local: LocalOrder) -> QuoteDraft | None:
 @sales_hooks.advance_order.implement
 def advance_order(tx: Transaction, local: LocalOrder) -> bool:
     """As the buyer, order a route and report on its stops. As the carrier, follow those reports."""
-    mailbox, thread_id, order = local.mailbox, local.thread_id, local.order
+    mailbox = local.mailbox
+    thread_id = local.thread_id
+    order = local.order
     if "stops" not in (order.request or {}):
         return False
     if local.side is OrderSide.BUYER:
@@ -57,7 +59,8 @@ def advance_order(tx: Transaction, local: LocalOrder) -> bool:
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Name the routes on offer, and the open deliveries that this node carries or has asked for."""
     routes = operations.list_pickup_routes(tx, context, ListPickupRoutes()).pickup_routes
-    mailbox, count = MessageBox(tx, context), 0
+    mailbox = MessageBox(tx, context)
+    count = 0
     for side in (OrderSide.SELLER.value, OrderSide.BUYER.value, GUEST_SIDE):
         waiting = () if side == OrderSide.SELLER else (OrderStatus.QUOTED.value,)
         orders = OrderFilter(side, statuses=(*_OPEN_STATUSES, *waiting))

@@ -103,7 +103,8 @@ def _has_discount(route: OrderState) -> bool:
 
 def _compute_reduced_price(mailbox: MessageBox, route: OrderState, members: set[bytes]) -> int:
     """Return the agreed price less what the dropped stops cost, or its share by stops if the route is not offered."""
-    request, quote = route.request or {}, route.quote or {}
+    request = route.request or {}
+    quote = route.quote or {}
     agreed_minor = int(decode_decimal(quote["lines"][0]["unit_price_minor"]))
     stops = [stop for stop in request["stops"] if stop[0] in members]
     before, after = (

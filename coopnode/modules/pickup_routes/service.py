@@ -111,7 +111,8 @@ def plan_pickup_route(
     ):
         return None
     meters, stop_order = find_shortest_route(terms.start, locations, buyer)
-    cost_minor, separate_costs = terms.compute_cost(len(stops), meters), [stop.standalone_cost_minor for stop in stops]
+    cost_minor = terms.compute_cost(len(stops), meters)
+    separate_costs = [stop.standalone_cost_minor for stop in stops]
     if cost_minor >= sum(separate_costs):
         return None
     shares = allocation.allocate_by_weight(cost_minor, separate_costs)
@@ -124,7 +125,8 @@ def find_shortest_route(start: GeoPointE7, locations: Sequence[GeoPointE7], end:
     Uses the Held-Karp algorithm (1962), exponential in the number of locations.
     """
     distances = estimate_travel_matrix([start, *locations, end]).distances_m
-    count, last = len(locations), len(locations) + 1
+    count = len(locations)
+    last = len(locations) + 1
     best: list[list[tuple[int, int]]] = [[(0, 0)] * count for _ in range(1 << count)]
     """For each subset and last stop: (distance so far, previous stop)."""
     for group in range(1, 1 << count):
@@ -141,7 +143,8 @@ def find_shortest_route(start: GeoPointE7, locations: Sequence[GeoPointE7], end:
                 )
     group = (1 << count) - 1
     index = min(range(count), key=lambda previous: best[group][previous][0] + distances[previous + 1][last])
-    meters, stop_order = best[group][index][0] + distances[index + 1][last], []
+    meters = best[group][index][0] + distances[index + 1][last]
+    stop_order = []
     while group:
         stop_order.append(index)
         group, index = group & ~(1 << index), best[group][index][1]
@@ -150,7 +153,8 @@ def find_shortest_route(start: GeoPointE7, locations: Sequence[GeoPointE7], end:
 
 def quote_pickup_route(tx: Transaction, context: NodeContext, request: RequestBody) -> QuoteDraft:
     """Quote one of this member's pickup routes for the requested `stops`. The quote is empty if no route fits."""
-    name, location = request["items"][0][0], request.get("place")
+    name = request["items"][0][0]
+    location = request.get("place")
     terms = next((candidate for candidate in load_route_terms(tx, context.member_id) if candidate.name == name), None)
     stops = dict(request["stops"])
     profiles = {member_id: load_profile(tx, member_id) for member_id in stops}

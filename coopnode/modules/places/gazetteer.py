@@ -61,7 +61,8 @@ def find_place(tx: Transaction, text: str, home: tuple[int, int] | None) -> Foun
         return FoundPlace(best.lat_e7, best.lon_e7, f"{best.postcode} {best.name}, {best.country}", SOURCE)
     town = [row for row in candidates if (row.country, row.region, row.name) == (best.country, best.region, best.name)]
     near = [row for row in town if _get_distance_e7(row, (best.lat_e7, best.lon_e7)) < DEGREE_E7 / 2]
-    lat_e7, lon_e7 = sum(row.lat_e7 for row in near) // len(near), sum(row.lon_e7 for row in near) // len(near)
+    lat_e7 = sum(row.lat_e7 for row in near) // len(near)
+    lon_e7 = sum(row.lon_e7 for row in near) // len(near)
     return FoundPlace(lat_e7, lon_e7, f"{best.name}, {best.country}", SOURCE)
 
 

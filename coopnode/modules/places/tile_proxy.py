@@ -35,7 +35,8 @@ log = logging.getLogger(__name__)
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the tile route."""
     node = services.node
-    connections, limiter = asyncio.Semaphore(MAX_CONNECTIONS), ClientRateLimiter(MAX_FETCHES_PER_MINUTE)
+    connections = asyncio.Semaphore(MAX_CONNECTIONS)
+    limiter = ClientRateLimiter(MAX_FETCHES_PER_MINUTE)
     retry_at_ms = 0
 
     @cache
@@ -44,7 +45,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def get_tile(request: web.Request) -> web.Response:
         """Return a map tile."""
-        url, env = node.context.config.map_tile_url, node.context.env
+        url = node.context.config.map_tile_url
+        env = node.context.env
         zoom, x, y = (int(request.match_info[name]) for name in "zxy")
         if not url or zoom > MAX_ZOOM or max(x, y) >> zoom:
             raise NotFoundError("There is no such map tile.")

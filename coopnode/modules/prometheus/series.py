@@ -24,7 +24,8 @@ from coopnode.node.storage.tables.jobs import JobStatus
 async def get_series(node: NodeRuntime, collector: MetricsCollector) -> list[MetricFamily]:
     """Return all metrics as Prometheus series."""
     rejections = await node.read(lambda tx: tx.meta.get_rejection_counts())
-    metrics, report = await collector.collect(), await connectivity.get_report(node)
+    metrics = await collector.collect()
+    report = await connectivity.get_report(node)
     reasons = [({"reason": reason}, number) for reason, number in rejections.items()]
     return [
         MetricFamily("coopnode_build_info", "gauge", "The running version.", [({"version": coopnode.__version__}, 1)]),
@@ -80,7 +81,10 @@ def _get_task_series(tasks: TaskSupervisor) -> Iterator[MetricFamily]:
 
 
 def _get_connectivity_series(report: ConnectivityReport, now_ms: int) -> Iterator[MetricFamily]:
-    peers, buyers, relay, certificate = report.peer_access, report.buyer_access, report.relay, report.certificate
+    peers = report.peer_access
+    buyers = report.buyer_access
+    relay = report.relay
+    certificate = report.certificate
     assert peers and buyers and relay and certificate and report.reachable_members, "the node is running"  # noqa: PT018
     since_ms = report.members.cut_off_since_ms
     metrics = metric_definitions.ConnectivityMetrics(
@@ -108,7 +112,9 @@ def _get_connectivity_series(report: ConnectivityReport, now_ms: int) -> Iterato
 
 
 def _get_liveness_series(report: LivenessReport, now_ms: int) -> Iterator[MetricFamily]:
-    tellers, reconvene, stall = report.tellers, report.reconvene, report.stall
+    tellers = report.tellers
+    reconvene = report.reconvene
+    stall = report.stall
     return _to_metric_families(
         metric_definitions.LivenessMetrics(
             stalled_s=0 if stall is None else max(1, now_ms - stall.since_ms) / 1000,

@@ -32,7 +32,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     node = auth.node
 
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
-        account_id, site = access.company.account_id, shop.get_site_url(node, request)
+        account_id = access.company.account_id
+        site = shop.get_site_url(node, request)
         connection = tx.table(PunchOutTable).get_connection(account_id)
         form = {"identity": access.company.customer_id.hex()[:16], "secret": service.generate_token(node.context)}
         if connection is not None:

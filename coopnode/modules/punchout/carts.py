@@ -89,9 +89,13 @@ def list_cart_lines(estimate: SellerEstimate, catalog: CatalogReader) -> list[Ca
     """Return the lines for what can be ordered from one seller. Free shipping has no line; pickup has one."""
     if not estimate.can_be_ordered:
         return []
-    total, method, currency = estimate.total, estimate.shipping_methods[estimate.method_index], estimate.currency
-    name, listings = catalog.get_member_name(estimate.seller), {row.item.sku: row.listing for row in estimate.lines}
-    items, lines = list_items(estimate.seller, total, method, currency), []
+    total = estimate.total
+    method = estimate.shipping_methods[estimate.method_index]
+    currency = estimate.currency
+    name = catalog.get_member_name(estimate.seller)
+    listings = {row.item.sku: row.listing for row in estimate.lines}
+    items = list_items(estimate.seller, total, method, currency)
+    lines = []
     for item, priced in zip(items, total.lines, strict=False):
         listing = {} if priced.is_deposit else listings[item.part_id] or {}
         lines.append(

@@ -18,7 +18,8 @@ from coopnode.shop.schemas import PostalAddress
 
 FILES_REFUSED = "Attached files cannot be passed on. Remove them, or send web links."
 MAX_DOCUMENT_BYTES = 4 * 1024 * 1024
-MAX_NODES, MAX_TEXT_CHARS = 150_000, 2_000
+MAX_NODES = 150_000
+MAX_TEXT_CHARS = 2_000
 MAX_ITEMS = 2 * MAX_ORDER_LINES
 """Leaves room for deposits and shipping."""
 _NOTE_TAGS = frozenset(
@@ -79,14 +80,17 @@ def read_setup(request: Element, envelope: models.Envelope, account_id: int) -> 
     if operation not in ("create", "edit", "inspect"):
         raise models.PunchOutError(450, "The operation must be create, edit or inspect.")
     items = _read_items(request, "SelectedItem" if operation == "create" else "ItemOut")
-    return_url, cookie = _get_text(request, "BrowserFormPost/URL"), _get_text(request, "BuyerCookie")
+    return_url = _get_text(request, "BrowserFormPost/URL")
+    cookie = _get_text(request, "BuyerCookie")
     return models.PunchOutSession(account_id, return_url, envelope, operation, cookie, items, _read_address(request))
 
 
 def read_order(request: Element, envelope: models.Envelope) -> models.PurchaseOrder:
     """Return the purchase order in an OrderRequest."""
-    header, items = _require(request, "OrderRequestHeader"), _read_items(request, "ItemOut")
-    order_id, kind = _get_attribute(header, "orderID"), header.get("type", "new")
+    header = _require(request, "OrderRequestHeader")
+    items = _read_items(request, "ItemOut")
+    order_id = _get_attribute(header, "orderID")
+    kind = header.get("type", "new")
     if not order_id or not envelope.payload_id or kind not in ("new", "update", "delete"):
         raise models.PunchOutError(400, "An order needs a payloadID, an orderID and the type new, update or delete.")
     if (
@@ -133,7 +137,8 @@ def _read_item(line: Element, position: int) -> models.PunchOutItem:
     )
     if not quantity:
         raise models.PunchOutError(400, f"Line {number}: the quantity must be above 0.")
-    price, money = None, line.find("ItemDetail/UnitPrice/Money")
+    price = None
+    money = line.find("ItemDetail/UnitPrice/Money")
     if money is not None:
         price = _parse_number(_get_text(money), f"UnitPrice of line {number}")
     if price is not None and (basis := line.find("ItemDetail/PriceBasisQuantity")) is not None:
@@ -176,7 +181,8 @@ def _read_address(parent: Element, tag: str = "ShipTo") -> PostalAddress | None:
     postal = parent.find(f"{tag}/Address/PostalAddress")
     if postal is None:
         return None
-    country, state = _require(postal, "Country"), postal.find("State")
+    country = _require(postal, "Country")
+    state = postal.find("State")
     region = "" if state is None else (state.get("isoStateCode") or _get_text(state)).rpartition("-")[2].upper()
     names = [_get_text(parent, f"{tag}/Address/Name"), *map(_get_text, postal.findall("DeliverTo"))]
     fields = {

@@ -12,7 +12,8 @@ from msgspec import Struct
 from coopnode.common.xml import escape_attribute, escape_text
 from coopnode.modules.punchout import models
 
-VERSION, CONTENT_TYPE = "1.2.063", "text/xml; charset=UTF-8"
+VERSION = "1.2.063"
+CONTENT_TYPE = "text/xml; charset=UTF-8"
 _STATUS_TEXTS = {
     200: "OK",
     204: "No Content",
@@ -192,7 +193,8 @@ def write_confirmation(
 
 
 def _confirmation_item(line: LineStatus) -> Xml:
-    item, unit = line.item, _tag("UnitOfMeasure", line.item.unit)
+    item = line.item
+    unit = _tag("UnitOfMeasure", line.item.unit)
     price = "" if line.unit_price is None else _money("UnitPrice", line.unit_price, item.currency)
     parts = [("unknown", item.quantity, "")]
     if line.accepted is not None:

@@ -54,7 +54,8 @@ def queue_notices(mailbox: MessageBox, thread_id: bytes, order: OrderState, cart
     company = tx.table(CompanyTable).get(row.account_id)
     latest = {document.subject: document for document in tx.table(PunchOutTable).list_order_documents(thread_id)}
     for subject, write in _list_notices(tx, thread_id, order, purchase_orders.load_order(row)):
-        digest, previous = hashlib.sha256(write(DocumentStamp("", 0), "").encode()).digest(), latest.get(subject)
+        digest = hashlib.sha256(write(DocumentStamp("", 0), "").encode()).digest()
+        previous = latest.get(subject)
         if previous is not None and previous.digest == digest:
             continue
         stamp = create_stamp(mailbox.context)
@@ -69,7 +70,8 @@ def queue_notices(mailbox: MessageBox, thread_id: bytes, order: OrderState, cart
 def _list_notices(
     tx: Transaction, thread_id: bytes, order: OrderState, purchase: PurchaseOrder
 ) -> Iterator[tuple[str, _Writer]]:
-    seller, reference = get_party_member_id(order.seller), thread_id.hex()[:16]
+    seller = get_party_member_id(order.seller)
+    reference = thread_id.hex()[:16]
     items = [item for item in purchase.items if item.seller == seller.hex()]
     confirm = partial(cxml_writer.write_confirmation, purchase, reference)
     if order.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
@@ -86,7 +88,8 @@ def _list_notices(
     elif order.number:
         current = carts.list_items(seller, order.total, order.shipping_method or {}, order.currency)
         yield CONFIRMATION, partial(confirm, _list_statuses(order, items, current), f"Seller's order {order.number}")
-        shipped, before = Counter[str](), [Decimal(0)] * len(items)
+        shipped = Counter[str]()
+        before = [Decimal(0)] * len(items)
         for shipment in order.shipments:
             if shipment.status is ShipmentStatus.READY:
                 continue
@@ -95,7 +98,8 @@ def _list_notices(
             after = _allocate(items, shipped)
             contents = [(item, new - old) for item, old, new in zip(items, before, after, strict=True) if new > old]
             tracking = shipment.details.get("carrier", ""), shipment.details.get("tracking_number", "")
-            shipment_id, before = f"{reference}-{shipment.number}", after
+            shipment_id = f"{reference}-{shipment.number}"
+            before = after
             if contents:
                 write = partial(cxml_writer.write_ship_notice, purchase, shipment_id, contents, tracking)
                 yield f"shipment {shipment.number}", write
@@ -116,7 +120,9 @@ def _list_statuses(
 
 def _allocate(items: Sequence[PunchOutItem], quantities: Mapping[str, Decimal | int]) -> list[Decimal]:
     """Spread each part's quantity over the lines that order it. Its last line gets any excess, as from weighing."""
-    rest, last, parts = dict(quantities), {item.part_id: item for item in items}, []
+    rest = dict(quantities)
+    last = {item.part_id: item for item in items}
+    parts = []
     for item in items:
         available = Decimal(rest.get(item.part_id, 0))
         parts.append(available if item is last[item.part_id] else min(available, item.quantity))

@@ -7,7 +7,9 @@ from decimal import Decimal
 
 from coopnode.modules.punchout.models import CartLine, PunchOutError, PunchOutSession
 
-MAX_DESCRIPTION_CHARS, MAX_PRICE_UNIT, MAX_CONTROL_CHARS = 40, 10_000, 100
+MAX_DESCRIPTION_CHARS = 40
+MAX_PRICE_UNIT = 10_000
+MAX_CONTROL_CHARS = 100
 _CONTROL_FIELDS = ("~OkCode", "~target", "~caller")
 
 
@@ -24,7 +26,8 @@ def write_cart(session: PunchOutSession, lines: Sequence[CartLine]) -> dict[str,
     """Return the form fields to post to the HOOK_URL."""
     form = dict(session.oci_fields)
     for index, line in enumerate(lines, 1):
-        item, (price, price_unit) = line.item, _scale_price(line.item.unit_price or Decimal(0))
+        item = line.item
+        (price, price_unit) = _scale_price(line.item.unit_price or Decimal(0))
         fields = {
             "DESCRIPTION": line.title[:MAX_DESCRIPTION_CHARS],
             "QUANTITY": f"{item.quantity:.3f}",

@@ -51,13 +51,16 @@ def get_site_url(node: NodeRuntime, request: web.Request) -> str:
 
 class _PunchOutPages:
     def __init__(self, node: NodeRuntime) -> None:
-        self._node, self._auth = node, BuyerAuth(node)
+        self._node = node
+        self._auth = BuyerAuth(node)
         # The credentials are inside the document, so anyone can have one parsed.
         self._parser_slot = asyncio.Semaphore(1)
 
     async def handle_cxml(self, request: web.Request) -> web.Response:
         """Answer a cXML request. As cXML specifies, the result is in the document and the HTTP status is 200."""
-        code, detail, content = 200, "", ""
+        code = 200
+        detail = ""
+        content = ""
         try:
             detail, content = await self._dispatch(request)
         except PunchOutError as error:
@@ -65,12 +68,14 @@ class _PunchOutPages:
         except NodeError as error:
             code, detail = 560 if error.status >= 500 else 400, str(error)
         except StorageError:
-            code, detail = 560, "The request could not be saved. Send it again later."
+            code = 560
+            detail = "The request could not be saved. Send it again later."
         text = cxml_writer.write_response(notices.create_stamp(self._node.context), code, detail, content)
         return mark_no_store(web.Response(body=text.encode(), headers={hdrs.CONTENT_TYPE: cxml_writer.CONTENT_TYPE}))
 
     async def _dispatch(self, request: web.Request) -> tuple[str, str]:
-        node, site = self._node, get_site_url(self._node, request)
+        node = self._node
+        site = get_site_url(self._node, request)
         data, has_files = await _read_document(request)
         async with self._parser_slot:
             envelope, secret, element = await asyncio.to_thread(
@@ -107,7 +112,8 @@ class _PunchOutPages:
 
     async def handle_oci(self, request: web.Request) -> web.Response:
         """Start a session for an OCI call with USERNAME, PASSWORD and HOOK_URL."""
-        node, pairs = self._node, (*request.query.items(), *(await read_posted_form(request)).to_dict().items())
+        node = self._node
+        pairs = (*request.query.items(), *(await read_posted_form(request)).to_dict().items())
         parameters = {name.upper(): value for name, value in pairs}
         credentials = parameters.get("USERNAME", ""), parameters.get("PASSWORD", "")
         try:
@@ -148,7 +154,8 @@ class _PunchOutPages:
 
     async def show_transfer(self, request: web.Request) -> web.Response:
         """Show the cart at net prices, with the forms that post it, or nothing, to the procurement system."""
-        node, context = self._node, self._node.context
+        node = self._node
+        context = self._node.context
         session = await node.read(service.find_session, context, self._auth.get_session_token(request))
         if session is None:
             raise NotFoundError("This PunchOut session has ended. Start again in your procurement system.")
@@ -164,7 +171,8 @@ class _PunchOutPages:
             lines = [line for estimate in estimates for line in carts.list_cart_lines(estimate, catalog)]
             currencies = list(dict.fromkeys(line.item.currency for line in lines)) or [company.currency]
             if session.envelope is None:
-                cart_fields, cancel_fields = oci.write_cart(session, lines), session.oci_fields
+                cart_fields = oci.write_cart(session, lines)
+                cancel_fields = session.oci_fields
             else:
                 stamp = partial(notices.create_stamp, context)
                 cart_fields = {"cxml-urlencoded": cxml_writer.write_cart(stamp(), session, lines, currencies[0])}
@@ -188,7 +196,8 @@ class _PunchOutPages:
     async def end(self, request: web.Request) -> web.Response:
         """End the session and empty its cart."""
         await self._auth.read_form(request)
-        token, response = self._auth.get_session_token(request), see_other("/")
+        token = self._auth.get_session_token(request)
+        response = see_other("/")
         if token.startswith(service.SESSION_PREFIX):
             await self._node.write(service.end_session, self._node.context, token)
             await save_cart(self._node, request, ShoppingCart(), response)
@@ -213,7 +222,8 @@ async def _read_document(request: web.Request) -> tuple[bytes, bool]:
         if request.content_type != "multipart/related":
             return await read_body(request, cxml_reader.MAX_DOCUMENT_BYTES), False
         body = MultipartBody(request, cxml_reader.MAX_DOCUMENT_BYTES)
-        part, data = await body.next_part(), await body.read_part(cxml_reader.MAX_DOCUMENT_BYTES)
+        part = await body.next_part()
+        data = await body.read_part(cxml_reader.MAX_DOCUMENT_BYTES)
         encoding = "" if part is None else part.headers.get(hdrs.CONTENT_TRANSFER_ENCODING, "").lower()
         if encoding in ("base64", "quoted-printable"):
             data = binascii.a2b_base64(data) if encoding == "base64" else binascii.a2b_qp(data)

@@ -26,8 +26,13 @@ from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 
-MIN_SECRET_CHARS, MAX_FIELD_CHARS, MAX_URL_CHARS, MAX_RETURN_URLS, MAX_SESSIONS = 12, 200, 2_000, 10, 1_000
-START_TTL_MS, SESSION_TTL_MS = 10 * 60_000, 4 * 3_600_000
+MIN_SECRET_CHARS = 12
+MAX_FIELD_CHARS = 200
+MAX_URL_CHARS = 2_000
+MAX_RETURN_URLS = 10
+MAX_SESSIONS = 1_000
+START_TTL_MS = 10 * 60_000
+SESSION_TTL_MS = 4 * 3_600_000
 SESSION_PREFIX, _START_PREFIX = "punchout-", "start-"
 """Of tokens. A start link passes through other systems' logs, so it works once and is not the session's token."""
 OUTBOUND_POLICY = AddressPolicy(frozenset({AddressKind.PUBLIC}), strict=False)
@@ -55,7 +60,8 @@ def generate_token(context: NodeContext) -> str:
 def save_connection(tx: Transaction, context: NodeContext, user_id: int, settings: ConnectionSettings) -> None:
     """Create or change the connection of an administrator's company, and end its sessions. Raises NodeError."""
     account_id = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR).company.account_id
-    previous, return_urls = tx.table(PunchOutTable).get_connection(account_id), settings.return_urls.split()
+    previous = tx.table(PunchOutTable).get_connection(account_id)
+    return_urls = settings.return_urls.split()
     secret = settings.secret or ("" if previous is None else decrypt_secret(context, previous.secret))
     for name in ("identity", "secret", "outbound_secret"):
         text = getattr(settings, name)
@@ -96,7 +102,8 @@ def save_connection(tx: Transaction, context: NodeContext, user_id: int, setting
 
 def revoke_secret(tx: Transaction, context: NodeContext, user: CompanyUserRow) -> None:
     """Pause a connection if a user who is no longer an administrator may know its secret."""
-    account_id, now_ms = user.account_id, context.env.now_ms()
+    account_id = user.account_id
+    now_ms = context.env.now_ms()
     if user.has_punchout_secret and tx.table(PunchOutTable).get_connection(account_id) is not None:
         tx.table(PunchOutTable).pause_connection(account_id)
         tx.table(PunchOutTable).delete_sessions(now_ms, account_id=account_id)
@@ -165,7 +172,8 @@ def is_registered_url(connection: PunchOutConnectionRow, url: str) -> bool:
         port = parts.port or (443 if parts.scheme == "https" else 80)
         return f"{parts.scheme}://[{parts.hostname}]:{port}{parts.path.rstrip('/')}/"
 
-    target, registered = _split_url(url), filter(None, map(_split_url, connection.return_urls.split()))
+    target = _split_url(url)
+    registered = filter(None, map(_split_url, connection.return_urls.split()))
     return target is not None and any(to_prefix(target).startswith(to_prefix(parts)) for parts in registered)
 
 

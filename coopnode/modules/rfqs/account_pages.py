@@ -31,7 +31,8 @@ from coopnode.shop.site.rendering import CART_PATH
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the list of requests and of each request's comparison."""
     auth = BuyerAuth(services.node)
-    node, context = auth.node, auth.node.context
+    node = auth.node
+    context = auth.node.context
 
     def build_list(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, _request: web.Request) -> Json:
         sites = saved_details.list_addresses(tx, access.company.account_id)
@@ -61,8 +62,10 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def send(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Send a request to the chosen sellers."""
-        rfq, site_id = forms.parse_request(form), forms.parse_count(form.get("site", ""))
-        sellers, user_id = [parse_member_id(member) for member in rfq.members], session.user.user_id
+        rfq = forms.parse_request(form)
+        site_id = forms.parse_count(form.get("site", ""))
+        sellers = [parse_member_id(member) for member in rfq.members]
+        user_id = session.user.user_id
         rfq_id = await node.run_action(
             lambda tx: company_requests.send_rfq(tx, context, user_id, rfq, sellers, site_id)
         )
@@ -71,7 +74,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def accept(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Order a quote, or ask for its approval."""
         fields = [form.get(name, "").strip() for name in ("quote", "cost_center", "purchase_order_number")]
-        user_id, reference = session.user.user_id, request.match_info["id"]
+        user_id = session.user.user_id
+        reference = request.match_info["id"]
         purchase = await node.run_action(
             lambda tx: company_requests.accept_quote(tx, context, user_id, reference, *fields)
         )

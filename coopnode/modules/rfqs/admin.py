@@ -27,7 +27,8 @@ from coopnode.shop.site.flash import REMOVED, flash
 from coopnode.shop.site.redirects import see_other
 
 PATH = "/admin/rfqs"
-QUOTES_PATH, ANSWER_PATH = f"{PATH}/quotes", "/admin/orders/{order}/quote"
+QUOTES_PATH = f"{PATH}/quotes"
+ANSWER_PATH = "/admin/orders/{order}/quote"
 ROOMS_PATH = "/admin/rooms"
 _RESPONSE_SENT = flash("response_sent", "Your response has been sent.")
 
@@ -78,7 +79,8 @@ def _create_seller_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             context = admin.node.context
-            mailbox, terms = MessageBox(tx, context), SellerTerms(tx, context, context.member_id)
+            mailbox = MessageBox(tx, context)
+            terms = SellerTerms(tx, context, context.member_id)
             row, order = operations.find_received(mailbox, request.match_info["order"])
             address = loading.load_customer_details(mailbox, order).shipping_address
             return {

@@ -115,7 +115,8 @@ def _print_quotes(result: schemas.RfqQuoteList) -> None:
 
 def _print_rfq(view: schemas.RfqView) -> None:
     output.exit_if_json(view)
-    quotes, rows = [answer.quote for answer in view.answers], []
+    quotes = [answer.quote for answer in view.answers]
+    rows = []
     for index, text in enumerate(view.items):
         offered = (quote and quote.items[index] for quote in quotes)
         cells = (f"{item.quantity} x {item.sku}: {item.net_amount.text} net" if item else "" for item in offered)

@@ -35,8 +35,10 @@ def send_rfq(
     tx: Transaction, context: NodeContext, user_id: int, request: SendRfq, sellers: list[bytes], site_id: int
 ) -> bytes:
     """Send an RFQ for delivery to one of the company's sites, and return its ID. Raises NodeError."""
-    access, mailbox = users.require_access(tx, user_id, CompanyRole.REQUESTER), MessageBox(tx, context)
-    company, email = access.company, access.user.email
+    access = users.require_access(tx, user_id, CompanyRole.REQUESTER)
+    mailbox = MessageBox(tx, context)
+    company = access.company
+    email = access.user.email
     address = msgspec.to_builtins(purchases.get_site(tx, company.account_id, site_id))
     customer = {"name": company.name, "email": email, "shipping_address": address, "vat_id": company.vat_id}
     customer = {name: value for name, value in customer.items() if value}
@@ -45,7 +47,8 @@ def send_rfq(
 
 def close_rfq(tx: Transaction, context: NodeContext, user_id: int, reference: str) -> None:
     """Close an RFQ. Purchases that were made from it continue. Raises NodeError."""
-    access, mailbox = users.require_access(tx, user_id, CompanyRole.REQUESTER), MessageBox(tx, context)
+    access = users.require_access(tx, user_id, CompanyRole.REQUESTER)
+    mailbox = MessageBox(tx, context)
     requests.close_rfq(mailbox, access.company.account_id, reference)
 
 
@@ -62,7 +65,8 @@ def accept_quote(
 
     Raises NodeError, with status 409 if the seller has replaced the quote or it has expired.
     """
-    access, mailbox = users.require_access(tx, user_id, CompanyRole.REQUESTER), MessageBox(tx, context)
+    access = users.require_access(tx, user_id, CompanyRole.REQUESTER)
+    mailbox = MessageBox(tx, context)
     answers = requests.load_rfq(mailbox, access.company.account_id, reference).answers
     answer = next((row for row in answers if row.quote and row.quote.id == quote_id and row.status == "quoted"), None)
     if answer is None:
@@ -70,7 +74,8 @@ def accept_quote(
     thread_id = bytes.fromhex(answer.order)
     if (existing := find_purchase(tx, thread_id)) is not None:
         return existing
-    sent, quote = tx.table(SentRfqTable).get(thread_id), order_operations.load_order(mailbox, thread_id).quote
+    sent = tx.table(SentRfqTable).get(thread_id)
+    quote = order_operations.load_order(mailbox, thread_id).quote
     if sent is None or quote is None:
         raise NotFoundError("Order not found.")
     items = sum_by_sku((line["sku"], line["quantity"]) for line in quote["lines"] if not is_deposit(line))
@@ -103,7 +108,8 @@ def find_purchase(tx: Transaction, thread_id: bytes) -> PurchaseRow | None:
 
 def notify_requester(mailbox: MessageBox, thread_id: bytes, order: OrderState, rfq_id: bytes) -> None:
     """Email the user who sent an RFQ when a seller first quotes. Later quotes send nothing, so a seller cannot spam."""
-    tx, sent = mailbox.tx, mailbox.tx.table(SentRfqTable).get(thread_id) if order.status is OrderStatus.QUOTED else None
+    tx = mailbox.tx
+    sent = mailbox.tx.table(SentRfqTable).get(thread_id) if order.status is OrderStatus.QUOTED else None
     if sent is None or not sent.requester:
         return
     tx.table(SentRfqTable).save(replace(sent, requester=""))

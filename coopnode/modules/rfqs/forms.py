@@ -31,7 +31,8 @@ def parse_count(text: str) -> int:
 
 def parse_request(form: Mapping[str, str]) -> SendRfq:
     """Return the request in a form, not yet validated."""
-    members, items = form.get("members", "").split(), form.get("items", "").splitlines()
+    members = form.get("members", "").split()
+    items = form.get("items", "").splitlines()
     return SendRfq(members, form.get("title", ""), items, form.get("text", ""), parse_count(form.get("days", "")))
 
 
@@ -47,7 +48,8 @@ def build_cart_form(catalog: CatalogReader, cart: ShoppingCart) -> dict[str, str
 
 def build_answer_form(terms: SellerTerms, order: OrderState, offer: SellerOffer | None) -> dict[str, str]:
     """Return a seller's last answer, or else the requested quantities with the listings that the request names."""
-    request, form = order.request or {}, {"days": "14", "shipping_fee": "0"}
+    request = order.request or {}
+    form = {"days": "14", "shipping_fee": "0"}
     for number, (item, text) in enumerate(zip(request["items"], request["rfq"]["descriptions"], strict=False), 1):
         form[f"quantity{number}"], match = str(item[1]), _TRAILING_SKU.search(text)
         if offer is None and match and "price_minor" in (listing := terms.get_listing(match[1]) or {}):
@@ -55,12 +57,14 @@ def build_answer_form(terms: SellerTerms, order: OrderState, offer: SellerOffer 
             form |= {f"sku{number}": match[1], f"price{number}": price}
     if offer is None:
         return form
-    fee, positions = offer.shipping_fee_minor, dict((order.quote or {}).get("rfq_lines", ()))
+    fee = offer.shipping_fee_minor
+    positions = dict((order.quote or {}).get("rfq_lines", ()))
     form |= {"text": offer.text, "currency": offer.currency}
     form["shipping_fee"] = "" if fee is None else format_amount(fee, offer.currency)
     for line in offer.lines:
         if line["sku"] in positions and not line.get("deposit"):
-            number, is_listed = positions[line["sku"]] + 1, terms.get_listing(line["sku"]) is not None
+            number = positions[line["sku"]] + 1
+            is_listed = terms.get_listing(line["sku"]) is not None
             form[f"quantity{number}"] = str(line["quantity"])
             form[f"price{number}"] = format_amount(decode_decimal(line["unit_price_minor"]), offer.currency)
             form[f"sku{number}"] = line["sku"] if is_listed else ""

@@ -48,7 +48,9 @@ def _validate_message(message: DirectMessage, _: DirectMessage | None) -> None:
 
 def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
     """Reject a response to an RFQ if the RFQ is closed or the sender exceeds a rate limit."""
-    context, tx, author = mailbox.context, mailbox.tx, message.member_id
+    context = mailbox.context
+    tx = mailbox.tx
+    author = message.member_id
     if author == context.member_id:
         return  # Our own message, returned after data loss.
     now_ms = context.env.now_ms()
@@ -71,9 +73,11 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     if thread_state.first_message is None:
         return
     latest = thread_state.by_author[thread_state.first_message.author][-1]
-    body, previous = latest.body, mailbox.tx.table(RfqResponseTable).get(thread_id)
+    body = latest.body
+    previous = mailbox.tx.table(RfqResponseTable).get(thread_id)
     at_ms = min(latest.sent_at_ms, mailbox.context.env.now_ms())
-    requester_id, skus = messages.get_party_member_id(latest.recipients[0]), "\n".join(body.get("skus", ()))
+    requester_id = messages.get_party_member_id(latest.recipients[0])
+    skus = "\n".join(body.get("skus", ()))
     mailbox.tx.table(RfqResponseTable).save(
         RfqResponseRow(thread_id, requester_id, latest.member_id, body["rfq"], body["kind"], body["text"], skus, at_ms)
     )
@@ -90,8 +94,10 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
 
 def _run_maintenance(mailbox: MessageBox) -> None:
     """Delete old RFQ responses, and stop trying to deliver responses to RFQs that have closed."""
-    context, tx = mailbox.context, mailbox.tx
-    now_ms, catalog = context.env.now_ms(), CatalogReader(tx, context)
+    context = mailbox.context
+    tx = mailbox.tx
+    now_ms = context.env.now_ms()
+    catalog = CatalogReader(tx, context)
     tx.table(RfqResponseTable).delete_before(now_ms - RESPONSE_RETENTION_MS)
     for pending in tx.messages.list_unacknowledged():
         stored = tx.messages.get(pending.message_id) if pending.attempts else None
@@ -105,13 +111,16 @@ def _run_maintenance(mailbox: MessageBox) -> None:
 
 def repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) -> None:
     """Copy this member's response to an RFQ into the RFQ's goal room, once the member is invited to it."""
-    own_id, tx = mailbox.context.member_id, mailbox.tx
-    table, own_party = tx.table(RfqResponseTable), messages.make_party_id(own_id)
+    own_id = mailbox.context.member_id
+    tx = mailbox.tx
+    table = tx.table(RfqResponseTable)
+    own_party = messages.make_party_id(own_id)
     responses = [row for row in table.list_all() if row.responder == own_id and row.room_id is None]
     loaded = service.load_room(tx, room_id)[0] if responses else None
     if loaded is None or loaded.room.get_active_participant(own_party) is None:
         return
-    requester_id, rfq_key = messages.get_party_member_id(loaded.room.buyer), loaded.room.rfq_key
+    requester_id = messages.get_party_member_id(loaded.room.buyer)
+    rfq_key = loaded.room.rfq_key
     response = next(
         (response for response in responses if (response.requester, response.rfq_key) == (requester_id, rfq_key)), None
     )

@@ -33,7 +33,8 @@ from coopnode.shop.orders.offer_schemas import OfferItem
 from coopnode.shop.orders.tables.offers import OfferTable
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
 
-MAX_RFQ_DAYS, MAX_SCANNED_QUOTES = 366, 500
+MAX_RFQ_DAYS = 366
+MAX_SCANNED_QUOTES = 500
 
 
 def add_rfq(tx: Transaction, context: NodeContext, request: schemas.AddRfq) -> schemas.PostedRfq:
@@ -45,7 +46,8 @@ def add_rfq(tx: Transaction, context: NodeContext, request: schemas.AddRfq) -> s
         raise InvalidInputError("A request must stay open for 1 to {limit} days.", limit=MAX_RFQ_DAYS)
     if request.kind not in ("", postings.HELP_REQUEST, postings.HELP_OFFER):
         raise InvalidInputError("The kind must be a request for help, an offer of help, or goods and services.")
-    now_ms, title = context.env.now_ms(), line.words or line.code
+    now_ms = context.env.now_ms()
+    title = line.words or line.code
     fields: Json = {"title": title, "updated_at_ms": now_ms, "until_ms": now_ms + request.days * DAY_MS}
     fields |= {"kind": request.kind} if request.kind else {}
     fields |= {"location": " ".join(request.location.split())} if request.location.strip() else {}
@@ -78,7 +80,8 @@ def list_rfqs(tx: Transaction, context: NodeContext, request: schemas.ListRfqs) 
 
 def send_rfq(tx: Transaction, context: NodeContext, request: schemas.SendRfq) -> schemas.RfqView:
     """Send an RFQ in this member's name."""
-    mailbox, sellers = MessageBox(tx, context), [resolve_current_member(tx, context, name) for name in request.members]
+    mailbox = MessageBox(tx, context)
+    sellers = [resolve_current_member(tx, context, name) for name in request.members]
     customer = {"shipping_address": msgspec.to_builtins(request.shipping_address)} if request.shipping_address else {}
     rfq_id = service.send_rfq(mailbox, request, sellers, customer)
     return service.load_rfq(mailbox, MEMBER_ACCOUNT, rfq_id.hex())
@@ -93,7 +96,8 @@ def close_rfq(tx: Transaction, context: NodeContext, request: schemas.CloseRfq) 
 
 def list_quotes(tx: Transaction, context: NodeContext, _request: schemas.ListRfqQuotes) -> schemas.RfqQuoteList:
     """Return the RFQs that this member has sent, and the open ones that it has received."""
-    mailbox, received = MessageBox(tx, context), []
+    mailbox = MessageBox(tx, context)
+    received = []
     for status in service.OPEN_STATUSES:
         for row in tx.table(OrderTable).search(
             OrderFilter(OrderSide.SELLER, statuses=(status.value,)), MAX_SCANNED_QUOTES, 0
@@ -117,7 +121,8 @@ def find_received(mailbox: MessageBox, reference: str) -> tuple[OrderRow, OrderS
 
 def quote_rfq(tx: Transaction, context: NodeContext, request: schemas.QuoteRfq) -> schemas.RfqView:
     """Answer an RFQ with an offer, and withdraw any earlier one."""
-    mailbox, terms = MessageBox(tx, context), SellerTerms(tx, context, context.member_id)
+    mailbox = MessageBox(tx, context)
+    terms = SellerTerms(tx, context, context.member_id)
     row, order = find_received(mailbox, request.order)
     if order.status not in service.OPEN_STATUSES:
         raise InvalidInputError("This request has been ordered or closed, and can no longer be quoted.")

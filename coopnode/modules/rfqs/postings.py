@@ -91,7 +91,8 @@ def find_rfq(tx: Transaction, catalog: CatalogReader, member_id: bytes, key: str
 def _decode_rfq(catalog: CatalogReader, member_id: bytes, key: bytes, value: bytes, now_ms: int) -> PublishedRfq | None:
     """Build a request for quotation from its catalog record, capping a future timestamp at *now_ms*."""
     try:
-        fields, name = records.decode_record(RFQ, key, value), key.decode("ascii")
+        fields = records.decode_record(RFQ, key, value)
+        name = key.decode("ascii")
     except (ProtocolError, UnicodeDecodeError):
         return None  # Treat invalid records as absent. Pages need an ASCII key.
     origin = {"member": member_id.hex(), "member_name": catalog.get_member_name(member_id), "key": name}
@@ -126,7 +127,8 @@ def get_rfq_page(
 
     Members can also post requests for help and offers of help. `help_last` sorts those to the end.
     """
-    rfqs, now_ms = list_rfqs(tx, context, catalog), context.env.now_ms()
+    rfqs = list_rfqs(tx, context, catalog)
+    now_ms = context.env.now_ms()
     if help_last:
         rfqs.sort(key=lambda rfq: ("", HELP_REQUEST, HELP_OFFER).index(rfq.kind))
     items = [serialize_rfq(rfq, now_ms) for rfq in rfqs[offset : offset + limit]]

@@ -45,14 +45,17 @@ from coopnode.protocol.messaging.messages import make_party_id
 
 def respond_to_rfq(tx: Transaction, context: NodeContext, request: RespondToRfq) -> SentRfqResponse:
     """Send a response to a member's RFQ. It replaces any earlier response to the same RFQ."""
-    requester_id, kind, text = resolve_current_member(tx, context, request.member), request.kind, request.text
+    requester_id = resolve_current_member(tx, context, request.member)
+    kind = request.kind
+    text = request.text
     if requester_id == context.member_id:
         raise InvalidInputError("You cannot respond to your own request.")
     if kind not in set(RfqResponseKind):
         raise InvalidInputError("The response type must be offer, goal or help.")
     if not text.strip():
         raise InvalidInputError("Enter a message for the other member.")
-    rfq, skus = _resolve_rfq(tx, context, requester_id, request.rfq), get_list({"skus": request.skus}, "skus")
+    rfq = _resolve_rfq(tx, context, requester_id, request.rfq)
+    skus = get_list({"skus": request.skus}, "skus")
     for sku in skus:
         if own_records.get_own_record(tx, context, LISTING, records.make_listing_key(sku)) is None:
             raise NotFoundError("You have no product with SKU '{sku}'.", sku=sku)
@@ -73,7 +76,8 @@ def respond_to_rfq(tx: Transaction, context: NodeContext, request: RespondToRfq)
 
 def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, text: str) -> PublishedRfq:
     """Return a member's RFQ by key or title prefix. Raises NotFoundError or InvalidInputError."""
-    catalog, query = CatalogReader(tx, context), " ".join(text.split()).casefold()
+    catalog = CatalogReader(tx, context)
+    query = " ".join(text.split()).casefold()
     rfqs = list(postings.iter_member_rfqs(tx, catalog, requester_id, context.env.now_ms()))
     name = catalog.get_member_name(requester_id)
     exact = [rfq for rfq in rfqs if query in (rfq.key, rfq.title.casefold())]
@@ -94,7 +98,9 @@ def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, tex
 
 def list_rfq_responses(tx: Transaction, context: NodeContext, request: ListRfqResponses) -> RfqResponseList:
     """Return the RFQ responses that this member has received and sent, newest first."""
-    catalog, rows, own_id = CatalogReader(tx, context), tx.table(RfqResponseTable).list_all(), context.member_id
+    catalog = CatalogReader(tx, context)
+    rows = tx.table(RfqResponseTable).list_all()
+    own_id = context.member_id
     return RfqResponseList(
         received=[_serialize_response(tx, context, catalog, row) for row in rows if row.requester == own_id],
         sent=[_serialize_response(tx, context, catalog, row) for row in rows if row.responder == own_id],
@@ -104,7 +110,8 @@ def list_rfq_responses(tx: Transaction, context: NodeContext, request: ListRfqRe
 def _serialize_response(
     tx: Transaction, context: NodeContext, catalog: CatalogReader, response: RfqResponseRow
 ) -> RfqResponseView:
-    now_ms, is_sent = context.env.now_ms(), response.responder == context.member_id
+    now_ms = context.env.now_ms()
+    is_sent = response.responder == context.member_id
     rfq = postings.find_rfq(tx, catalog, response.requester, response.rfq_key, now_ms)
     other_id = response.requester if is_sent else response.responder
     undelivered = tx.messages.list_unacknowledged(response.thread_id) if is_sent else []

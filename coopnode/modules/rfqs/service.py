@@ -29,7 +29,10 @@ from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.offers import MAX_VALID_DAYS
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 
-MAX_ITEMS, MAX_RFQS_PER_DAY, MAX_LISTED_RFQS, MAX_SHOWN_MESSAGES = 200, 20, 50, 5
+MAX_ITEMS = 200
+MAX_RFQS_PER_DAY = 20
+MAX_LISTED_RFQS = 50
+MAX_SHOWN_MESSAGES = 5
 MEMBER_ACCOUNT = -1
 """Stands for this node's member where a company has its account ID."""
 EXPIRED = "expired"
@@ -49,9 +52,12 @@ def send_rfq(
 
     Raises NodeError, after which the caller must roll back.
     """
-    tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
+    tx = mailbox.tx
+    context = mailbox.context
+    now_ms = mailbox.context.env.now_ms()
     account_id = MEMBER_ACCOUNT if company is None else company.account_id
-    items, title = [" ".join(item.split()) for item in request.items if item.strip()], " ".join(request.title.split())
+    items = [" ".join(item.split()) for item in request.items if item.strip()]
+    title = " ".join(request.title.split())
     if not title or not 0 < len(items) <= MAX_ITEMS:
         raise InvalidInputError("Enter a title and 1 to {limit} items.", limit=MAX_ITEMS)
     if not 0 < len(set(sellers)) <= MAX_SELLERS_PER_CHECKOUT:
@@ -60,7 +66,8 @@ def send_rfq(
         raise InvalidInputError("Enter the number of days as a whole number, such as 30.")
     if len(tx.table(SentRfqTable).list_ids(account_id, MAX_RFQS_PER_DAY, now_ms - DAY_MS)) >= MAX_RFQS_PER_DAY:
         raise InvalidInputError("You can send {limit} requests a day. Try again tomorrow.", limit=MAX_RFQS_PER_DAY)
-    rfq_id, text = context.env.random_bytes(16), request.text.strip().replace("\r\n", "\n")
+    rfq_id = context.env.random_bytes(16)
+    text = request.text.strip().replace("\r\n", "\n")
     fields: dict[str, Any] = {"language": get_locale()} | ({"text": text} if text else {})
     fields["rfq"] = {"title": title, "descriptions": items, "until_ms": now_ms + request.days * DAY_MS}
     for seller in dict.fromkeys(sellers):
@@ -114,10 +121,12 @@ def close_rfq(mailbox: MessageBox, account_id: int, reference: str) -> None:
 
 def build_view(mailbox: MessageBox, rfq_id: bytes, rows: Sequence[OrderRow]) -> RfqView:
     """Return an RFQ with the answers in the order threads *rows*."""
-    catalog, now_ms = CatalogReader(mailbox.tx, mailbox.context), mailbox.context.env.now_ms()
+    catalog = CatalogReader(mailbox.tx, mailbox.context)
+    now_ms = mailbox.context.env.now_ms()
     orders = [order_operations.load_order(mailbox, row.thread_id) for row in rows]
     request = orders[0].request or {}
-    rfq, answers = request["rfq"], []
+    rfq = request["rfq"]
+    answers = []
     for row, order in zip(rows, orders, strict=True):
         quote = _build_quote(order, len(rfq["descriptions"]))
         is_expired = order.status is OrderStatus.QUOTED and quote is not None and quote.until_ms < now_ms
@@ -155,7 +164,9 @@ def _build_quote(order: OrderState, item_count: int) -> RfqQuote | None:
     quote = order.quote
     if quote is None or order.quote_id is None or "offer" not in quote:
         return None
-    total, positions, currency = compute_quote_total(quote, 0), dict(quote.get("rfq_lines", ())), order.currency
+    total = compute_quote_total(quote, 0)
+    positions = dict(quote.get("rfq_lines", ()))
+    currency = order.currency
     items: list[OfferedItem | None] = [None] * item_count
     for line in total.lines:
         if line.is_deposit:

@@ -55,7 +55,9 @@ class NodeBuilder:
 
     def __init__(self, data_dir: DataDirectory, env: Environment, passphrase: str | None = None) -> None:
         """Load or begin the draft. Raises NodeError if the directory has the remains of a node."""
-        self.data_dir, self.env, self._passphrase = data_dir, env, passphrase
+        self.data_dir = data_dir
+        self.env = env
+        self._passphrase = passphrase
         self._staging = DataDirectory(data_dir.incoming)
         draft = load_draft(data_dir)
         if data_dir.database.exists() or (draft is None and _has_remote_database(data_dir)):

@@ -49,7 +49,8 @@ RESTORE_POLL_INTERVAL_S = 0.1
 MAX_SILENT_RESTORE_MS = 10_000
 """A restore that takes longer gets a page with its progress."""
 MAX_BACKUP_BYTES = 2**40
-MAX_ADDRESS_BYTES, MAX_EMAIL_BYTES = 500, 200
+MAX_ADDRESS_BYTES = 500
+MAX_EMAIL_BYTES = 200
 OPEN_STEPS = {
     "account": ("account", "restore", "sheet"),
     "shop": ("account", "shop", "restore", "sheet", "recover"),
@@ -74,7 +75,9 @@ class SetupWizard:
     """Serves the wizard. `on_installed` is called once the node is in place."""
 
     def __init__(self, builder: NodeBuilder, config: NodeConfig, on_installed: Callable[[], None]) -> None:
-        self._builder, self._draft, self._config = builder, builder.draft, config
+        self._builder = builder
+        self._draft = builder.draft
+        self._config = config
         self._on_installed = on_installed
         self._lock = asyncio.Lock()
         self._finished: Callable[[web.Request], web.Response] | None = None
@@ -123,7 +126,8 @@ class SetupWizard:
             session = self._builder.env.random_bytes(32).hex()
             self._draft.link_token, self._draft.session_hash = self._builder.env.random_bytes(20).hex(), _hash(session)
             self._builder.save_draft()
-        response, is_https = see_other(PATH), csrf.is_https(request, self._config.public_url)
+        response = see_other(PATH)
+        is_https = csrf.is_https(request, self._config.public_url)
         response.set_cookie(
             self._draft.cookie_name, session, max_age=SESSION_MAX_AGE_S, httponly=True, samesite="Lax", secure=is_https
         )
@@ -141,7 +145,8 @@ class SetupWizard:
                     return await self._follow_restore(request, self._sheet_restore)
         if self._finished is not None:
             return self._finished(request)
-        step, draft = request.match_info.get("step", ""), self._draft
+        step = request.match_info.get("step", "")
+        draft = self._draft
         if step not in OPEN_STEPS[draft.next_step]:
             return see_other(f"{PATH}/{draft.next_step}")
         form: dict[str, str] = {}
@@ -181,7 +186,8 @@ class SetupWizard:
         csrf.check_origin(request, self._config.public_url)
         step = request.match_info["step"]
         await read_posted_form(request, MAX_BACKUP_BYTES if step in ("restore", "sheet") else MAX_IMAGE_BYTES)
-        form, errors = await read_form(request), FormErrors()
+        form = await read_form(request)
+        errors = FormErrors()
         csrf.check_csrf_token(self._get_session(request), form)
         async with self._lock:
             if not self._is_authorized(request):  # a client can hold back the body until the setup has moved
@@ -210,7 +216,8 @@ class SetupWizard:
 
     async def _save_shop(self, _request: web.Request, form: Form, errors: FormErrors) -> None:
         name = currency = ""
-        email, country = normalize_email(form.get("email", "")), form.get("country", "")
+        email = normalize_email(form.get("email", ""))
+        country = form.get("country", "")
         address = "\n".join(" ".join(line.split()) for line in form.get("address", "").strip().splitlines())
         with errors.catch():
             name = joining.parse_name(form, "name")

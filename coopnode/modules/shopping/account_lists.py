@@ -9,7 +9,8 @@ from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.saved_details import MAX_LIST_CHARS, MAX_SHARED_LISTS, AccountLists
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
 
-MAX_LISTS, MAX_LIST_NAME_CHARS = 30, 100
+MAX_LISTS = 30
+MAX_LIST_NAME_CHARS = 100
 
 
 def save_list(tx: Transaction, account_id: int, name: str, encoded: str, now_ms: int) -> None:

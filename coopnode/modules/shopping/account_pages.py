@@ -27,7 +27,8 @@ LISTS_PATH = f"{ACCOUNT_PATH}/lists"
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the saved shopping lists. All of a company's users see the lists that one of them shares."""
-    node, auth = services.node, BuyerAuth(services.node)
+    node = services.node
+    auth = BuyerAuth(services.node)
 
     def get_account_id(tx: Transaction, session: BuyerSession, form: Form) -> int:
         if "shared" not in form:
@@ -67,7 +68,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def save_list(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Save a list under a name."""
-        name, encoded, now_ms = form.get("name", ""), form.get("list", ""), node.context.env.now_ms()
+        name = form.get("name", "")
+        encoded = form.get("list", "")
+        now_ms = node.context.env.now_ms()
         try:
             await asyncio.to_thread(lambda: models.decode_list_link(encoded).parse_lines())  # may be too long
             await node.write(

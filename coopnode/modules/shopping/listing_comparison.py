@@ -27,7 +27,8 @@ from coopnode.node.catalog.search.stemming import LANGUAGES, STEMMERS, generate_
 from coopnode.node.catalog.search.synonyms import load_thesaurus
 from coopnode.node.catalog.search.title_terms import COMPOUNDING_LANGUAGES
 
-_MIN_TYPO_CHARS, _MIN_COMPOUND_PART_CHARS = 5, 4
+_MIN_TYPO_CHARS = 5
+_MIN_COMPOUND_PART_CHARS = 4
 MIN_COMPOUND_CHARS = 2 * _MIN_COMPOUND_PART_CHARS + 1
 _MIN_LIKENESS = 0.4
 """A title with this share of the head noun is worth asking about."""
@@ -71,7 +72,8 @@ class _WordAlignment:
     """Finds, for each word of a line, the words of a listing's title that mean the same."""
 
     def __init__(self, text: str, listing: ListingView) -> None:
-        self._text, self._listing = text, listing
+        self._text = text
+        self._listing = listing
         self._language = language = listing.get("language", "")[:2].lower()
         self._line = analyze_text(text, None, language)
         self._head = None if self._line.head is None else self._line.words[self._line.head]
@@ -88,7 +90,8 @@ class _WordAlignment:
         self._linked = set().union(*self._links)
 
     def summarize(self) -> ListingComparison:
-        line, title = self._line, self._title
+        line = self._line
+        title = self._title
         missing = [
             word for word, links in zip(line.words, self._links, strict=True) if not (links or self._is_stated(word))
         ]
@@ -132,7 +135,8 @@ class _WordAlignment:
 
     def _weigh_title(self, head_links: set[int]) -> dict[str, float]:
         """Return the doubts that arise from the title's other words and their order."""
-        line, title = self._line, self._title
+        line = self._line
+        title = self._title
         extras = {
             index: word
             for index, word in enumerate(title.words)
@@ -199,8 +203,10 @@ class _WordAlignment:
 
     def _weigh_german(self, links: set[int], before: ProductWord | None, after: list[ProductWord]) -> dict[str, float]:
         """German joins a noun to its modifiers. After a space, a food has its variety or flavor: "Apfel Elstar"."""
-        title, heads = self._listing["title"], [self._title.words[at] for at in links]
-        folded, nouns = tokenizer.fold_text(title), tokenizer.fold_text(" ".join(filter(str.istitle, title.split())))
+        title = self._listing["title"]
+        heads = [self._title.words[at] for at in links]
+        folded = tokenizer.fold_text(title)
+        nouns = tokenizer.fold_text(" ".join(filter(str.istitle, title.split())))
         is_food = any(word.is_food or (word.number and word.text.endswith(("g", "ml"))) for word in self._title.words)
         is_modifier = (not is_food and any(word.text in nouns for word in after)) or any(
             re.search(rf"{re.escape(word.text)}(?:-[a-z]|[a-z]{{3}})", folded)
@@ -226,14 +232,16 @@ class _WordAlignment:
             positions = {at for other, ats in alike if is_same_word(spelling, other, self._language) for at in ats}
             for index in indexes:
                 if len(indexes) == 1:
-                    word, others = self._line.words[index], self._title.words
+                    word = self._line.words[index]
+                    others = self._title.words
                     self._links[index] |= {at for at in positions if not _are_different_products(word, others[at])}
                 elif not self._links[index]:
                     self._links[index] |= positions
 
     def _link_sizes(self) -> None:
         """Link equal sizes. The parts of a dimension, such as "4 x 40" or "M8 x 40", must follow each other."""
-        line, title = self._line.words, self._title.words
+        line = self._line.words
+        title = self._title.words
         for label, group in groupby(range(len(line)), key=lambda index: line[index].label):
             if not label:
                 continue
@@ -260,7 +268,8 @@ class _WordAlignment:
     def _link_concepts(self, indexes: list[int], concepts: frozenset[int]) -> bool:
         if not concepts:
             return False
-        wanted, literal = _with_subtypes(concepts), {at for index in indexes for at in self._links[index]}
+        wanted = _with_subtypes(concepts)
+        literal = {at for index in indexes for at in self._links[index]}
         # A roller may be a paint roller, but a lawn roller is not.
         main = (word for word in self._title.words if word.role is WordRole.MAIN)
         is_bare = sum(not (word.number or word.phrase.is_qualifier) for word in main) < 2
@@ -362,7 +371,8 @@ class _WordAlignment:
 
     def _has_other_head(self, links: set[int]) -> bool:
         """Return whether the title names another kind of product. *links* are its words for the line's head noun."""
-        line, title = self._line, self._title
+        line = self._line
+        title = self._title
         if not links or _spell_main_part(line) == _spell_main_part(title):
             return False
         return all(
@@ -449,7 +459,8 @@ def _split_category(name: str) -> list[tuple[str, str]]:
 
 def _remove_brand(listing: ListingView, text: str) -> str:
     """Return the title without the brand, unless the line asks for that. "Honey Farm" makes nothing honey."""
-    title, brand = listing["title"], listing.get("brand", "")
+    title = listing["title"]
+    brand = listing.get("brand", "")
     if not brand or tokenizer.fold_text(brand) in tokenizer.fold_text(text):
         return title
     return f" {title} ".replace(f" {brand} ", " ", 1).strip() or title
@@ -463,7 +474,8 @@ def _are_different_products(word: ProductWord, other: ProductWord) -> bool:
     """Return whether the thesaurus tells two similar words apart: "agrafe" and "agrafeuse", "Lauch" and "Knoblauch"."""
     if word.text == other.text or len(word.phrase.words) > 1 or len(other.phrase.words) > 1:
         return False
-    concepts, other_concepts = word.phrase.concepts, other.phrase.concepts
+    concepts = word.phrase.concepts
+    other_concepts = other.phrase.concepts
     return bool(concepts and other_concepts) and _with_subtypes(concepts).isdisjoint(other_concepts)
 
 

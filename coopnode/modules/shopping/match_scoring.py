@@ -89,7 +89,8 @@ class MatchScore:
 
 def score_listing(readings: Sequence[str], listing: ListingView) -> MatchScore:
     """Score one listing against the reading of a line that fits it best. There must be at least one reading."""
-    scores, by_code = [], _has_code(listing, readings[0])
+    scores = []
+    by_code = _has_code(listing, readings[0])
     for index, text in enumerate(readings):
         comparison = compare_listing(text, listing)
         features = comparison.doubts | weigh_kind(text, listing)

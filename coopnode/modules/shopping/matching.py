@@ -85,7 +85,8 @@ class ShoppingListMatcher:
         filters: SearchQuery | None = None,
     ) -> LineMatch:
         """Return the products that match a shopping list line. *filters* may restrict the location and sellers."""
-        preference, filters = preference or LinePreference(), filters or SearchQuery()
+        preference = preference or LinePreference()
+        filters = filters or SearchQuery()
         product_line = recipe_lines.to_product_line(line)
         readings = recipe_lines.list_readings(product_line)
         required = food_measures.add_conversions(
@@ -262,7 +263,8 @@ def _filter_offers(
 
 def _build_product(required: RequiredAmount, candidate: ScoredCandidate) -> MatchedProduct | None:
     """Build a `MatchedProduct` from a search hit, with only the hit's own offer rather than all sellers' offers."""
-    score, distance_m = candidate.score, candidate.product.offer.distance_m
+    score = candidate.score
+    distance_m = candidate.product.offer.distance_m
     reasons = [_get_reason(score)]
     offer = _build_offer(candidate.listing, required, distance_m)
     if offer is None:
@@ -301,7 +303,9 @@ def _build_offer(listing: ListingView, required: RequiredAmount, distance_m: int
     pack = pack_counts.build_pack_option(listing, required)
     if pack is None:
         return None
-    quantity, stock_quantity, is_available = pack.get_quantity_needed(required), None, True
+    quantity = pack.get_quantity_needed(required)
+    stock_quantity = None
+    is_available = True
     for stock in listing["stock"]:
         if stock["quantity_milli"] is not None:
             stock_quantity = pack.get_packs_in_stock(stock["quantity_milli"])
@@ -392,8 +396,10 @@ def _find_rival(
 
 def _is_equivalent(candidate: _ScoredProduct, best: _ScoredProduct) -> bool:
     """Return whether a product fits as well as the best match, so that the price may decide between them."""
-    (product, score), (best_product, best_score) = candidate, best
-    listing, best_listing = product.best_offer.listing, best_product.best_offer.listing
+    (product, score) = candidate
+    (best_product, best_score) = best
+    listing = product.best_offer.listing
+    best_listing = best_product.best_offer.listing
     if score.log_odds >= best_score.log_odds - EQUIVALENCE_MARGIN:
         return True
     # Another seller may use another language, or categories that say less.

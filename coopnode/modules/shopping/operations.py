@@ -26,7 +26,9 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 
-MAX_LISTS, MAX_NAME_CHARS, MAX_BUYER_PREFERENCES = 200, 100, 500
+MAX_LISTS = 200
+MAX_NAME_CHARS = 100
+MAX_BUYER_PREFERENCES = 500
 MEMBER_ACCOUNT = 0
 """Stands for the node's own member where a buyer's account ID is expected."""
 

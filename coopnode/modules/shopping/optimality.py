@@ -58,7 +58,8 @@ def assess_optimality(trip_problem: TripProblem, plan: PurchasePlan, *, has_solv
         demands[shortfall.demand].penalty_minor * shortfall.amount // demands[shortfall.demand].amount
         for shortfall in plan.shortfalls
     )
-    gap, cost = plan.cost_minor - plan.bound_minor, plan.cost_minor - penalty
+    gap = plan.cost_minor - plan.bound_minor
+    cost = plan.cost_minor - penalty
     if not 0 < gap < cost:
         return OptimalityReport(mode, OptimalityStatus.UNKNOWN)
     return OptimalityReport(mode, OptimalityStatus.BOUNDED, gap, -(-10_000 * gap // cost), trip_problem.is_pruned)

@@ -47,7 +47,8 @@ _LAST_REMARK = re.compile(r"\(\d{2,4}\)$|[,(][^,(]*(?<!\d )\b([^\W\d]+)\)?$")
 _NUMBER_BOUNDARY = re.compile(r"(?<=\d)(?=[a-z])|(?<=[\d ]x)(?=\d)")
 _CONTAINER_UNITS = frozenset({"XBO", "XCA", "XJR", "XPT", "XCU", "XTB", "XBR"})
 """Units whose count and size appear in titles: "6 x 0.5 l" is six bottles."""
-_PAIR, _SHEET = "PR", "XST"
+_PAIR = "PR"
+_SHEET = "XST"
 _MIN_SUFFIX_CHARS = 3
 """Shorter words are not looked for inside compounds."""
 _BULK_SHEETS = 50
@@ -141,7 +142,8 @@ def build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOpt
 
     Return None if the units are incompatible, such as volume and weight.
     """
-    min_quantity, tiers = listing.get("min_quantity", 1), _get_price_tiers(listing)
+    min_quantity = listing.get("min_quantity", 1)
+    tiers = _get_price_tiers(listing)
     if isinstance(step := listing.get("quantity_step"), int):
         min_quantity += -min_quantity % step
     if required.measure is None:
@@ -150,7 +152,8 @@ def build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOpt
         return PackOption(count or required.amount, source, tiers, min_quantity)
     contents = unit_prices.get_listing_amount(listing)
     if required.measure is BaseUnit.PIECE:
-        pieces, weight = _count_pieces(listing, required), get_contents(listing)
+        pieces = _count_pieces(listing, required)
+        weight = get_contents(listing)
         if pieces == 1 and required.piece_weight_g and weight is not None and weight[0] is BaseUnit.KILOGRAM:
             pieces = max(weight[1] // _MICRO_PER_MILLI // required.piece_weight_g, 1)
             return PackOption(pieces, PackSizeSource.ESTIMATED, tiers, min_quantity)
@@ -207,10 +210,12 @@ def _get_price_tiers(listing: ListingView) -> tuple[SupplyPriceTier, ...]:
 
 def _build_bulk_pack(listing: ListingView, unit_micro: int, required: RequiredAmount) -> PackOption:
     """For goods weighed or cut to order, return a single pack: the least that covers the line and can be ordered."""
-    needed, step = Fraction(required.amount * _MICRO_PER_MILLI, unit_micro), unit_prices.get_quantity_step(listing)
+    needed = Fraction(required.amount * _MICRO_PER_MILLI, unit_micro)
+    step = unit_prices.get_quantity_step(listing)
     is_whole = ceil(needed) * unit_micro // _MICRO_PER_MILLI == required.amount  # 1 lb has become 453 g
     needed = Fraction(max(ceil(needed) if is_whole else needed, listing.get("min_quantity", 0)))
-    quantity, priced = decode_decimal(ceil(needed / Fraction(step)) * step), list[SupplyPriceTier]()
+    quantity = decode_decimal(ceil(needed / Fraction(step)) * step)
+    priced = list[SupplyPriceTier]()
     if price := listing["price"]:
         prices = [price["minor"], *(minor for start, minor in listing.get("price_tiers", ()) if start <= quantity)]
         priced.append(SupplyPriceTier(1, ceil(Fraction(quantity) * prices[-1] / listing.get("base_quantity", 1))))
@@ -237,7 +242,8 @@ def _count_units(listing: ListingView, required: RequiredAmount) -> int | None:
 
 def _may_hold_several(listing: ListingView, required: RequiredAmount) -> bool:
     """Return whether a pack that states no count may hold many pieces: "Deck screws, 5 lb", but not "Butter, 250 g"."""
-    contents, named = get_contents(listing), required.line_text.partition(" ")[2]
+    contents = get_contents(listing)
+    named = required.line_text.partition(" ")[2]
     if named == f"x {listing['title']}" or (
         not named.isalpha() and named.removeprefix("x ") in (listing.get("gtin"), listing.get("sku"))
     ):

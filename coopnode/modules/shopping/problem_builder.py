@@ -150,7 +150,8 @@ def build_trip_problem(
         for demand, candidates in zip(demands, pruned, strict=True)
     ]
     departure = options.departure or find_departure_time(sellers_by_demand, now)
-    offers, chosen = [], []
+    offers = []
+    chosen = []
     for demand, candidates in enumerate(pruned):
         for product, seller_offer in candidates:
             # One cent per rank breaks ties, so that three lamps at one price are the same model.
@@ -200,16 +201,19 @@ def find_departure_time(sellers_by_demand: Sequence[Sequence[TripSeller]], now: 
     }.values():
         spans = time_windows.compute_opening_windows(seller.opening_hours, now, _LOOKAHEAD, seller.country)
         windows[seller.member] = ((0, 2 * int(_LOOKAHEAD.total_seconds())),) if spans is None else spans
-    best, best_coverage = 0, -1
+    best = 0
+    best_coverage = -1
     for start_s in sorted({0, *(since for spans in windows.values() for since, _ in spans)}):
         # A shop about to close is of no use, but one that opens shortly is.
-        first, last = start_s + _WINDOW_START_S, start_s + _WINDOW_END_S
+        first = start_s + _WINDOW_START_S
+        last = start_s + _WINDOW_END_S
         open_members = {
             member for member, spans in windows.items() if any(since < last and until > first for since, until in spans)
         }
         coverage = sum(any(seller.member in open_members for seller in sellers) for sellers in sellers_by_demand)
         if coverage > best_coverage:
-            best, best_coverage = start_s, coverage
+            best = start_s
+            best_coverage = coverage
     return now + timedelta(seconds=best)
 
 
@@ -280,7 +284,8 @@ def _build_demand(match: LineMatch, candidates: Sequence[tuple[MatchedProduct, S
     """
     costs: dict[str, int] = {}
     for _, offer in candidates:
-        member, cost = offer.listing["member"], offer.cost_minor or 0
+        member = offer.listing["member"]
+        cost = offer.cost_minor or 0
         costs[member] = min(cost, costs.get(member, cost))
     median = sorted(costs.values())[len(costs) // 2]
     return ItemDemand(match.required.amount, _PENALTY_FACTOR * median + _BASE_PENALTY_MINOR)

@@ -24,7 +24,8 @@ _ALCOHOL_STRENGTH = re.compile(r"(?<![\d.,])[1-7]\d(?:[.,]\d)? ?%")
 
 def weigh_kind(text: str, listing: ListingView) -> dict[str, float]:
     """Return the features that say whether a listing is of the kind that the line *text* names."""
-    expected, aisles = get_expected_aisles(text, listing.get("language", "")), get_aisles(listing)
+    expected = get_expected_aisles(text, listing.get("language", ""))
+    aisles = get_aisles(listing)
     is_solid = expected <= _SOLID_AISLES
     is_spirit = expected.isdisjoint(("drinks", "dairy", _NON_FOOD)) and _ALCOHOL_STRENGTH.search(listing["title"])
     is_liquid = (is_solid or is_spirit) and get_measure(listing) is BaseUnit.LITER
@@ -42,7 +43,8 @@ def weigh_kind(text: str, listing: ListingView) -> dict[str, float]:
 
 def are_different_kinds(listing: ListingView, other: ListingView) -> bool:
     """Return whether two listings are in different aisles or, if that is unknown, only one of them is a liquid."""
-    aisles, other_aisles = get_aisles(listing), get_aisles(other)
+    aisles = get_aisles(listing)
+    other_aisles = get_aisles(other)
     if aisles and other_aisles:
         return aisles.isdisjoint(other_aisles)
     return {get_measure(listing), get_measure(other)} == {BaseUnit.LITER, BaseUnit.KILOGRAM}
@@ -62,7 +64,8 @@ def get_aisles(listing: ListingView) -> set[str]:
 @lru_cache(maxsize=1_024)
 def get_expected_aisles(text: str, language: str = "") -> frozenset[str]:
     """Return the aisles for the product that a line names, read with the grammar of *language*."""
-    thesaurus, aisles = load_thesaurus(), set[str]()
+    thesaurus = load_thesaurus()
+    aisles = set[str]()
     for concept in analyze_text(text, None, language).head_concepts & thesaurus.aisles.keys():
         path = classify_listing(("food",), next(thesaurus.iter_names([concept])).text)
         aisles.update((*thesaurus.aisles[concept], *path[1:2]) if thesaurus.aisles[concept] else (_NON_FOOD,))

@@ -53,7 +53,8 @@ class ShoppingService(ModuleService[NodeRuntime]):
         self._planner = PlannerClient()
         self._solvers: set[PlannerClient] = set()
         self._warmup_task: asyncio.Task[None] | None = None
-        self._queued, self._solving = ClientUsage(), ClientUsage()
+        self._queued = ClientUsage()
+        self._solving = ClientUsage()
 
     async def match_list(
         self, shopping_list: ShoppingList, query: SearchQuery, *, customer_id: bytes | None = None

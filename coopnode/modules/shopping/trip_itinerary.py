@@ -115,14 +115,16 @@ def build_shopping_trip(
     """Convert the planner's result, which uses integer indexes, to a trip with real shops and products."""
     items: dict[tuple[int, bool], tuple[TripItem, ...]] = defaultdict(tuple)
     for purchase in plan.purchases:  # Offers, and therefore purchases, are in the order of the shopping list.
-        supply, (_, offer) = trip_problem.problem.offers[purchase.offer], trip_problem.offers[purchase.offer]
+        supply = trip_problem.problem.offers[purchase.offer]
+        (_, offer) = trip_problem.offers[purchase.offer]
         item = TripItem(trip_problem.matches[supply.demand], offer, purchase.quantity, purchase.price_minor)
         items[supply.shop, purchase.delivered] += (item,)
     previous_place = trip_problem.problem.travel.start
     visits = []
     delay_s = unabsorbed_s = find_departure_delay_s(trip_problem.problem, plan.stops)
     for stop in plan.stops:
-        wait_s, unabsorbed_s = max(0, stop.wait_s - unabsorbed_s), max(0, unabsorbed_s - stop.wait_s)
+        wait_s = max(0, stop.wait_s - unabsorbed_s)
+        unabsorbed_s = max(0, unabsorbed_s - stop.wait_s)
         place = trip_problem.problem.shops[stop.shop].place
         assert place is not None, "a visited shop has a location"
         distance_m = 0 if previous_place is None else trip_problem.problem.travel.distances_m[previous_place][place]
@@ -172,7 +174,8 @@ def find_departure_delay_s(problem: PurchaserProblem, stops: Sequence[PlannedSto
 
     This is the route's forward time slack (Savelsbergh 1992), limited to its waiting time and rounded down to minutes.
     """
-    waited_s, limits_s = 0, []
+    waited_s = 0
+    limits_s = []
     for stop in stops:
         waited_s += stop.wait_s
         if windows := problem.shops[stop.shop].windows_s:

@@ -106,7 +106,8 @@ def _serialize_product(product: MatchedProduct, required: RequiredAmount) -> sch
 
 
 def _serialize_offer(offer: SellerOffer, required: RequiredAmount) -> schemas.ListOfferSchema:
-    price, cost_minor = offer.listing["price"], offer.cost_minor
+    price = offer.listing["price"]
+    cost_minor = offer.cost_minor
     return schemas.ListOfferSchema(
         member=offer.listing["member"],
         member_name=offer.listing["member_name"],

@@ -13,8 +13,11 @@ from typing import Any
 from coopnode.modules.simulator.cluster import SimulatedCluster
 from coopnode.modules.simulator.recorder import KIND_NAMES, MESSAGE_GROUPS
 
-WIDTH, HEIGHT = 960, 620
-LEFT, RIGHT, TOP = 70, 140, 50
+WIDTH = 960
+HEIGHT = 620
+LEFT = 70
+RIGHT = 140
+TOP = 50
 PLOT_HEIGHT = 200
 COLORS = ("#0072B2", "#D55E00", "#009E73", "#CC79A7", "#E69F00", "#56B4E9")
 Points = list[tuple[float, float]]
@@ -90,7 +93,8 @@ def _render_plot(name: str, row: int, lines: dict[str, Points], y_max: float | N
         f'<path d="M{LEFT} {top}V{bottom}H{LEFT + plot_width}" fill="none" stroke="#333333"/>',
     ]
     for tick in range(5):
-        x, y = LEFT + plot_width * tick / 4, bottom - PLOT_HEIGHT * tick / 4
+        x = LEFT + plot_width * tick / 4
+        y = bottom - PLOT_HEIGHT * tick / 4
         parts.append(f'<text x="{x:.0f}" y="{bottom + 16}" text-anchor="middle">{x_max * tick / 4:.4g}</text>')
         parts.append(f'<text x="{LEFT - 6}" y="{y + 4:.0f}" text-anchor="end">{y_top * tick / 4:.3g}</text>')
         parts.append(f'<path d="M{LEFT} {y:.1f}H{LEFT + plot_width}" stroke="#dddddd"/>')

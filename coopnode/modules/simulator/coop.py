@@ -178,7 +178,8 @@ class SimulatedCoop:
 
     def sign_statement(self, member: SimulatedMember, kind: str, rev: int, fields: dict[str, Any]) -> SignedStatement:
         """Sign a statement, such as a ballot, as *member*."""
-        member_id, seed = member.member_id, member.seed
+        member_id = member.member_id
+        seed = member.seed
         return statements.sign_statement(
             kind, member_id=member_id, epoch=1, revision=rev, coop_id=self.coop_id, seed=seed, fields=fields
         )

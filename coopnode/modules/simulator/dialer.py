@@ -30,7 +30,8 @@ class SimulatedDialer:
     """Opens one simulated node's outbound peer connections. Recreated on each restart."""
 
     def __init__(self, node: SimulatedHost, sync: SimulatedSync) -> None:
-        self._node, self._sync = node, sync
+        self._node = node
+        self._sync = sync
         self.next_dial_us = NEVER_US
         self.next_visit_us = NEVER_US
         self._dialing: dict[int, bool] = {}
@@ -114,7 +115,8 @@ class SimulatedDialer:
     def run_anti_entropy(self) -> None:
         """Catch up with a random member, and replace a connection that relays no gossip."""
         node = self._node
-        connections, members = node.get_connections(), node.env.coop.members
+        connections = node.get_connections()
+        members = node.env.coop.members
         number = node.env.random.randrange(len(members))
         can_visit = number != node.number and members[number].member_id not in connections
         if not (can_visit and self._dial(number, visit=True)) and connections:

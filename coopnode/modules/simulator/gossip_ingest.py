@@ -94,7 +94,8 @@ class SimulatedWriter:
 
     def _begin_commit(self) -> None:
         self._committing = True
-        batches, self._incoming = self._incoming, []
+        batches = self._incoming
+        self._incoming = []
         self._node.scheduler.call_later(self._node.env.commit_us, self._commit, self._node.incarnation, batches)
 
     def _commit(self, incarnation: int, batches: list[IngestBatch]) -> None:

@@ -15,7 +15,8 @@ def check_invariants(result: dict[str, Any]) -> list[str]:
 
 
 def _check_health(result: dict[str, Any]) -> Iterator[str]:
-    health, bounds = result["health"], result["bounds"]
+    health = result["health"]
+    bounds = result["bounds"]
     if health["frontiers"] > 1:
         yield f"The nodes did not converge: they hold {health['frontiers']} different sets of items."
     if health["forged_accepted"]:
@@ -51,7 +52,8 @@ def _check_health(result: dict[str, Any]) -> Iterator[str]:
 
 
 def _check_broadcast(result: dict[str, Any]) -> Iterator[str]:
-    broadcast, bounds = result.get("broadcast"), result["bounds"]
+    broadcast = result.get("broadcast")
+    bounds = result["bounds"]
     if broadcast is None:
         return
     if broadcast["missed"]:
@@ -68,7 +70,8 @@ def _check_broadcast(result: dict[str, Any]) -> Iterator[str]:
 
 
 def _check_scenario(result: dict[str, Any]) -> Iterator[str]:
-    metrics, bounds = result.get("scenario_metrics", {}), result["bounds"]
+    metrics = result.get("scenario_metrics", {})
+    bounds = result["bounds"]
     yield from dict.fromkeys(metrics.get("failed_checks", ()))
     if (recovered_ms := metrics.get("recovered_ms", 0)) > bounds.get("recovered_ms", 1 << 60):
         yield f"The surviving nodes recovered after {recovered_ms} ms, more than {bounds['recovered_ms']:.0f}."

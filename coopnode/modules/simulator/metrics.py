@@ -91,7 +91,8 @@ class TrafficMeter:
 
 def collect_connection_metrics(cluster: SimulatedCluster) -> SimulationMetrics:
     """Return the mean, minimum and maximum number of peer connections per node, and the fewest outbound ones."""
-    counts, outbound_counts = [], []
+    counts = []
+    outbound_counts = []
     for node in cluster.get_live_nodes():
         lasting = [connection for connection in node.connections if connection.is_admitted and not connection.is_visit]
         counts.append(len(lasting))

@@ -87,7 +87,8 @@ class ConnectionEndpoint:
     """Message batches held back by a network partition. A None entry stands for closing the connection."""
 
     def __post_init__(self) -> None:
-        self.incarnation, self.remote = self.host.incarnation, self
+        self.incarnation = self.host.incarnation
+        self.remote = self
 
     @property
     def is_live(self) -> bool:
@@ -192,7 +193,9 @@ class SimulatedNetwork:
         self.scheduler.call_later(5 * delay_us, self._on_dial_arrived, attempt)
 
     def _on_dial_arrived(self, attempt: _DialAttempt) -> None:
-        dialer, number, relay = attempt.dialer, attempt.number, attempt.relay
+        dialer = attempt.dialer
+        number = attempt.number
+        relay = attempt.relay
         first_hop = self.hosts[number if relay is None else relay]
         has_route = self.reachable[first_hop.number] and not self._is_partitioned(dialer.number, number)
         if has_route and self.hosts[number].is_up and (relay is None or (relay, number) in self.reservations):
@@ -205,7 +208,9 @@ class SimulatedNetwork:
         self.scheduler.call_later(attempt.delay_us if is_refused else DIAL_TIMEOUT_US, self._fail_dial, attempt)
 
     def _connect(self, attempt: _DialAttempt) -> None:
-        dialer, number, delay_us = attempt.dialer, attempt.number, attempt.delay_us
+        dialer = attempt.dialer
+        number = attempt.number
+        delay_us = attempt.delay_us
         for sender, size in zip((dialer.number, number), channels.KEY_AGREEMENT_BYTES, strict=True):
             self._count_traffic(sender, 0, size, frames=1)
         pipes = self.open_channel()
@@ -214,7 +219,8 @@ class SimulatedNetwork:
             return
         local = ConnectionEndpoint(dialer, pipes[0], is_outbound=True, delay_us=delay_us)
         remote = ConnectionEndpoint(self.hosts[number], pipes[1], is_outbound=False, delay_us=delay_us)
-        local.remote, remote.remote = remote, local
+        local.remote = remote
+        remote.remote = local
         if attempt.relay is not None:
             local.relay = remote.relay = attempt.relay
             self.reservations[attempt.relay, number] += [local, remote]
@@ -312,7 +318,9 @@ class SimulatedNetwork:
         """Return the delay caused by packet loss, or a large negative value if the connection breaks."""
         worst_us = 0
         for _ in range(packets):
-            wait_us, delay_us, losses = max(INITIAL_RETRANSMIT_US, 3 * endpoint.delay_us), 0, 0
+            wait_us = max(INITIAL_RETRANSMIT_US, 3 * endpoint.delay_us)
+            delay_us = 0
+            losses = 0
             while self._random.random() < self.loss:
                 losses += 1
                 delay_us += wait_us
@@ -414,14 +422,16 @@ class SimulatedNetwork:
     def heal(self) -> None:
         """End the network partition. The messages that it blocked are retransmitted after a random backoff."""
         self.partition_sides = None
-        blocked, self._blocked_endpoints = self._blocked_endpoints, []
+        blocked = self._blocked_endpoints
+        self._blocked_endpoints = []
         for endpoint in blocked:
             self.scheduler.call_later(
                 int(self._random.random() * 10 * SECOND) + endpoint.delay_us, self._release, endpoint
             )
 
     def _release(self, endpoint: ConnectionEndpoint) -> None:
-        batches, endpoint.blocked_batches = endpoint.blocked_batches or [], None
+        batches = endpoint.blocked_batches or []
+        endpoint.blocked_batches = None
         for batch in batches:
             self._deliver(endpoint, batch)
 

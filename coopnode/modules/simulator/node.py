@@ -66,7 +66,8 @@ class SimulatedNode(SimulatedHost):
 
     def crash(self, *, resets: bool) -> None:
         """Crash the node. With *resets*, only the process dies, so peers see a TCP reset instead of silence."""
-        self.is_up, self.refuses_connections = False, resets
+        self.is_up = False
+        self.refuses_connections = resets
         self.network.crash(self, resets=resets)
         self._reset_volatile_state()
 
@@ -205,7 +206,8 @@ class SimulatedNode(SimulatedHost):
         if not self.is_up:
             return
         while self.dirty:
-            dirty, self.dirty = self.dirty, {}
+            dirty = self.dirty
+            self.dirty = {}
             for connection in dirty:
                 self._flush_connection(connection)
         deadline_ms = self.broadcast.next_deadline()
@@ -217,7 +219,8 @@ class SimulatedNode(SimulatedHost):
             self.arm_timer(earliest_us)
 
     def _flush_connection(self, connection: SimulatedConnection) -> None:
-        endpoint, session = connection.endpoint, connection.session
+        endpoint = connection.endpoint
+        session = connection.session
         batch = session.data_to_send()
         if session.state is SessionState.OPEN and connection in self.broadcast:
             if self.network.is_full(endpoint):

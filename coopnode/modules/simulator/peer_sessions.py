@@ -41,7 +41,8 @@ class SimulatedSync:
     """Handles everything on a node's connections except broadcast."""
 
     def __init__(self, node: SimulatedHost, writer: SimulatedWriter) -> None:
-        self._node, self._writer = node, writer
+        self._node = node
+        self._writer = writer
 
     def on_opened(self, connection: SimulatedConnection, opened: SessionOpened) -> None:
         if self._node.scheduler.now_us < self._node.banned_until_us.get(opened.identity.member_id, 0):
@@ -49,7 +50,8 @@ class SimulatedSync:
                 connection, RejectionReason.FORGED, "temporarily banned for sending forged items; try again later"
             )
             return
-        connection.peer, connection.instance = opened.identity.member_id, opened.instance
+        connection.peer = opened.identity.member_id
+        connection.instance = opened.instance
         connection.opened_us = self._node.scheduler.now_us
         peer_heads = [item.data for item in self._node.tx.gossip_items.list_by_kind(ItemKind.HEAD, connection.peer)]
         roster = self._node.env.coop.membership.roster

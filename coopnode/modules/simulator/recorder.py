@@ -103,7 +103,8 @@ class SimulationRecorder:
 
     def on_send(self, now_us: int, data: bytes) -> None:
         """Count a sent message by type. The type number is its second byte, after a one-byte array header."""
-        number, size = data[1], len(data)
+        number = data[1]
+        size = len(data)
         self.bytes_by_number[number] += size
         self.messages_by_number[number] += 1
         self.traffic_by_second[now_us // 1_000_000, number] += size

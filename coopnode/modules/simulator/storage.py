@@ -239,7 +239,9 @@ class MemoryPeerTable:
 
     def clear_cursors(self) -> None:
         """Delete all cursors."""
-        self._initial_cursors, self._cursors, self._own_seqs = {}, {}, {}
+        self._initial_cursors = {}
+        self._cursors = {}
+        self._own_seqs = {}
 
 
 class MemoryBlockTable:

@@ -37,7 +37,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         request: web.Request, session: BuyerSession, order: str, form: Form, error: NodeError | None
     ) -> web.Response:
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
-            user_id, context, creation = session.user.user_id, node.context, CreateStandingOrder(order)
+            user_id = session.user.user_id
+            context = node.context
+            creation = CreateStandingOrder(order)
             return {
                 "order": order,
                 "submitted": form,
@@ -52,7 +54,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def save_standing_order(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Create, edit or change a standing order."""
-        cart, user = await load_cart(node, request), session.user
+        cart = await load_cart(node, request)
+        user = session.user
 
         def save(tx: Transaction) -> object:
             if "order" in form:

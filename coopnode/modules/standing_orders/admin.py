@@ -24,7 +24,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load(request: web.Request, form: Form) -> PageValues:
         """List the standing orders or, with `order`, offer to repeat that purchase."""
         order = (form or request.query).get("order", "")
-        creation, preview = CreateStandingOrder(order), None
+        creation = CreateStandingOrder(order)
+        preview = None
         if order:
             preview = await node.read(operations.preview_standing_order, node.context, creation, 0)
         return {

@@ -26,11 +26,13 @@ def build_notification(
     tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
 ) -> OutgoingNotification | None:
     """Return the notice for a standing order's owner, or None if it no longer applies."""
-    row, kind = tx.table(StandingOrderTable).get(notice.thread_id), NoticeKind(notice.event_kind)
+    row = tx.table(StandingOrderTable).get(notice.thread_id)
+    kind = NoticeKind(notice.event_kind)
     standing = None if row is None else models.decode_standing_order(row)
     if standing is None or standing.is_paused != (kind is NoticeKind.PAUSED):
         return None
-    is_member, address = standing.owner == MEMBER, _find_address(tx, standing)
+    is_member = standing.owner == MEMBER
+    address = _find_address(tx, standing)
     if (kind is NoticeKind.UPCOMING and not standing.order_at_ms) or not (is_member or address):
         return None
     language = i18n.find_supported_locale([standing.request_fields.get("language", "")]) or i18n.get_locale()

@@ -24,7 +24,8 @@ def parse_change(form: Mapping[str, str]) -> ChangeStandingOrder:
 
 def parse_edit(form: Mapping[str, str], cart: ShoppingCart) -> EditStandingOrder:
     """Parse the edit form. `add_cart` also sets the cart's products and quantities. Raises InvalidInputError."""
-    quantities, weekdays = [], {}
+    quantities = []
+    weekdays = {}
     for name, value in form.items():
         kind, _, key = name.partition(":")
         seller, _, sku = key.partition(":")

@@ -121,7 +121,8 @@ class StandingOrder(Struct, kw_only=True):
     def advance(self, outcome: Outcome) -> None:
         """Record what became of the next date, and move on to the one after it."""
         self.history = [*self.history, (self.next_date, outcome)][-MAX_HISTORY:]
-        self.next_date, self.order_at_ms = self.next_date + self.interval, 0
+        self.next_date = self.next_date + self.interval
+        self.order_at_ms = 0
 
 
 def get_standing_id(checkout_id: bytes) -> bytes:
@@ -142,14 +143,17 @@ def decode_standing_order(row: StandingOrderRow) -> StandingOrder:
 def save_standing_order(tx: Transaction, context: NodeContext, standing: StandingOrder) -> None:
     """Store a standing order with the time at which it next needs attention."""
     wake_at_ms = None if standing.is_paused else standing.order_at_ms or standing.scheduled_ms - NOTICE_LEAD_MS
-    now_ms, restored_ms, content = context.env.now_ms(), tx.meta.get_int(RESTORED_AT_KEY), msgspec.json.encode(standing)
+    now_ms = context.env.now_ms()
+    restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
+    content = msgspec.json.encode(standing)
     row = StandingOrderRow(standing.standing_id, standing.owner.account_id, wake_at_ms, now_ms, restored_ms, content)
     tx.table(StandingOrderTable).save(row)
 
 
 def queue_notice(tx: Transaction, context: NodeContext, standing: StandingOrder, kind: NoticeKind) -> None:
     """Queue a notice, in place of an unsent one of its kind. Its text is written when it is sent."""
-    is_member, config = standing.owner == MEMBER, context.config
+    is_member = standing.owner == MEMBER
+    config = context.config
     channels = {
         DeliveryChannel.EMAIL: bool(config.smtp_server and config.email),
         DeliveryChannel.WEBHOOK: is_member and bool(tx.table(WebhookTable).list_subscribers(NOTIFICATION_EVENT)),

@@ -43,7 +43,9 @@ from coopnode.shop.schemas import PostalAddress
 from coopnode.shop.shipping.operations import get_default_zone
 from coopnode.shop.shipping.schedules import BOOKING_HORIZON_DAYS, MAX_CUTOFF_DAYS
 
-MAX_PER_ACCOUNT, MAX_PER_BUSINESS, MAX_DAYS_AHEAD = 20, 200, 366
+MAX_PER_ACCOUNT = 20
+MAX_PER_BUSINESS = 200
+MAX_DAYS_AHEAD = 366
 _DESTINATION_FIELDS = ("country", "region", "postcode", "place", "language", "return_url")
 
 
@@ -98,15 +100,18 @@ def change_standing_order(
     tx: Transaction, context: NodeContext, request: schemas.ChangeStandingOrder, user_id: int = 0
 ) -> schemas.StandingOrderList:
     """Pause, resume, skip or end a standing order, or accept its prices. Orders already sent are not affected."""
-    standing, now_ms = _require(tx, request.id, user_id), context.env.now_ms()
+    standing = _require(tx, request.id, user_id)
+    now_ms = context.env.now_ms()
     match request.action:
         case "pause":
-            standing.is_paused, standing.order_at_ms = True, 0
+            standing.is_paused = True
+            standing.order_at_ms = 0
         case "resume":
             _take_over(tx, standing, user_id)
             while standing.is_paused and standing.scheduled_ms <= now_ms:
                 standing.advance(Outcome.SKIPPED)
-            standing.is_paused, standing.problem = False, None
+            standing.is_paused = False
+            standing.problem = None
         case "skip":
             if request.seen not in ("", str(standing.next_date)):
                 raise InvalidInputError("That date has already been ordered or skipped. Nothing was changed.")
@@ -168,7 +173,8 @@ def import_standing_order(tx: Transaction, context: NodeContext, user_id: int, c
     standing.standing_id, standing.owner = context.env.random_bytes(16), StandingOrderOwner(user_id, account_id)
     standing.request_fields = _select_destination(standing.request_fields)
     standing.request_fields.pop("return_url", None)
-    standing.is_paused, standing.order_at_ms = True, 0
+    standing.is_paused = True
+    standing.order_at_ms = 0
     standing.problem = Message("It was moved from another site. End it there, and then resume it here.")
     models.save_standing_order(tx, context, standing)
 
@@ -247,7 +253,8 @@ def _build(
     drafts, customer, fields = _read_checkout(MessageBox(tx, context), checkout_id)
     cost_center = order_number = ""
     if (purchase := tx.table(CompanyTable).get_purchase(checkout_id)) is not None:
-        requested, cost_center = purchases.load_request(purchase), purchase.cost_center
+        requested = purchases.load_request(purchase)
+        cost_center = purchase.cost_center
         order_number = requested.purchase_order_number
         customer = CustomerDetails(shipping_address=requested.shipping_address)
         if not drafts:  # it awaits approval
@@ -316,7 +323,8 @@ def _read_checkout(
 
 
 def _build_draft(seller: bytes, order: OrderState, pending: PriceLimitRow | None) -> SellerOrderDraft | None:
-    request, placement = order.request or {}, order.placement
+    request = order.request or {}
+    placement = order.placement
     if placement is not None and order.shipping_method is not None:
         items = [(line["sku"], line["quantity"]) for line in (order.quote or {})["lines"] if not is_deposit(line)]
         limit = PriceLimit(
@@ -324,13 +332,15 @@ def _build_draft(seller: bytes, order: OrderState, pending: PriceLimitRow | None
         )
         payment_method = (order.payment_method or {}).get("name", "")
     elif pending is not None and "rfq" not in request:
-        items, payment_method = request["items"], pending.payment_method
+        items = request["items"]
+        payment_method = pending.payment_method
         limit = PriceLimit(
             max(pending.max_total_minor, 0), pending.currency, pending.shipping_method, pending.collector_id
         )
     else:
         return None
-    referrer, day = request.get("referrer"), (placement or request).get("delivery_date", "")
+    referrer = request.get("referrer")
+    day = (placement or request).get("delivery_date", "")
     return SellerOrderDraft(
         seller,
         tuple((sku, decode_decimal(quantity)) for sku, quantity in items),
@@ -361,14 +371,16 @@ def _parse_date(text: str) -> date | None:
 
 
 def _set_next_date(standing: StandingOrder, text: str, now_ms: int) -> None:
-    day, today = _parse_date(text), standing.get_today(now_ms)
+    day = _parse_date(text)
+    today = standing.get_today(now_ms)
     if day is None or not 0 <= (day - today).days <= MAX_DAYS_AHEAD or standing.get_order_time_ms(day) <= now_ms:
         raise InvalidInputError(
             "Choose a date from tomorrow to a year from now, such as {example}.", example=str(today + standing.interval)
         )
     if (day, Outcome.ORDERED) in standing.history:  # possible only if the clock was set back
         raise InvalidInputError("That date has already been ordered or skipped. Nothing was changed.")
-    standing.next_date, standing.order_at_ms = day, 0
+    standing.next_date = day
+    standing.order_at_ms = 0
 
 
 def _set_quantity(
@@ -399,7 +411,8 @@ def _set_weekday(draft: SellerOrderDraft, weekdays: dict[str, int]) -> SellerOrd
 
 
 def _set_address(standing: StandingOrder, address: PostalAddress) -> None:
-    previous, fields = standing.customer.shipping_address or PostalAddress(), standing.request_fields
+    previous = standing.customer.shipping_address or PostalAddress()
+    fields = standing.request_fields
     if (previous.country, previous.postcode) != (address.country, address.postcode):
         fields.pop("place", None)  # those were the old address's coordinates
     if standing.customer.billing_address == previous and standing.owner != MEMBER:
@@ -413,7 +426,8 @@ def _set_address(standing: StandingOrder, address: PostalAddress) -> None:
 def _set_limits(tx: Transaction, context: NodeContext, standing: StandingOrder, *, can_raise: bool) -> None:
     """Make the current totals the agreed ones."""
     for index, part in enumerate(views.build_view(tx, context, standing).parts):
-        draft, total = standing.drafts[index], part.current_total
+        draft = standing.drafts[index]
+        total = part.current_total
         if total is not None and draft.price_limit is not None and (can_raise or not part.needs_consent):
             limit = dataclasses.replace(draft.price_limit, max_total_minor=total.minor, currency=total.currency)
             standing.drafts[index] = dataclasses.replace(draft, price_limit=limit)

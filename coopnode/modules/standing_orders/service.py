@@ -89,7 +89,8 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
     Raises:
         NodeError: It cannot be ordered. The caller must roll back and call `pause_standing_order`.
     """
-    row, now_ms = tx.table(StandingOrderTable).get(standing_id), context.env.now_ms()
+    row = tx.table(StandingOrderTable).get(standing_id)
+    now_ms = context.env.now_ms()
     is_ready = context.is_member and MessageBox(tx, context).can_auto_reply
     if row is None or row.wake_at_ms is None or not is_ready:
         return
@@ -122,7 +123,9 @@ def pause_standing_order(tx: Transaction, context: NodeContext, standing_id: byt
     """Pause a standing order that cannot be ordered, and tell its owner why."""
     if (row := tx.table(StandingOrderTable).get(standing_id)) is not None:
         standing = models.decode_standing_order(row)
-        standing.is_paused, standing.order_at_ms, standing.problem = True, 0, problem
+        standing.is_paused = True
+        standing.order_at_ms = 0
+        standing.problem = problem
         models.save_standing_order(tx, context, standing)
         models.queue_notice(tx, context, standing, NoticeKind.PAUSED)
 
@@ -198,7 +201,8 @@ def _prepare_draft(
     tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft
 ) -> SellerOrderDraft:
     """Return a draft for the next date. One that may be forgotten gets a limit that no quote meets, and waits."""
-    limit, subject = draft.price_limit, _get_thread_subject(context, standing, draft)
+    limit = draft.price_limit
+    subject = _get_thread_subject(context, standing, draft)
     if limit and _may_be_forgotten(tx, context, standing, draft):
         limit = replace(limit, max_total_minor=-1)
     day = standing.get_delivery_date(draft, standing.next_date, views.find_schedule(tx, context, draft))
@@ -212,7 +216,8 @@ def _order(tx: Transaction, context: NodeContext, standing: StandingOrder, *, wa
     if any(_may_be_forgotten(tx, context, standing, draft) for draft in standing.drafts):
         models.queue_notice(tx, context, standing, NoticeKind.UNCONFIRMED)
     drafts = tuple(_prepare_draft(tx, context, standing, draft) for draft in standing.drafts)
-    customer, fields = msgspec.to_builtins(standing.customer), standing.request_fields
+    customer = msgspec.to_builtins(standing.customer)
+    fields = standing.request_fields
     if owner == MEMBER:
         checkout.check_out(tx, context, token, drafts, customer, fields, seat=MEMBER_SEAT)
         return

@@ -59,11 +59,13 @@ def _build_part(
     day: date,
     customer_id: bytes | None,
 ) -> StandingPartView:
-    limit, schedule = draft.price_limit, find_schedule(tx, context, draft)
+    limit = draft.price_limit
+    schedule = find_schedule(tx, context, draft)
     assert limit is not None, "a standing order always has price limits"
     agreed = PriceSchema.from_minor(limit.max_total_minor, limit.currency) if limit.currency else None
     if draft.stops:  # the carrier's quote is the first to say what the route costs
-        items, current = [StandingItemView(sku, sku, quantity, True) for sku, quantity in draft.items], agreed
+        items = [StandingItemView(sku, sku, quantity, True) for sku, quantity in draft.items]
+        current = agreed
     else:
         items, current = _estimate(tx, context, standing, draft, customer_id)
     wanted = standing.get_delivery_date(draft, day, schedule)

@@ -36,7 +36,8 @@ _LICENSE_REQUESTED = flash(
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the storefront management routes."""
-    node, uploader = admin.node, ImageUploader(admin.node)
+    node = admin.node
+    uploader = ImageUploader(admin.node)
 
     # Overview
 
@@ -61,7 +62,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load_sharing(request: web.Request, form: Form) -> PageValues:
         """Show a storefront's domain, and the snippet that embeds `content`: "section:KEY" or "product:MEMBER:SKU"."""
-        key, content = request.match_info["key"], request.query.get("content", "")
+        key = request.match_info["key"]
+        content = request.query.get("content", "")
         kind, _unused, name = content.partition(":")
         view = await admin.execute(request, rpc_schemas.GetStorefront(key))
         embed = rpc_schemas.GetEmbedSnippet(key, f"{request.scheme}://{request.host}")
@@ -93,7 +95,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def edit_section(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or update a storefront section. The field `remove` deletes it; `remove_item` deletes one item."""
-        key, section = request.match_info["key"], form.get("section", "")
+        key = request.match_info["key"]
+        section = form.get("section", "")
         if "remove" in form:
             await admin.execute(request, rpc_schemas.RemoveSection(key, section))
         elif "remove_item" in form:
@@ -134,9 +137,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         If the section part is empty, a section is created with the title in `new_section`.
         """
-        member, sku = form.get("member", ""), form.get("sku", "")
+        member = form.get("member", "")
+        sku = form.get("sku", "")
         storefront, _unused, section = form.get("target", "").partition("/")
-        quantity, note = form.get("quantity", "").strip() or "1", _get_multiline(form, "note")
+        quantity = form.get("quantity", "").strip() or "1"
+        note = _get_multiline(form, "note")
         if not (quantity.isascii() and quantity.isdigit() and len(quantity) < 10):
             raise InvalidInputError("Enter the quantity as a whole number, such as 3.")
         if not section:
@@ -148,13 +153,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def request_license(request: web.Request, form: Form) -> web.StreamResponse:
         """Ask a seller for permission to offer their products in this member's storefronts."""
-        member, sku = form.get("member", ""), form.get("sku", "")
+        member = form.get("member", "")
+        sku = form.get("sku", "")
         await admin.execute(request, rpc_schemas.RequestLicense(member, text=_get_multiline(form, "text")))
         return see_other(ADD_ITEM_PATH, member=member, sku=sku, done=_LICENSE_REQUESTED)
 
     async def upload_logo(request: web.Request, form: Form) -> web.StreamResponse:
         """Set the logo of the storefront whose key is in the field `sku`."""
-        digest, key = await uploader.store_form_file(request), form.get("sku", "")
+        digest = await uploader.store_form_file(request)
+        key = form.get("sku", "")
         if digest is None:
             raise InvalidInputError("Choose a file first.")
         storefront = (await admin.execute(request, rpc_schemas.GetStorefront(key))).storefront

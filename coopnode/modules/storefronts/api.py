@@ -25,7 +25,8 @@ from coopnode.node.storage import Transaction
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the storefront API routes."""
-    node, cache = services.node, services.cache
+    node = services.node
+    cache = services.cache
 
     async def list_storefronts(request: web.Request) -> web.Response:
         """Return a member's storefronts."""
@@ -40,7 +41,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def get_storefront(request: web.Request) -> web.Response:
         """Return a storefront with its sections and items."""
         require_coop(node)
-        member_id, key = parse_member_id(request.match_info["member"]), request.match_info["storefront"]
+        member_id = parse_member_id(request.match_info["member"])
+        key = request.match_info["storefront"]
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             storefront = views.get_storefront(tx, node.context, member_id, key)

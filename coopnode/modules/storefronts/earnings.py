@@ -33,7 +33,8 @@ ENDED_SHOWN_MS = 90 * DAY_MS
 
 def list_commissions(tx: Transaction, context: NodeContext, request: schemas.ListCommissions) -> schemas.CommissionList:
     """Return commissions earned and owed, by member, month and currency."""
-    commissions, catalog = tx.table(StorefrontTable).list_commissions(), CatalogReader(tx, context)
+    commissions = tx.table(StorefrontTable).list_commissions()
+    catalog = CatalogReader(tx, context)
     earned = [row for row in commissions if row.curator == context.member_id]
     owed = [row for row in commissions if row.seller == context.member_id and row.curator != context.member_id]
     payments = bills.list_payments(tx)
@@ -49,9 +50,11 @@ def iter_unconfirmed(
     tx: Transaction, context: NodeContext, rows: Iterable[CommissionRow]
 ) -> Iterator[schemas.UnconfirmedCommission]:
     """Yield the unpaid orders that this member referred, and those of its own sales that a keeper disputes."""
-    disputes, catalog = tx.table(StorefrontTable).get_disputes(), CatalogReader(tx, context)
+    disputes = tx.table(StorefrontTable).get_disputes()
+    catalog = CatalogReader(tx, context)
     for row in (row for row in rows if row.pending_minor or not row.amount_minor):
-        is_owed, dispute = row.seller == context.member_id, disputes.get(_get_dispute_thread(row), "")
+        is_owed = row.seller == context.member_id
+        dispute = disputes.get(_get_dispute_thread(row), "")
         if dispute or (not is_owed and (row.pending_minor or context.env.now_ms() < row.at_ms + ENDED_SHOWN_MS)):
             other = row.curator if is_owed else row.seller
             pending = PriceSchema.from_minor(row.pending_minor, row.currency)
@@ -61,7 +64,8 @@ def iter_unconfirmed(
 
 def dispute_commission(tx: Transaction, context: NodeContext, request: schemas.DisputeCommission) -> NamedMember:
     """Send the seller a signed objection. It creates no debt, and ends when they confirm the payment."""
-    seller, reason = resolve_current_member(tx, context, request.member), " ".join(request.reason.split())
+    seller = resolve_current_member(tx, context, request.member)
+    reason = " ".join(request.reason.split())
     if len(reason) > 500 or not reason.isprintable():
         raise InvalidInputError("Enter a reason of up to 500 characters.")
     for row in tx.table(StorefrontTable).list_commissions():
@@ -69,7 +73,8 @@ def dispute_commission(tx: Transaction, context: NodeContext, request: schemas.D
             row.pending_minor or not row.amount_minor
         )
         if is_open and request.order in (row.order_number, row.thread_id.hex()):
-            body, thread_id = {"order": row.thread_id, "reason": reason}, _get_dispute_thread(row)
+            body = {"order": row.thread_id, "reason": reason}
+            thread_id = _get_dispute_thread(row)
             MessageBox(tx, context).send(COMMISSION_DISPUTE, body, thread_id=thread_id, to=[make_party_id(seller)])
             return CatalogReader(tx, context).get_named_member(seller)
     raise NotFoundError("This seller has no such order without a confirmed payment.")
@@ -83,7 +88,8 @@ def mark_commissions_paid(
     tx: Transaction, context: NodeContext, request: schemas.MarkCommissionsPaid
 ) -> schemas.CommissionPayment:
     """Mark the commissions due from a seller, or due to a storefront, as paid."""
-    counterparty, own_member_id = resolve_current_member(tx, context, request.member), context.member_id
+    counterparty = resolve_current_member(tx, context, request.member)
+    own_member_id = context.member_id
     if counterparty == own_member_id:
         raise InvalidInputError("You cannot owe a commission to yourself.")
     seller, curator = (own_member_id, counterparty) if request.owed else (counterparty, own_member_id)
@@ -124,7 +130,8 @@ def _summarize_commissions(
     groups: defaultdict[tuple[int, bytes, str], list[CommissionRow]] = defaultdict(list)
     for row in commissions:
         groups[to_month(row.at_ms), row.curator if is_owed else row.seller, row.currency].append(row)
-    summaries, paid = [], Counter[tuple[int, bytes, str]]()
+    summaries = []
+    paid = Counter[tuple[int, bytes, str]]()
     for payment in payments:
         key = payment.key.month, payment.key.creditor if is_owed else payment.key.debtor, payment.key.currency
         paid[key] += payment.amount_minor

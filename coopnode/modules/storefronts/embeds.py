@@ -21,12 +21,14 @@ PRODUCT_HEIGHT_PX, COLLECTION_HEIGHT_PX = 260, 640
 def get_embed_snippet(tx: Transaction, context: NodeContext, request: schemas.GetEmbedSnippet) -> schemas.EmbedSnippet:
     """Return the HTML that embeds a storefront, a section or a product. Raises NotFoundError or InvalidInputError."""
     operations.require_own_storefront(tx, context, request.storefront)
-    storefront, product = views.get_storefront(tx, context, context.member_id, request.storefront), ""
+    storefront = views.get_storefront(tx, context, context.member_id, request.storefront)
+    product = ""
     section = request.section and sections.require_section(tx, context, storefront.key, request.section).key
     if request.product:
         if len(request.product) != 2:
             raise InvalidInputError("Specify a product by member and SKU.")
-        seller, sku = resolve_current_member(tx, context, request.product[0]), request.product[1]
+        seller = resolve_current_member(tx, context, request.product[0])
+        sku = request.product[1]
         sections.require_license(tx, context, seller, sku)
         product = f"{seller.hex()}:{sku}"
     site_url = context.config.public_url.rstrip("/") or request.site_url

@@ -15,7 +15,8 @@ from coopnode.shop.site.panels import PanelPage
 @hooks.page_frame.implement
 def page_frame(tx: Transaction, page: PanelPage, referral: StorefrontReferral) -> PageFrame | None:
     """Return a storefront's frame, or None if it is gone."""
-    context, domain_key = page.node.context, page.request.get(DOMAIN_STOREFRONT_KEY, "")
+    context = page.node.context
+    domain_key = page.request.get(DOMAIN_STOREFRONT_KEY, "")
     try:
         storefront = views.get_storefront(tx, context, referral.member_id, referral.storefront)
     except NotFoundError:

@@ -40,8 +40,10 @@ def _handle_license_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     thread = mailbox.load_thread(thread_id)
     if thread.first_message is None:
         return
-    curator, seller = thread.first_message.author, thread.first_message.recipients[0]
-    requests, responses = thread.by_author.get(curator, ()), thread.by_author.get(seller, ())
+    curator = thread.first_message.author
+    seller = thread.first_message.recipients[0]
+    requests = thread.by_author.get(curator, ())
+    responses = thread.by_author.get(seller, ())
     if not requests:
         return
     latest = requests[-1]
@@ -69,7 +71,8 @@ def _notify(mailbox: MessageBox, request: LicenseRequestRow, at_ms: int) -> None
     if mailbox.context.member_id == (request.seller if event == REQUESTED else request.curator):
         channels = order_notifications.get_notification_channels(mailbox, is_guest=False, has_email=False)
         channels -= {DeliveryChannel.WEB}
-        now_ms, sender = mailbox.context.env.now_ms(), request.curator if event == REQUESTED else request.seller
+        now_ms = mailbox.context.env.now_ms()
+        sender = request.curator if event == REQUESTED else request.seller
         channels = limit_email(mailbox.tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, sender)
         mailbox.tx.table(NotificationTable).withdraw(request.thread_id, LICENSE_NOTIFICATION_SIDE, event)
         mailbox.tx.table(NotificationTable).add(
@@ -98,7 +101,8 @@ def _handle_commission_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     treasury_reporting.save_sales(mailbox, thread_id, sales.derive_commission_sales(thread_id, messages))
     if not messages or get_party_member_id(thread.first_message.recipients[0]) != mailbox.context.member_id:
         return
-    latest, body = messages[-1], messages[-1].body
+    latest = messages[-1]
+    body = messages[-1].body
     if mailbox.tx.messages.list_thread(body["order"]) or mailbox.tx.messages.is_thread_deleted(body["order"]):
         return  # this node placed the order, and what both sides signed outranks the seller's report
     mailbox.tx.table(StorefrontTable).add_order(body["order"], body["storefront"], mailbox.context.env.now_ms())

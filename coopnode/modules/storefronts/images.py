@@ -18,18 +18,21 @@ from coopnode.shop.products.image_proxy import YEAR_S, ImageProxy
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the image routes."""
-    node, images = services.node, services.get(ImageProxy)
+    node = services.node
+    images = services.get(ImageProxy)
 
     async def get_storefront_logo(request: web.Request) -> web.Response:
         """Return a storefront's logo."""
-        member_id, storefront_key = parse_member_id(request.match_info["member"]), request.match_info["name"]
+        member_id = parse_member_id(request.match_info["member"])
+        storefront_key = request.match_info["name"]
         storefront = await node.read(lambda tx: views.get_storefront(tx, node.context, member_id, storefront_key))
         max_age_s = YEAR_S if request.query.get("v") == (storefront.logo or "")[:12] else HOUR_S
         return await images.respond(member_id, storefront.logo, THUMBNAIL_SIZE_PX, max_age_s)
 
     async def get_storefront_image(request: web.Request) -> web.Response:
         """Return an image in the text of a storefront's section."""
-        member_id, key = parse_member_id(request.match_info["member"]), request.match_info["name"]
+        member_id = parse_member_id(request.match_info["member"])
+        key = request.match_info["name"]
 
         def find_url(tx: Transaction) -> str | None:
             views.get_storefront(tx, node.context, member_id, key)

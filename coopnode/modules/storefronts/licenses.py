@@ -121,7 +121,8 @@ def request_license(tx: Transaction, context: NodeContext, request: schemas.Requ
 
 def reject_license_request(tx: Transaction, context: NodeContext, request: schemas.RejectLicenseRequest) -> NamedMember:
     """Reject a member's license request."""
-    curator, reason = resolve_current_member(tx, context, request.member), request.reason.strip()
+    curator = resolve_current_member(tx, context, request.member)
+    reason = request.reason.strip()
     thread_id = next((row.thread_id for row in _list_incoming_requests(tx, context) if row.curator == curator), None)
     if thread_id is None:
         raise NotFoundError("This member has no open license request.")

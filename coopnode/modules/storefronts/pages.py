@@ -67,7 +67,8 @@ async def show_embed(node: NodeRuntime, request: web.Request) -> web.Response:
 
     The browser enforces `frame-ancestors`. The Referer header serves only to explain a refusal in the frame.
     """
-    referral, site = _parse_storefront(node, request), addresses.get_origin(request.headers.get(hdrs.REFERER, ""))
+    referral = _parse_storefront(node, request)
+    site = addresses.get_origin(request.headers.get(hdrs.REFERER, ""))
     is_framed = request.headers.get("Sec-Fetch-Dest", "iframe") != "document"
     try:
         storefront = await node.read(views.get_storefront, node.context, referral.member_id, referral.storefront)
@@ -84,7 +85,8 @@ async def show_embed(node: NodeRuntime, request: web.Request) -> web.Response:
 
     def build(tx: Transaction, catalog: CatalogReader) -> Json:
         values = build_storefront(tx, catalog) | {"is_embed": True, "self_title": storefront.name, "item": None}
-        sections, problem = values["all_sections"], None
+        sections = values["all_sections"]
+        problem = None
         items = [item for section in sections for item in section.items]
         if product := request.query.get("product"):
             values["item"] = _find_item(tx, node.context, catalog, referral.member_id, items, product)
@@ -116,8 +118,10 @@ def _to_card(catalog: CatalogReader, listing: ListingView) -> ProductCard:
 
 def _prepare(node: NodeRuntime, request: web.Request) -> ContextBuilder:
     referral = _parse_storefront(node, request)
-    member_id, name = referral.member_id, referral.storefront
-    text, category = catalog.parse_search_text(request), request.query.get("category", "")[:300]
+    member_id = referral.member_id
+    name = referral.storefront
+    text = catalog.parse_search_text(request)
+    category = request.query.get("category", "")[:300]
     search_service = SearchService(node.indexer, node.context)
 
     def build(tx: Transaction, catalog: CatalogReader) -> Json:

@@ -56,11 +56,13 @@ def set_section(tx: Transaction, context: NodeContext, request: schemas.SetSecti
     record |= {field: value for field, value in updates.items() if value is not None}
     linked_before = list_inline_products("" if existing is None else existing.record.get("text", ""))
     for member, sku in list_inline_products(request.text or ""):
-        seller, items = bytes.fromhex(member), record.get("items", [])
+        seller = bytes.fromhex(member)
+        items = record.get("items", [])
         if (member, sku) not in linked_before and [seller, sku] not in (item[:2] for item in items):
             record["items"] = _put_item(tx, context, items, [seller, sku, 1, ""])
     if related:
-        seller, sku = resolve_current_member(tx, context, related[0]), related[1]
+        seller = resolve_current_member(tx, context, related[0])
+        sku = related[1]
         if [seller, sku] != record.get("related_listing"):
             _require_listing(tx, context, seller, sku)
         record |= {"related_listing": [seller, sku], "relation": request.relation or "accessory"}

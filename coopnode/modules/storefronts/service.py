@@ -83,9 +83,12 @@ class StorefrontTraffic(ModuleService[NodeRuntime]):
 
     def _count(self, request: web.Request) -> None:
         """Count a request if it arrives at a storefront, or at one of its products, from elsewhere."""
-        own_id, key, is_embed = self.node.context.member_id.hex(), "", False
+        own_id = self.node.context.member_id.hex()
+        key = ""
+        is_embed = False
         if page := _STOREFRONT_PAGE.fullmatch(request.path):
-            key, is_embed = page["key"] if page["member"] in (None, own_id) else "", bool(page["embed"])
+            key = page["key"] if page["member"] in (None, own_id) else ""
+            is_embed = bool(page["embed"])
         elif request.path == "/" or request.path.startswith("/listing/"):
             member, _, via_key = request.query.get("via", "").partition(":")
             key = request.get(DOMAIN_STOREFRONT_KEY) or (via_key if member == own_id else "")
@@ -108,7 +111,8 @@ class StorefrontTraffic(ModuleService[NodeRuntime]):
         """Write the pending counts."""
         if not self._counts:
             return
-        counts, self._counts = self._counts, Counter()
+        counts = self._counts
+        self._counts = Counter()
 
         def save(tx: Transaction) -> None:
             existing = own_records.get_own_records(tx, self.node.context, STOREFRONT)

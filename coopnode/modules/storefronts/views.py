@@ -95,15 +95,18 @@ def resolve_sections(
     get_terms = cache(lambda seller: SellerTerms(tx, context, seller))
 
     def resolve(section: StorefrontSection) -> StorefrontSectionView[ListingT]:
-        items, hidden_items = [], []
+        items = []
+        hidden_items = []
         catalog.prefetch_listings((seller, sku) for seller, sku, *_ in section.items)
         for seller, sku, quantity, note in section.items:
             listing = catalog.get_listing(seller, sku)
             if listing is None:
                 is_unreachable = remote_catalogs.is_unreachable(seller, sku)
-                title, reason = sku, HiddenReason.NOT_REPLICATED if is_unreachable else HiddenReason.DISCONTINUED
+                title = sku
+                reason = HiddenReason.NOT_REPLICATED if is_unreachable else HiddenReason.DISCONTINUED
             elif (commission_bp := get_terms(seller).get_commission_bp(curator, sku, listing)) is None:
-                title, reason = listing["title"], HiddenReason.UNLICENSED
+                title = listing["title"]
+                reason = HiddenReason.UNLICENSED
             else:
                 items.append(StorefrontItemView(convert_listing(listing), quantity, note, commission_bp))
                 continue
@@ -132,9 +135,11 @@ def list_revoked_items(
     tx: Transaction, context: NodeContext, catalog: CatalogReader, cart: ShoppingCart
 ) -> list[Message]:
     """Return a notice for each cart item that its storefront lists but may no longer offer. It can still be ordered."""
-    notices, keys = [], {item.key for item in cart.items}
+    notices = []
+    keys = {item.key for item in cart.items}
     for seller, referral in cart.referrals.items():
-        terms, curator = SellerTerms(tx, context, seller), referral.member_id
+        terms = SellerTerms(tx, context, seller)
+        curator = referral.member_id
         try:
             storefront = get_storefront(tx, context, curator, referral.storefront)
         except NotFoundError:

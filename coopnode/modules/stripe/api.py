@@ -29,7 +29,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         credentials = await node.read(service.load_credentials, node.context)
         if credentials is None or not credentials.webhook_secret:
             raise NotFoundError("Page not found.")
-        body, signature = await read_body(request), request.headers.get("Stripe-Signature", "")
+        body = await read_body(request)
+        signature = request.headers.get("Stripe-Signature", "")
         order_id = await asyncio.to_thread(_verify_stripe_event, body, signature, credentials.webhook_secret)
         if order_id is None:
             raise NodeError("Invalid or expired signature. Check the webhook's signing secret.", status=401)

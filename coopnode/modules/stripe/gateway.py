@@ -134,7 +134,8 @@ def _from_stripe_amount(amount: int, currency: str) -> int:
 
 
 def _parse_session(session: stripe.checkout.Session) -> CheckoutSession:
-    intent, currency = session.payment_intent, (session.currency or "").upper()
+    intent = session.payment_intent
+    currency = (session.currency or "").upper()
     if session.payment_status == "paid":
         state = SessionState.PAID
     elif session.status == "open":
@@ -158,7 +159,8 @@ def _parse_session(session: stripe.checkout.Session) -> CheckoutSession:
 
 
 def _parse_refund(refund: stripe.Refund) -> StripeRefund:
-    fields, currency = refund.to_dict(), refund.currency.upper()
+    fields = refund.to_dict()
+    currency = refund.currency.upper()
     has_failed = refund.status in ("failed", "canceled")
     return StripeRefund(
         refund.id,

@@ -64,7 +64,8 @@ class StripeReconciler:
 
     async def run_job(self, job: JobRow) -> JobResult:
         """Check an order, and return when to do so again."""
-        task, cause = service.decode_task(job), None
+        task = service.decode_task(job)
+        cause = None
         try:
             sessions, is_waiting = await self._reconcile(task)
         except (StripeCallError, NodeError) as failure:
@@ -89,7 +90,9 @@ class StripeReconciler:
         gateway, is_test = await self._connect()
         if not is_test:  # a live key cannot see the pages that a test key has made
             links = [link for link in links if not link.is_test]
-        sessions, refunds, disputes = [], {}, []
+        sessions = []
+        refunds = {}
+        disputes = []
         for session_id in dict.fromkeys(link.payment_id for link in links):
             session = await asyncio.to_thread(gateway.get_session, session_id)
             if session.state is SessionState.OPEN and not _is_payable(order, session):
@@ -273,13 +276,16 @@ def _record_disputes(mailbox: MessageBox, thread_id: bytes, disputes: Sequence[S
             # A bank may also take back what was already refunded, but an order cannot hold less than nothing.
             held = {**order.foreign_balances, order.currency: order.paid_minor - order.refunded_minor}
             held_minor = held.get(dispute.currency, 0)
-            payment_id, amount_minor = dispute.dispute_id, -min(dispute.amount_minor, max(held_minor, 0))
+            payment_id = dispute.dispute_id
+            amount_minor = -min(dispute.amount_minor, max(held_minor, 0))
         else:
-            payment_id, amount_minor = f"{dispute.dispute_id}/won", 0 if recorded is None else -recorded.amount_minor
+            payment_id = f"{dispute.dispute_id}/won"
+            amount_minor = 0 if recorded is None else -recorded.amount_minor
         if amount_minor:
             transaction = ReportedTransaction(payment_id, amount_minor, dispute.currency, PaymentKind.STRIPE.value)
             recording.record_payment(mailbox, thread_id, transaction)
-    task, is_open = service.get_task(mailbox.tx, thread_id), any(dispute.is_open for dispute in disputes)
+    task = service.get_task(mailbox.tx, thread_id)
+    is_open = any(dispute.is_open for dispute in disputes)
     if is_open or task.refund_error == StripeFailure.DISPUTED:
         update_task(mailbox, thread_id, refund_error=StripeFailure.DISPUTED if is_open else "")
 

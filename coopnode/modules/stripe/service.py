@@ -87,13 +87,15 @@ def decrypt_credentials(tx: Transaction, keys: keystore.MemberKeys) -> StripeCre
 
 def save_credentials(mailbox: MessageBox, api_key: str, webhook_secret: str) -> None:
     """Store credentials, keeping those that are not given, and check all open orders. Raises InvalidInputError."""
-    tx, context = mailbox.tx, mailbox.context
+    tx = mailbox.tx
+    context = mailbox.context
     if find_spec("stripe") is None:
         raise InvalidInputError(
             "Card payments need the Stripe library. Install it: pip install -r requirements/stripe.lock"
         )
     stored = load_credentials(tx, context) or StripeCredentials("", "")
-    api_key, webhook_secret = api_key.strip() or stored.api_key, webhook_secret.strip() or stored.webhook_secret
+    api_key = api_key.strip() or stored.api_key
+    webhook_secret = webhook_secret.strip() or stored.webhook_secret
     if not re.fullmatch(r"[sr]k_(test|live)_\w{1,255}", api_key, re.ASCII):
         raise InvalidInputError("Enter a restricted or secret Stripe API key. It starts with rk_ or sk_.").for_field(
             "api_key"
@@ -147,7 +149,8 @@ def watch_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
 
 def request_check(mailbox: MessageBox, thread_id: bytes) -> None:
     """Have an order checked with Stripe right after the transaction commits."""
-    tx, now_ms = mailbox.tx, mailbox.context.env.now_ms()
+    tx = mailbox.tx
+    now_ms = mailbox.context.env.now_ms()
     payload = msgspec.json.encode(msgspec.structs.replace(get_task(tx, thread_id), changed_ms=now_ms))
     if job := tx.jobs.get(STRIPE_JOB, thread_id.hex()):  # the new revision keeps it due if it is running now
         tx.jobs.save(replace(job, payload=payload, due_ms=0, revision=job.revision + 1))
@@ -194,7 +197,8 @@ def get_refundable_minor(order: OrderState) -> int:
 
 def build_stripe_status(tx: Transaction, thread_id: bytes, order: OrderState) -> StripeOrderStatus:
     """Return the seller's view of an order's Stripe payments."""
-    job, task = tx.jobs.get(STRIPE_JOB, thread_id.hex()), get_task(tx, thread_id)
+    job = tx.jobs.get(STRIPE_JOB, thread_id.hex())
+    task = get_task(tx, thread_id)
     return StripeOrderStatus(
         PriceSchema.from_minor(get_refundable_minor(order), order.currency),
         PriceSchema.from_minor(task.refund_minor, order.currency) if task.refund_key else None,

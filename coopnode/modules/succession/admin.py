@@ -22,7 +22,8 @@ from coopnode.shop.site.admin.pages import AdminPage, PageValues
 from coopnode.shop.site.redirects import see_other
 
 PATH = "/admin/successor"
-INVITATION_USES, INVITATION_DAYS = 100, 30
+INVITATION_USES = 100
+INVITATION_DAYS = 30
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:

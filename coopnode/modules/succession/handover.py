@@ -86,7 +86,8 @@ def _hand_over(tx: Transaction, context: NodeContext) -> None:
 
 def _export_records(tx: Transaction, context: NodeContext, successor_id: bytes) -> Iterator[tuple[str, bytes]]:
     """Yield the path and contents of each file of the predecessor's archive."""
-    genesis, last_slot = context.require_membership().genesis, context.require_membership().roster.slot
+    genesis = context.require_membership().genesis
+    last_slot = context.require_membership().roster.slot
     minutes = operations.get_minutes(tx, context, GetMinutes())
     moved_at = format_datetime(context.env.now_ms())
     note = f"On {moved_at}, the member who kept these minutes moved to the successor with ID {successor_id.hex()}."
@@ -104,7 +105,8 @@ def _export_records(tx: Transaction, context: NodeContext, successor_id: bytes) 
 
 def _archive_members(tx: Transaction, context: NodeContext) -> None:
     """Keep what is needed to show and prove orders with members who do not follow."""
-    membership, catalog = context.require_membership(), CatalogReader(tx, context)
+    membership = context.require_membership()
+    catalog = CatalogReader(tx, context)
     partners = tx.predecessors.list_trading_partners()
     for member_id in membership.roster.members:
         keys = [MEMBER_PREFIX + party_id for party_id in sorted({member_id, context.member_id})]

@@ -129,7 +129,8 @@ def _send_to_seller(
     company: CompanyCredentials | None,
     private: Mapping[str, Any] | None,
 ) -> None:
-    context, thread_id = mailbox.context, mailbox.create_thread_id(TRADE_ACCOUNT, seller)
+    context = mailbox.context
+    thread_id = mailbox.create_thread_id(TRADE_ACCOUNT, seller)
     body = _start_body(mailbox, message_type, company.customer_id if company else context.member_id, previous_revision)
     if company is not None:
         body |= {"sequence": company.sequence, "transfer_key": derive_public_key(company.transfer_seed)}

@@ -21,7 +21,8 @@ from coopnode.shop.site.admin.pages import AdminPage, PageValues
 from coopnode.shop.site.flash import SAVED, flash
 from coopnode.shop.site.redirects import see_other
 
-PATH, SUPPLIERS_PATH = "/admin/customers", "/admin/suppliers"
+PATH = "/admin/customers"
+SUPPLIERS_PATH = "/admin/suppliers"
 PAGE_SIZE = 50
 _TERMS_SAVED = flash("terms_saved", "Saved. The customer has been notified.")
 _MONTHLY_INVOICE_ISSUED = flash("monthly_invoice_issued", "The monthly invoice has been issued and sent.")
@@ -102,7 +103,9 @@ def _parse_credit(form: Form) -> schemas.AddPrepaidCredit:
 
 
 def _parse_terms(form: Form) -> schemas.SetCustomerTerms:
-    customer, status, note = form["customer"], form.get("status") or None, form.get("note", "")
+    customer = form["customer"]
+    status = form.get("status") or None
+    note = form.get("note", "")
     if status in ("suspended", "declined"):
         return schemas.SetCustomerTerms(customer, status, note=note)
     if _parse_number(form.get("payment_days", "")) is None:

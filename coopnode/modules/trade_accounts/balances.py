@@ -36,7 +36,8 @@ _STATEMENT_FIELDS = ("balance_minor", "prepaid_minor", "invoices")
 def index_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """Bring a sale's share of its customer's balance up to date. A new order is on hold until `grant_credit`."""
     table = mailbox.tx.table(TradeAccountTable)
-    previous, is_on_account = table.get_order(thread_id), payment_status.is_on_account(order)
+    previous = table.get_order(thread_id)
+    is_on_account = payment_status.is_on_account(order)
     customer_id = None if previous is None else previous.customer_id
     if customer_id is None and is_on_account:
         customer_id = loading.get_customer_id(mailbox, order)
@@ -93,7 +94,8 @@ def build_prepaid_event(tx: Transaction, thread_id: bytes, order: OrderState) ->
         kind = OrderEventKind.CONFIRM_PAYMENT
         amount_minor = min(row.balance_minor, table.get_prepaid_minor(row.customer_id))
     else:
-        kind, amount_minor = OrderEventKind.REFUND, min(-row.balance_minor, row.prepaid_minor)
+        kind = OrderEventKind.REFUND
+        amount_minor = min(-row.balance_minor, row.prepaid_minor)
     if amount_minor <= 0:
         return None
     payment_id = f"{PREPAID_ID_PREFIX}{len(order.payments)}"

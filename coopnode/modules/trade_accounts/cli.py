@@ -136,7 +136,8 @@ def _print_accounts(result: schemas.TradeAccountList, *, is_seller: bool = False
 
 def _print_customer(view: schemas.CustomerView) -> None:
     output.exit_if_json(view)
-    address, terms = view.address, view.terms
+    address = view.address
+    terms = view.terms
     fields: dict[str, object] = {
         "Customer": f"{view.name} ({view.customer[:8]})",
         "Status": view.status,

@@ -31,10 +31,12 @@ def build_notification(
         return None
     event = TradeEvent(notice.event_kind)
     if notice.side == SELLER_SCOPE:
-        subject, path = _SELLER_SUBJECTS[event].translate(), f"/admin/customers/{account.customer_id.hex()}"
+        subject = _SELLER_SUBJECTS[event].translate()
+        path = f"/admin/customers/{account.customer_id.hex()}"
     else:
         seller_name = CatalogReader(tx, context).get_member_name(account.seller)
-        subject, path = describe_for_customer(event, seller_name).translate(), "/admin/suppliers"
+        subject = describe_for_customer(event, seller_name).translate()
+        path = "/admin/suppliers"
     body = {
         "id": f"{notice.notification_id}.trade_account",
         "kind": "trade_account",

@@ -42,7 +42,8 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     message = mailbox.load_thread(thread_id).first_message
     if message is None:
         return
-    (seller, home), body = trade_accounts.get_seller_and_home(message), message.body
+    (seller, home) = trade_accounts.get_seller_and_home(message)
+    body = message.body
     is_seller = seller == mailbox.context.member_id
     if is_seller and not mailbox.can_auto_reply and body["type"] in CUSTOMER_TYPES and home != seller:
         mailbox.tx.messages.set_timer(thread_id, TRADE_ACCOUNT, 0)  # a move needs an answer
@@ -86,8 +87,11 @@ def _apply_notice(mailbox: MessageBox, message: DirectMessage, account: TradeAcc
 def _apply_customer_message(
     mailbox: MessageBox, message: DirectMessage, account: TradeAccountRow, previous: TradeAccountRow | None
 ) -> None:
-    tx, body, now_ms = mailbox.tx, message.body, mailbox.context.env.now_ms()
-    is_seller, needs_terms = account.seller == mailbox.context.member_id, False
+    tx = mailbox.tx
+    body = message.body
+    now_ms = mailbox.context.env.now_ms()
+    is_seller = account.seller == mailbox.context.member_id
+    needs_terms = False
     if is_seller and account.is_company:
         if (reviewed := moves.review_claim(mailbox, message, account)) is None:
             tx.messages.delete_thread(message.thread_id)
@@ -108,7 +112,8 @@ def _apply_customer_message(
         )
         is_pending = account.status == AccountStatus.PENDING
         if is_pending and is_seller and blocklist.is_applicant_refused(tx, account.customer_id, account.home):
-            account, needs_terms = _decline(mailbox, account), True
+            account = _decline(mailbox, account)
+            needs_terms = True
         elif is_pending:
             notify_seller(mailbox, account, TradeEvent.APPLIED)
             notify_customer(mailbox, account, TradeEvent.APPLIED)
@@ -186,7 +191,8 @@ def _supersede(mailbox: MessageBox, thread_id: bytes) -> None:
 
 def _load_private_part(mailbox: MessageBox, message: DirectMessage) -> dict[str, Any]:
     """Return a message's private part without unknown or malformed fields, which another node may send."""
-    stored, fields = mailbox.tx.messages.get(message.message_id), {}
+    stored = mailbox.tx.messages.get(message.message_id)
+    fields = {}
     for name, value in ({} if stored is None else decode_private_part(message, stored.private)).items():
         with suppress(ProtocolError):
             validation.check_fields({name: value}, {}, trade_accounts.PRIVATE_FIELDS)

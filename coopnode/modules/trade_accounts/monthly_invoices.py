@@ -51,7 +51,9 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
 
     One customer per call keeps the write transaction short.
     """
-    tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
+    tx = mailbox.tx
+    context = mailbox.context
+    now_ms = mailbox.context.env.now_ms()
     now = datetime.fromtimestamp(now_ms / 1_000, context.config.zone)
     month_ms = int(datetime(now.year, now.month, 1, tzinfo=now.tzinfo).timestamp()) * 1_000
     if not mailbox.can_auto_reply:
@@ -72,7 +74,8 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
 
 def issue_invoices(mailbox: MessageBox, customer_id: bytes, shipped_before_ms: int = MAX_INT64) -> InvoiceRunResult:
     """Invoice a customer's shipped goods. Orders that cannot share a document get separate invoices."""
-    run, groups = InvoiceRunResult([], []), defaultdict[Hashable, list[_Part]](list)
+    run = InvoiceRunResult([], [])
+    groups = defaultdict[Hashable, list[_Part]](list)
     for row in mailbox.tx.table(TradeAccountTable).list_uninvoiced_orders(shipped_before_ms):
         if row.customer_id != customer_id:
             continue

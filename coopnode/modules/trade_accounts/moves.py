@@ -25,7 +25,9 @@ _HOME_FIELDS = ("home", "candidate", "transfer_key")
 
 def review_claim(mailbox: MessageBox, message: DirectMessage, account: TradeAccountRow) -> TradeAccountRow | None:
     """As the seller, check a company's application or move. Return the account if it is from its home node."""
-    sender, sequence, key = message.member_id, message.body["sequence"], message.body["transfer_key"]
+    sender = message.member_id
+    sequence = message.body["sequence"]
+    key = message.body["transfer_key"]
     if sender == account.home and sequence >= account.sequence:
         updated = account._replace(sequence=sequence, transfer_key=key)
         if account.transfer_key in (b"", key):
@@ -99,14 +101,18 @@ def _send_home(mailbox: MessageBox, account: TradeAccountRow, node: bytes) -> No
 
 def _save_home(mailbox: MessageBox, account: TradeAccountRow, previous: TradeAccountRow) -> None:
     """Store an account, and notify the seller and the company of a requested or completed move."""
-    tx, context = mailbox.tx, mailbox.context
+    tx = mailbox.tx
+    context = mailbox.context
     known = tx.table(TradeAccountTable).list_by_customer(account.customer_id)
     tx.table(TradeAccountTable).save(account)
     if account.home == previous.home and account.candidate not in (b"", previous.candidate):
-        event, node = TradeEvent.MOVE_REQUESTED, account.candidate
+        event = TradeEvent.MOVE_REQUESTED
+        node = account.candidate
         is_reported = any(row.candidate == node for row in known)
     elif account.home and account.home == previous.candidate:
-        event, node, is_reported = TradeEvent.MOVED, account.home, any(row.home == account.home for row in known)
+        event = TradeEvent.MOVED
+        node = account.home
+        is_reported = any(row.home == account.home for row in known)
     else:
         return
     notify_seller(mailbox, account, event)

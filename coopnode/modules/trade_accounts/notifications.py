@@ -49,7 +49,8 @@ def notify_seller(mailbox: MessageBox, account: TradeAccountRow, event: TradeEve
 
 def notify_customer(mailbox: MessageBox, account: TradeAccountRow, event: TradeEvent) -> None:
     """On the customer's home node, notify the operator, or the company's administrators and accounts payable."""
-    tx, context = mailbox.tx, mailbox.context
+    tx = mailbox.tx
+    context = mailbox.context
     if account.customer_id == context.member_id:
         _notify_operator(mailbox, account, CUSTOMER_SCOPE, event)
     elif account.home == context.member_id and (company := find_local_company(mailbox, account.customer_id)):
@@ -57,7 +58,9 @@ def notify_customer(mailbox: MessageBox, account: TradeAccountRow, event: TradeE
 
 
 def _notify_operator(mailbox: MessageBox, account: TradeAccountRow, scope: str, event: TradeEvent) -> None:
-    tx, now_ms, key = mailbox.tx, mailbox.context.env.now_ms(), account.seller + account.customer_id
+    tx = mailbox.tx
+    now_ms = mailbox.context.env.now_ms()
+    key = account.seller + account.customer_id
     channels = get_notification_channels(mailbox, is_guest=False, has_email=False) - {DeliveryChannel.WEB}
     tx.table(NotificationTable).withdraw(key, scope, event.value)
     tx.table(NotificationTable).add(

@@ -107,7 +107,8 @@ def _apply_changes(tx: Transaction, account: TradeAccountRow, request: schemas.S
 
 def decide_move(tx: Transaction, context: NodeContext, request: schemas.DecideCustomerMove) -> schemas.CustomerView:
     """Let a company's terms follow it to the named site, or refuse that. Raises NotFoundError or InvalidInputError."""
-    account, mailbox = find_customer(tx, context, request.customer), MessageBox(tx, context)
+    account = find_customer(tx, context, request.customer)
+    mailbox = MessageBox(tx, context)
     site = member_names.resolve_current_member(tx, context, request.site)
     if site != account.candidate:
         raise InvalidInputError("There is no open request to move to this site. Nothing was changed.")
@@ -117,7 +118,8 @@ def decide_move(tx: Transaction, context: NodeContext, request: schemas.DecideCu
 
 def add_credit(tx: Transaction, context: NodeContext, request: schemas.AddPrepaidCredit) -> schemas.CustomerView:
     """Record a top-up or a repayment. A top-up first pays the customer's unpaid orders, oldest first."""
-    account, mailbox = find_customer(tx, context, request.customer), MessageBox(tx, context)
+    account = find_customer(tx, context, request.customer)
+    mailbox = MessageBox(tx, context)
     if account.status not in (AccountStatus.APPROVED, AccountStatus.SUSPENDED):
         raise InvalidInputError("Approve or decline the application first.")
     if request.expected_count not in (None, len(tx.table(TradeAccountTable).list_credits(account.customer_id))):
@@ -191,7 +193,8 @@ def apply_to_sellers(
 
 def find_customer(tx: Transaction, context: NodeContext, text: str) -> TradeAccountRow:
     """Find a customer by name or by the start of their ID. Raises NotFoundError, InvalidInputError."""
-    wanted, catalog = text.strip().casefold(), CatalogReader(tx, context)
+    wanted = text.strip().casefold()
+    catalog = CatalogReader(tx, context)
     rows = tx.table(TradeAccountTable).list_by_seller(context.member_id)
     is_id = len(wanted) >= member_names.MIN_ID_PREFIX_LENGTH
     matches = [row for row in rows if is_id and row.customer_id.hex().startswith(wanted)]

@@ -30,7 +30,8 @@ def open_customer_accounts(tx: Transaction) -> CustomerAccounts:
 
 class _TradeAccounts(CustomerAccounts):
     def __init__(self, tx: Transaction) -> None:
-        self._tx, self._table = tx, tx.table(TradeAccountTable)
+        self._tx = tx
+        self._table = tx.table(TradeAccountTable)
 
     def find_terms(self, seller: bytes, customer_id: bytes) -> CustomerTerms | None:
         account = self._table.get(seller, customer_id)
@@ -50,7 +51,8 @@ class _TradeAccounts(CustomerAccounts):
     def list_contracts(
         self, context: NodeContext, customer_id: bytes, site: bytes = b""
     ) -> Mapping[bytes, CustomerContract]:
-        lists, now_ms = defaultdict(list), context.env.now_ms()
+        lists = defaultdict(list)
+        now_ms = context.env.now_ms()
         for row in list_customer_lists(self._tx, context.member_id, customer_id, site):
             lists[row.seller].append(row)
         return {seller: PriceListContract(self._tx, rows, customer_id, now_ms) for seller, rows in lists.items()}
@@ -76,7 +78,8 @@ class _TradeAccounts(CustomerAccounts):
         return entries
 
     def list_approved_names(self, context: NodeContext) -> list[str]:
-        catalog, rows = CatalogReader(self._tx, context), self._table.list_by_seller(context.member_id)
+        catalog = CatalogReader(self._tx, context)
+        rows = self._table.list_by_seller(context.member_id)
         return [views.get_customer_name(catalog, row) for row in rows if row.status == AccountStatus.APPROVED]
 
     def set_prepaid(self, context: NodeContext, customer: str, reference: str, minor: int, currency: str) -> bytes:

@@ -62,7 +62,8 @@ def build_account_view(catalog: CatalogReader, account: TradeAccountRow, now_ms:
 
 def count_tasks(tx: Transaction, context: NodeContext) -> tuple[int, int]:
     """Return how many applications await this member's decision, and how many customers have overdue invoices."""
-    rows, now_ms = tx.table(TradeAccountTable).list_by_seller(context.member_id), context.env.now_ms()
+    rows = tx.table(TradeAccountTable).list_by_seller(context.member_id)
+    now_ms = context.env.now_ms()
     return (
         sum(row.status == AccountStatus.PENDING for row in rows),
         sum(_sum_overdue_minor(json.loads(row.statement), now_ms) > 0 for row in rows),
@@ -92,7 +93,8 @@ def get_customer_name(catalog: CatalogReader, account: TradeAccountRow) -> str:
 
 def build_customer_view(tx: Transaction, context: NodeContext, account: TradeAccountRow) -> CustomerView:
     """Return one of this member's customers in full."""
-    details, orders = accounts.load_details(account), []
+    details = accounts.load_details(account)
+    orders = []
     address = select_fields(details.get("billing_address", {}), *PostalAddress.__struct_fields__)
     for row in tx.table(TradeAccountTable).list_unfinished_orders(account.customer_id):
         if (order := tx.table(OrderTable).get(row.thread_id, OrderSide.SELLER.value)) is not None:

@@ -70,10 +70,12 @@ def verify(context: click.Context, source: str, coop: str | None) -> None:
     value = decode(data, MAX_MESSAGE_BYTES)
     if isinstance(value, list) and len(value) == len(governance_offer_proof.OFFER_PROOF_FIELDS):
         offer_proof = governance_offer_proof.verify_offer_proof(data, coop_id)
-        state_proof, claims = offer_proof.state, [_describe_offer(offer_proof)]
+        state_proof = offer_proof.state
+        claims = [_describe_offer(offer_proof)]
     elif isinstance(value, list) and len(value) == len(order_proof.FIELDS):
         order = order_proof.verify_order_proof(data, coop_id)
-        state_proof, claims = order.state_proof, [_describe_order(order)]
+        state_proof = order.state_proof
+        claims = [_describe_order(order)]
     elif isinstance(value, list) and len(value) == len(room_testimonial.PROOF_FIELDS):
         testimonial, state_proof = room_testimonial.verify_testimonial_proof(data, coop_id)
         claims = [_describe_testimonial(testimonial, state_proof)]
@@ -125,7 +127,8 @@ def _describe_offer(offer_proof: VerifiedOffer) -> VerifiedClaim:
     def parse_record(collection: str, key: bytes, value: bytes | None) -> dict[str, Any]:
         return records.try_decode_record(collection, key, value) or {}  # an invalid record counts as absent
 
-    key, member_id = offer_proof.sku.encode(), offer_proof.seller.member_id.hex()
+    key = offer_proof.sku.encode()
+    member_id = offer_proof.seller.member_id.hex()
     listing = parse_record(records.LISTING, key, offer_proof.listing)
     stock = parse_record(records.STOCK, key + b"\0", offer_proof.stock)
     profile = parse_record(records.PROFILE, records.PROFILE_KEY, offer_proof.profile)
@@ -155,7 +158,8 @@ def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
     from coopnode.shop.payments.views import list_signed_accounts, list_signed_urls
 
     order = order_proof.order
-    seller, buyer = get_party_member_id(order.seller).hex(), get_party_member_id(order.buyer).hex()
+    seller = get_party_member_id(order.seller).hex()
+    buyer = get_party_member_id(order.buyer).hex()
     label = f"{'a guest of member' if order.buyer[-1] else 'member'} {buyer[:12]}"
     total = format_minor(order.total.total_minor, order.currency) if order.currency else "no price yet"
     items = ", ".join(
@@ -170,7 +174,8 @@ def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
     text += (
         f"; {items}; {total}. Signed by {signers}, last updated {_format_ago(order.history[-1].message.sent_at_ms)}."
     )
-    accounts, urls = list_signed_accounts(order), list_signed_urls(order)
+    accounts = list_signed_accounts(order)
+    urls = list_signed_urls(order)
     reference = (order.quote or {}).get("payment_reference", "")
     details = [*(f"{account.name}, IBAN {account.iban} {account.bic}".rstrip() for account in accounts), *urls]
     if details:
@@ -195,8 +200,10 @@ def _describe_testimonial(testimonial: SignedTestimonial, state_proof: VerifiedS
     """Describe a buyer's testimonial, given its verified proof."""
     from coopnode.protocol.messaging.messages import get_party_member_id
 
-    buyer, subject = get_party_member_id(testimonial.buyer), testimonial.subject_id.hex()
-    entry, is_guest = state_proof.get_member(buyer), testimonial.buyer[-1] != 0
+    buyer = get_party_member_id(testimonial.buyer)
+    subject = testimonial.subject_id.hex()
+    entry = state_proof.get_member(buyer)
+    is_guest = testimonial.buyer[-1] != 0
     label = f"{'A guest of member' if is_guest else 'Member'} {buyer.hex()[:12]}"
     text = f"{label} about member {subject[:12]}: '{testimonial.goal}' was {testimonial.result.value.replace('_', ' ')}"
     for name, unit, baseline, target, reached in testimonial.metrics:
@@ -233,7 +240,8 @@ def _describe_state_entry(state_proof: VerifiedState, key: bytes) -> VerifiedCla
 
 def _describe_member(state_proof: VerifiedState, member_id: bytes) -> VerifiedClaim:
     """Describe whether a member is in good standing."""
-    entry, label = state_proof.get_member(member_id), member_id.hex()[:12]
+    entry = state_proof.get_member(member_id)
+    label = member_id.hex()[:12]
     fields = {"kind": "member", "name": member_id.hex()}
     if entry is None:
         return VerifiedClaim(f"{label} has never been a member.", False, {**fields, "status": None})
@@ -253,7 +261,8 @@ def _describe_policy_value(state_proof: VerifiedState, name: str) -> VerifiedCla
     from coopnode.node.governance import labels as governance_labels
     from coopnode.protocol.governance.parameters import PARAMETERS
 
-    parameter, fields = state_proof.get_policy_entry(name), {"kind": "policy", "name": name}
+    parameter = state_proof.get_policy_entry(name)
+    fields = {"kind": "policy", "name": name}
     if parameter is None and name not in PARAMETERS:
         return VerifiedClaim(f"The co-op has no policy parameter '{name}'.", False, {**fields, "value": None})
     value = PARAMETERS[name].default if parameter is None else parameter.value
@@ -265,7 +274,8 @@ def _describe_policy_value(state_proof: VerifiedState, name: str) -> VerifiedCla
 
 def _describe_outcome(state_proof: VerifiedState, key: bytes, poll: str) -> VerifiedClaim:
     """Describe the result of a poll."""
-    line, fields = state_proof.get_entry(key), {"kind": "outcome", "name": poll}
+    line = state_proof.get_entry(key)
+    fields = {"kind": "outcome", "name": poll}
     if line is None:
         return VerifiedClaim(f"Vote {poll[:12]} does not exist or has not ended.", False, {**fields, "result": None})
     _, result, slot, _, voters, eligible, *_ = line

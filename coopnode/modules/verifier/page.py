@@ -43,7 +43,8 @@ def build_page() -> tuple[str, str]:
 
     The policy allows only the bundled script. The script may connect to any host, to cross-check with other nodes.
     """
-    script, style = f"\n{bundle_script(ENTRY_MODULE)}", f"\n{_read_static('page.css')}"
+    script = f"\n{bundle_script(ENTRY_MODULE)}"
+    style = f"\n{_read_static('page.css')}"
     policy = (
         f"default-src 'none'; script-src '{_csp_hash(script)}'; style-src '{_csp_hash(style)}'; img-src data:; "
         "connect-src http: https:; base-uri 'none'; form-action 'none'"

@@ -19,7 +19,8 @@ MAX_LISTED_MATCHES = 5
 
 def resolve_current_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
     """Resolve a name or ID prefix to the ID of a current member. Raises NotFoundError or InvalidInputError."""
-    catalog, roster = CatalogReader(tx, context), context.require_roster()
+    catalog = CatalogReader(tx, context)
+    roster = context.require_roster()
     members = [(member_id, catalog.get_member_name(member_id)) for member_id in roster.current]
     return resolve_member(text, members, "coopnode coop roster")
 
@@ -49,7 +50,8 @@ def resolve_member(text: str, members: Iterable[tuple[bytes, str]], list_command
             text=truncate_input(text),
             list_command=list_command,
         )
-    names, listed = dict(candidates), matches[:MAX_LISTED_MATCHES]
+    names = dict(candidates)
+    listed = matches[:MAX_LISTED_MATCHES]
     choices = ", ".join(f"{names[member_id]} ({member_id.hex()[:SHORT_ID_LENGTH]})" for member_id in listed)
     more = "" if listed == matches else Message(" and {count} more", count=len(matches) - len(listed))
     raise InvalidInputError(

@@ -22,7 +22,8 @@ from coopnode.node.catalog.product_identity import ProductMatchKind
 from coopnode.protocol.catalog.listings import ListingRecord
 
 MAX_SIMILAR = 8
-MAX_INLINE_PAIRS, MAX_INLINE_BYTES = 100, 500
+MAX_INLINE_PAIRS = 100
+MAX_INLINE_BYTES = 500
 _CODE_DIGITS = re.compile(r"\d\d+")
 _POSSIBLE_MODEL = re.compile(r"[^\W\d]-?\d[\w-]*\d|\d\d-?[^\W\d]+\d|\d[\d-]{5}")
 

@@ -34,7 +34,8 @@ class ProductMatchKind(IntEnum):
     """Only the words and numbers of the title."""
 
 
-_ONE_PIECE, _PAIR = (BaseUnit.PIECE, 1_000_000), (BaseUnit.PIECE, 2_000_000)
+_ONE_PIECE = (BaseUnit.PIECE, 1_000_000)
+_PAIR = (BaseUnit.PIECE, 2_000_000)
 Fingerprints = tuple[int, int, int]
 """Fingerprints by GTIN, by brand and MPN, and by title; 0 where the data is missing."""
 _KIND_MODULUS = 4
@@ -111,7 +112,8 @@ def compute_family_id(member_id: bytes, variant_of: str) -> int:
 
 def compute_fingerprints(listing: ListingDetails) -> Fingerprints:
     """Return a listing's fingerprints by GTIN, by brand and MPN, and by title. The first that is not 0 is its ID."""
-    amount, brand = get_package_amount(listing), listing.get("brand", "")
+    amount = get_package_amount(listing)
+    brand = listing.get("brand", "")
     return (
         _fingerprint_gtin(listing.get("gtin", ""), listing["title"], amount),
         _fingerprint_mpn(brand, listing.get("mpn", ""), amount),
@@ -170,7 +172,8 @@ def _fingerprint_gtin(gtin: str, title: str, amount: BaseAmount | None) -> int:
 def _fingerprint_mpn(brand: str, mpn: str, amount: BaseAmount | None) -> int:
     if not (brand and mpn):
         return 0
-    brand, mpn = title_structure.normalize_brand(brand), normalize_mpn(mpn)
+    brand = title_structure.normalize_brand(brand)
+    mpn = normalize_mpn(mpn)
     return _hash_fingerprint(f"{brand}/{mpn}/{_format_amount(amount)}", ProductMatchKind.MPN) if brand and mpn else 0
 
 

@@ -64,10 +64,12 @@ class ProductProfile(Struct, frozen=True):
 
 def build_profile(listing: ListingDetails) -> ProductProfile:
     """Analyze a listing record, or a listing from `CatalogReader`."""
-    title, brand = listing["title"], listing.get("brand", "")
+    title = listing["title"]
+    brand = listing.get("brand", "")
     mpn = product_identity.normalize_mpn(listing.get("mpn", ""))
     brand_terms = title_structure.parse_title("", brand)
-    models, words = {mpn} - {""}, {text for _, _, text in brand_terms}
+    models = {mpn} - {""}
+    words = {text for _, _, text in brand_terms}
     terms: dict[tuple[str, str], tuple[str, ...]] = {}
     for clause, kind, text in title_structure.parse_title(title, "", listing.get("attributes", {}).values()):
         words.update(_WORD_PARTS.findall(text) if kind == CODE else (text,))
@@ -146,7 +148,8 @@ def _is_model_number(code: str) -> bool:
 
 def _compute_features(first: ProductProfile, second: ProductProfile) -> tuple[float, ...]:
     """Return the inputs of the similarity model, in the order of `_WEIGHTS`."""
-    only_first, only_second = first.words - second.words, second.words - first.words
+    only_first = first.words - second.words
+    only_second = second.words - first.words
     has_model = _contains_model(first, second) or _contains_model(second, first)
     return (
         1,
@@ -180,7 +183,8 @@ def _is_same_model(first: ProductProfile, second: ProductProfile) -> bool:
     # A model may come in several colors and sizes, but a part number stands for only one.
     is_part_number = not shared.isdisjoint((first.mpn, second.mpn))
     for clause, kind in first.terms.keys() | second.terms.keys():
-        left, right = first.terms.get((clause, kind), ()), second.terms.get((clause, kind), ())
+        left = first.terms.get((clause, kind), ())
+        right = second.terms.get((clause, kind), ())
         if clause or kind == COUNT or not (is_part_number or kind in (NAME, QUALITY)):
             if left != right:
                 return False
@@ -211,7 +215,8 @@ def _contains_model(first: ProductProfile, second: ProductProfile) -> bool:
 def _has_conflict(first: ProductProfile, second: ProductProfile) -> bool:
     """Return whether each listing has a value of some property, such as color or weight, that the other lacks."""
     for key in first.terms.keys() & second.terms.keys():
-        left, right = set(first.terms[key]), set(second.terms[key])
+        left = set(first.terms[key])
+        right = set(second.terms[key])
         if key[1] not in (NAME, QUALITY) and not (left <= right or right <= left):
             return True
     return False

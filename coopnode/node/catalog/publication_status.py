@@ -20,7 +20,8 @@ from coopnode.protocol.p2p.catalog_sync import describe_head_mismatch
 
 def get_publication_status(tx: Transaction, context: NodeContext) -> PublicationStatus:
     """Return whether this node is publishing its changes and, if not, why."""
-    phase, halt_reason = context.publisher.phase, context.publisher.halt_reason
+    phase = context.publisher.phase
+    halt_reason = context.publisher.halt_reason
     reason = "" if halt_reason is None else halt_reason.label.translate()
     if context.membership is None:
         reason = _("this node has not joined a co-op yet")

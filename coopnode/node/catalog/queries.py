@@ -268,7 +268,9 @@ class CatalogReader:
         """
         if (seller := self._get_seller(member_id)) is None:
             return [], None
-        head, stream, cursor_hex = seller.head, seller.head.stream, key_hash.hex()
+        head = seller.head
+        stream = seller.head.stream
+        cursor_hex = key_hash.hex()
         for prefix in self._tx.catalogs.list_chunk_prefixes(stream, LISTING):
             if prefix < cursor_hex[: len(prefix)]:
                 continue
@@ -283,7 +285,8 @@ class CatalogReader:
         """Return the SKUs of a member's listings for which the SKU's hex SHA-256 starts with *hash_prefix*."""
         if self._get_seller(member_id) is None:
             return []
-        catalogs, stream = self._tx.catalogs, StreamId(member_id, STREAM_PUBLIC)
+        catalogs = self._tx.catalogs
+        stream = StreamId(member_id, STREAM_PUBLIC)
         rows = chain.from_iterable(
             catalogs.get_records_by_prefix(stream, LISTING, prefix)
             for prefix in catalogs.list_chunk_prefixes(stream, LISTING)
@@ -300,7 +303,8 @@ class CatalogReader:
 
     def _decode_listing(self, head: SignedHead, sku: str, listing: bytes, stock: bytes | None) -> ListingView | None:
         """Build a listing without ages from encoded records, or return None if it is invalid or hidden."""
-        member_id, prepared = head.stream.member_id, prepare_listing(listing)
+        member_id = head.stream.member_id
+        prepared = prepare_listing(listing)
         if prepared is None or not self.visibility.shows_listing(member_id, sku, prepared):
             return None
         signed_at_ms = head.signed_at_ms
@@ -320,7 +324,8 @@ class CatalogReader:
         return {} if absence is None else {"absence": absence.value}
 
     def _add_ages(self, listing: ListingView) -> ListingView:
-        aged, now_ms = listing.copy(), self._now_ms
+        aged = listing.copy()
+        now_ms = self._now_ms
         aged["stock"] = [entry | {"age_s": max(0, now_ms - entry["updated_at_ms"]) // 1000} for entry in aged["stock"]]
         aged["age_s"] = max(0, now_ms - aged["as_of_ms"]) // 1000
         return aged
@@ -374,7 +379,8 @@ class CatalogReader:
 
     def get_member_name(self, member_id: bytes) -> str:
         """Return the name under which a member is shown everywhere. It is never confusable with another member's."""
-        context, names = self._context, self._cache.names
+        context = self._context
+        names = self._cache.names
         if member_id not in names:
             membership = context.membership
             if member_id == context.member_id and (membership is None or member_id not in membership.roster.names):
@@ -439,9 +445,13 @@ class CatalogReader:
     def _load_member_summary(self, member_id: bytes) -> _MemberSummary:
         stream = StreamId(member_id, STREAM_PUBLIC)
         state = self._tx.catalogs.get_stream(stream)
-        head, summaries, remote_collections = None, {}, {}
+        head = None
+        summaries = {}
+        remote_collections = {}
         if state is not None and state.head is not None:
-            head, summaries, remote_collections = _parse_head(state.head), state.local_summaries, state.remote_summaries
+            head = _parse_head(state.head)
+            summaries = state.local_summaries
+            remote_collections = state.remote_summaries
         latest = self._tx.gossip_items.get_by_slot(ItemKind.HEAD, stream.member_id + bytes([stream.number]))
         latest_head = None if latest is None else _parse_head(latest)
         complete = latest is not None and state is not None and state.head == latest and not remote_collections
@@ -515,7 +525,8 @@ def get_category_tree(context: NodeContext) -> CategoryTree:
     """Return the co-op's category tree, or the default one if there is no co-op yet."""
     if context.membership is None:
         return build_tree({})
-    roster, cached = context.membership.roster, _TREES.get(context)
+    roster = context.membership.roster
+    cached = _TREES.get(context)
     if cached is None or cached[0] is not roster:
         cached = _TREES[context] = roster, build_tree(roster.policy)
     return cached[1]

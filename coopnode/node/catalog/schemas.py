@@ -90,7 +90,8 @@ class UnitPriceSchema(ApiResponse, frozen=True, kw_only=True):
     @classmethod
     def from_line(cls, line: Mapping[str, Any], currency: str) -> UnitPriceSchema:
         """Return the unit price of a quote line."""
-        minor, base_quantity = decode_decimal(line["unit_price_minor"]), line.get("base_quantity", 1)
+        minor = decode_decimal(line["unit_price_minor"])
+        base_quantity = line.get("base_quantity", 1)
         text = format_minor(minor, currency, base_quantity)
         return cls(minor=minor, currency=currency, text=text, base_quantity=base_quantity)
 

@@ -135,7 +135,8 @@ class SearchService:
         described = [(offer.member_id, listings[offer]) for offer in preferred]
         reference = preferred[product_grouping.choose_reference(described, partial(get_seniority, self._context))]
         profile = product_matching.build_profile(listings[reference])
-        same, disputed = [], []
+        same = []
+        disputed = []
         for offer, listing in listings.items():
             if offer != reference and product_matching.is_contradictory(
                 profile, product_matching.build_profile(listing)
@@ -216,7 +217,9 @@ class SearchService:
 
     def _search_index(self, tx: Transaction, query: SearchQuery) -> SearchResults:
         """Search the local index, or reuse a result of which no input has changed, as after most sales."""
-        index, context, recent = self._indexer.index, self._build_ranking_context(tx, query), {}
+        index = self._indexer.index
+        context = self._build_ranking_context(tx, query)
+        recent = {}
         if query.near is None and query.excluded_seller is None:  # A buyer's location must not be kept.
             # The seed stands for the latest block, and so for weights and categories.
             exclusions = context.hidden, context.hidden_listings
@@ -242,7 +245,8 @@ class SearchService:
         self, tx: Transaction, offers: Sequence[OfferHit], query: SearchQuery
     ) -> dict[OfferHit, OfferHit]:
         """Map those of another node's offers that exist and are shown to copies with the buyer's exact distance."""
-        catalog, checked = CatalogReader(tx, self._context), {}
+        catalog = CatalogReader(tx, self._context)
+        checked = {}
         catalog.prefetch_listings((offer.member_id, offer.sku) for offer in offers)
         for offer in offers:
             if catalog.get_listing(offer.member_id, offer.sku) is not None:
@@ -271,7 +275,8 @@ class SearchService:
 
     def _build_ranking_context(self, tx: Transaction, query: SearchQuery) -> RankingContext:
         roster = None if self._context.membership is None else self._context.membership.roster
-        locations, now_ms = self._indexer.locations, self._context.env.now_ms()
+        locations = self._indexer.locations
+        now_ms = self._context.env.now_ms()
         ranking_context = self._seller_signals.build_ranking_context(tx, roster, locations, query.near, now_ms)
         exclusions = self._build_exclusions(tx)
         excluded = () if query.excluded_seller is None else (query.excluded_seller.hex(),)

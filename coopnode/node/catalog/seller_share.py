@@ -19,7 +19,8 @@ def share_first_page(ranked: Sequence[T], page_size: int, get_seller: Callable[[
 
     Both that page and the rest keep their order.
     """
-    share, counts = get_seller_share(page_size), Counter[Hashable]()
+    share = get_seller_share(page_size)
+    counts = Counter[Hashable]()
     is_surplus = []
     for seller in map(get_seller, ranked):
         counts[seller] += 1

@@ -73,7 +73,8 @@ class SkippedRecords:
         """Recount the sellers that have invalid listings, given an index that is complete up to change *checkpoint*."""
 
         def update(tx: Transaction) -> None:
-            stored, counts = load_valid_counts(tx), {}
+            stored = load_valid_counts(tx)
+            counts = {}
             for member_id in stored:
                 state = tx.catalogs.get_stream(StreamId(member_id, STREAM_PUBLIC))
                 summaries = {} if state is None else state.local_summaries

@@ -100,7 +100,8 @@ def serialize_testimonial(
     context: NodeContext, catalog: CatalogReader, signed_testimonial: SignedTestimonial
 ) -> TestimonialSchema:
     """Return a testimonial with its author and age."""
-    buyer, now_ms = get_party_member_id(signed_testimonial.buyer), context.env.now_ms()
+    buyer = get_party_member_id(signed_testimonial.buyer)
+    now_ms = context.env.now_ms()
     buyer_member = context.require_roster().members.get(buyer)
     at_ms = min(signed_testimonial.at_ms, now_ms)  # Clamp future timestamps.
     return TestimonialSchema(

@@ -19,7 +19,8 @@ Term = tuple[str, str, str]
 """(clause, kind, normalized text). The clause is "" for the product itself, or a relation such as "for"."""
 NAME, COLOR, MATERIAL, QUALITY, CODE, NUMBER, COUNT = "name", "color", "material", "quality", "code", "number", "count"
 """Kinds of terms. That of a measure is its unit, such as "mm"."""
-_RELATION, _FILLER = "relation", "filler"
+_RELATION = "relation"
+_FILLER = "filler"
 
 
 def split_word_list(text: str) -> frozenset[str]:
@@ -35,7 +36,8 @@ _TOKEN_PATTERN = compile_lazily(
     r"|[+<>≤≥→*★\u2212]|[,;:(|–]|(?<= )-(?= ))"
     r"(?:'s\b)?)"
 )
-_FIRST_SIGN, _FIRST_SIGN_OR_COUNT = re.compile("[^a-z ]"), re.compile("[^a-z ]|pack of|lot de")
+_FIRST_SIGN = re.compile("[^a-z ]")
+_FIRST_SIGN_OR_COUNT = re.compile("[^a-z ]|pack of|lot de")
 _BOLT_SIZE = re.compile(r"(m(?<!\wm)\d\d?)x(?=\d)")  # Patterns that start with a literal are searched faster.
 _MINUS = re.compile(r"-(?<!\S-)(?=\d)")
 _SEPARATORS = frozenset(",;:(|–-")
@@ -140,13 +142,15 @@ def _read_terms(text: str) -> list[Term]:
     else:
         tokens = (*[("", "", word) for word in words], *tokens)
     sizes: list[Term] = []
-    clause, first_part_end = "", 0
+    clause = ""
+    first_part_end = 0
     for count, size, word in tokens:
         if not word:
             for kind, value in _read_sizes(size) if size else ((COUNT, "".join(filter(str.isdigit, count))),):
                 sizes.append((clause if kind == NUMBER else "", kind, value))
         elif word in _SEPARATORS:
-            clause, first_part_end = "", first_part_end or len(terms)
+            clause = ""
+            first_part_end = first_part_end or len(terms)
         else:
             for kind, value in _read_word(word):
                 if kind is _RELATION:
@@ -156,7 +160,8 @@ def _read_terms(text: str) -> list[Term]:
                     terms[-1] = (clause, NAME, terms[-1][2])
                 terms.append((clause, kind, value))
     if first_part_end:
-        first, rest = terms[:first_part_end], terms[first_part_end:]
+        first = terms[:first_part_end]
+        rest = terms[first_part_end:]
         terms = [term for term in first if term[1] is not NAME] + rest + [term for term in first if term[1] is NAME]
     return terms + sizes
 

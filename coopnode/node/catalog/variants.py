@@ -23,7 +23,8 @@ Listing = Mapping[str, Any]
 
 def split_title(listing: Listing) -> tuple[str, list[str]]:
     """Return a variant's product name and option names, or the title and no names if it does not spell them out."""
-    title, attributes = listing["title"], listing.get("attributes", {})
+    title = listing["title"]
+    attributes = listing.get("attributes", {})
     if "variant_of" not in listing:
         return title, []
     suffix = title.partition(" - ")[2]
@@ -99,7 +100,8 @@ def _tabulate(selected: Listing, variants: Sequence[Listing]) -> tuple[list[str]
             names.append(name)
     rows = get_rows(names)
     if len(set(rows)) < len(variants):
-        names, rows = [""], [(label,) for label in _label_by_title(variants)]
+        names = [""]
+        rows = [(label,) for label in _label_by_title(variants)]
     return names, {variant["sku"]: row for variant, row in zip(variants, rows, strict=True)}
 
 

@@ -103,7 +103,8 @@ class CatalogVisibility:
 
     def shows_stored(self, tx: Transaction, member_id: bytes, sku: str) -> bool:
         """Like `shows_listing`, for the version that this node stores, if any."""
-        stream, is_needed = StreamId(member_id, STREAM_PUBLIC), self._fingerprints.get(member_id)
+        stream = StreamId(member_id, STREAM_PUBLIC)
+        is_needed = self._fingerprints.get(member_id)
         value = tx.catalogs.get(stream, LISTING, sku.encode(errors="replace")) if is_needed else None
         return self.shows_encoded(member_id, sku, value)
 

@@ -12,7 +12,8 @@ from coopnode.common.errors import InvalidInputError
 
 class _CodeType(click.ParamType):  # type: ignore[type-arg]  # generic only in the latest click
     def __init__(self, name: str, parse: Callable[[str], str]) -> None:
-        self.name, self._parse = name, parse
+        self.name = name
+        self._parse = parse
 
     def convert(self, value: str, param: click.Parameter | None, ctx: click.Context | None) -> str:
         """Return the code. An empty value stays empty."""

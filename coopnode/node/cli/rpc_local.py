@@ -73,7 +73,8 @@ class LocalRpcClient:
         name = get_operation_name(type(request))
         if provider := OFFLINE_OPERATIONS.find(name):
             run = partial(provider, self.context)
-        operation, actor = registry.find_operation(name), Actor.for_terminal()
+        operation = registry.find_operation(name)
+        actor = Actor.for_terminal()
         try:
             with actor.perform(request, is_read_only=operation is None or operation.is_read_only):
                 result: ResultT = run(request)

@@ -29,7 +29,8 @@ from coopnode.protocol.governance.statements import SignedStatement
 
 def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> BallotStatus:
     """Return what this node knows about its member's ballot in a poll."""
-    governance, member_id = GovernanceView(tx, context), context.member_id
+    governance = GovernanceView(tx, context)
+    member_id = context.member_id
     summary, count = governance.chain.last_tallies.get(poll_id, (None, None))
     poll = context.require_roster().polls.get(poll_id) or (count.poll if count else None)
     if governance.get_state(poll_id) == "withdrawn":
@@ -91,7 +92,9 @@ def list_unconfirmed_ballots(tx: Transaction, context: NodeContext) -> list[Unco
     """Return a warning for each of this member's ballots that is not known to have reached enough tellers."""
     if context.membership is None:
         return []
-    state, now_ms, warnings = context.membership.roster, context.env.now_ms(), []
+    state = context.membership.roster
+    now_ms = context.env.now_ms()
+    warnings = []
     for poll_id, ballot in own_ballots.get_pending_ballots(tx, context.member_id).items():
         poll = state.polls.get(poll_id)
         if poll is not None and not _is_sure_to_count(ballot, state):

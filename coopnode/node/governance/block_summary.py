@@ -128,7 +128,8 @@ def _iter_procedure(block: Block, before: CoopState, after: CoopState) -> Iterat
         if action["kind"] not in procedure.STATEMENT_HANDLERS or action["kind"] == statements.ENDORSEMENT:
             continue
         statement = statements.decode_statement(action["statement"])
-        poll_id, amended = statement.fields.get("proposal", b""), None
+        poll_id = statement.fields.get("proposal", b"")
+        amended = None
         poll = amended_polls.get(poll_id) or before.polls.get(poll_id)
         if poll is not None and statement.kind == statements.AMENDMENT:
             amended = revise_proposal(poll.proposal, statement, dict(poll.revisions.nominations))
@@ -148,7 +149,8 @@ def _iter_tallies(
             count = poll_lifecycle.decode_count_result(action["result"])
             yield _summarize_count(action, poll, count, after, load_ballots)
         elif "totals" in action:
-            secret, message_ids = poll.require_secret(), tuple(message_id for _, message_id in action["messages"])
+            secret = poll.require_secret()
+            message_ids = tuple(message_id for _, message_id in action["messages"])
             poll = replace(poll, secret=replace(secret, message_ids=(*secret.message_ids, message_ids)))  # for export
             count = elections.count_totals(poll, action["totals"])
             yield _summarize_count({"voted": secret.voted}, poll, count, after, load_ballots)
@@ -200,7 +202,8 @@ def _describe_result(poll: PollState, tally: PollTally, get_name: NameResolver) 
 
 def _describe_consequence(poll: PollState, after: CoopState) -> Phrase:
     """Describe the outcome of counting a poll, for example that it passed, was extended or stays open."""
-    outcome, current = after.outcomes.get(poll.poll_id), after.polls.get(poll.poll_id)
+    outcome = after.outcomes.get(poll.poll_id)
+    current = after.polls.get(poll.poll_id)
     if outcome is not None and outcome.result is PollResult.PASSED and poll.is_own_key_request:
         return make_phrase("Passed: a member's request about their own keys needs no quorum.")
     if outcome is not None:
@@ -374,7 +377,8 @@ def _iter_attestations(before: CoopState, after: CoopState) -> Iterator[BlockCha
 
 def _iter_office_changes(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
     for name in sorted({*before.offices, *after.offices}):
-        previous, current = dict(before.offices.get(name, ())), dict(after.offices.get(name, ()))
+        previous = dict(before.offices.get(name, ()))
+        current = dict(after.offices.get(name, ()))
         for member_id in sorted(current.keys() - previous.keys()):
             until_ms = current[member_id]
             text = make_phrase(
@@ -402,7 +406,8 @@ def describe_trustee_action(action: Action, before: PollState, after: PollState 
     """Describe a `trustees` action other than the decryption, or return None if it is routine."""
     if after is None:
         return None
-    title, secret = labels.quote_text(before.proposal.fields["title"]), before.require_secret()
+    title = labels.quote_text(before.proposal.fields["title"])
+    secret = before.require_secret()
     if "keys" in action:
         return make_phrase(
             "{title}: the key for the secret ballots is ready. It takes {threshold} of these members to decrypt: "

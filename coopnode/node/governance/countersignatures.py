@@ -67,7 +67,8 @@ class OfficeRecords:
         Once their term has ended and enough members have countersigned their records, only the countersigned ones
         count.
         """
-        published, is_member = self._get_author_records(author), self._roster.is_member(author)
+        published = self._get_author_records(author)
+        is_member = self._roster.is_member(author)
         if offices.is_office_holder(self._terms, author, self._now_ms) and is_member:
             return published
         lists = self._get_witness_lists(author)
@@ -85,7 +86,8 @@ class OfficeRecords:
 
         They hold the hashes of the officeholder's records and, on some nodes, full copies.
         """
-        own_id, lists = self._context.member_id, self._get_witness_lists(author)
+        own_id = self._context.member_id
+        lists = self._get_witness_lists(author)
         overdue_ms = self._now_ms - max(last_ms for _, last_ms in self._terms[author]) - GRACE_MS
         if overdue_ms < 0 and self._roster.is_member(author):
             return
@@ -229,7 +231,8 @@ def countersign_ended_terms(tx: Transaction, context: NodeContext) -> None:
         return
     for office in COLLECTIONS:
         terms = offices.get_terms(tx, context.membership, office)
-        office_records, roster = OfficeRecords(tx, context, office, terms), context.membership.roster
+        office_records = OfficeRecords(tx, context, office, terms)
+        roster = context.membership.roster
         for author, author_terms in terms.items():
             if author == context.member_id or not author_terms:  # recalled, but the election is not replicated yet
                 continue

@@ -262,7 +262,8 @@ def describe_effect(effect: Effect) -> Phrase:
         case "resolve":
             return make_phrase("adopts a resolution")
         case "set_parameter" if str(effect["name"]).startswith(CRITERION_PREFIX):
-            criterion, question = effect["name"].removeprefix(CRITERION_PREFIX), effect["value"]
+            criterion = effect["name"].removeprefix(CRITERION_PREFIX)
+            question = effect["value"]
             if question:
                 return make_phrase(
                     "requires members to be '{criterion}': {question}", criterion=criterion, question=question
@@ -373,7 +374,8 @@ def format_choice(choice: Any, proposal: Mapping[str, Any]) -> str:
 def format_result(tally: PollTally, proposal: Mapping[str, Any]) -> str:
     """Format a result with its ties, such as "7 yes, 2 no, 1 abstained"."""
     options: Sequence[str] = proposal["options"]
-    count, parts = tally.count, []
+    count = tally.count
+    parts = []
     if count.voters > count.abstain and not count.rounds:
         return _("the secret ballots were not decrypted")
     if count.rounds:
@@ -429,7 +431,8 @@ def _iter_reasons_for_losing(count: CountResult, options: Sequence[str]) -> Iter
             if option in unaccepted:
                 yield _("{name} has not accepted the nomination", name=name)
             elif option not in electable:
-                votes_for, against = votes[option], votes[len(options) + option]
+                votes_for = votes[option]
+                against = votes[len(options) + option]
                 yield _("{name} lacks support: {yes} for, {no} against", name=name, yes=votes_for, no=against)
 
 
@@ -473,7 +476,8 @@ def format_turnout(voters: int, eligible: int, quorum: int) -> str:
 
 def serialize_tally(tally: PollTally, proposal: Mapping[str, Any]) -> TallySchema:
     """Return a tally with its turnout, leading options and counting rounds."""
-    count, options = tally.count, proposal["options"]
+    count = tally.count
+    options = proposal["options"]
     return TallySchema(
         eligible=tally.eligible_count,
         voters=count.voters,

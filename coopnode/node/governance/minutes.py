@@ -81,8 +81,11 @@ class MinutesCache:
         load_ballots = partial(tx.poll_archive.list_statements, kind=statements.BALLOT)
         while certificates := tx.blocks.list_after(chain.state.slot, BATCH_SIZE):
             # Work on copies, because other threads may be reading the cached summary.
-            state, summaries, last_tallies = chain.state, list(chain.blocks), dict(chain.last_tallies)
-            decisions, public_polls = chain.decisions, set(chain.public_polls)
+            state = chain.state
+            summaries = list(chain.blocks)
+            last_tallies = dict(chain.last_tallies)
+            decisions = chain.decisions
+            public_polls = set(chain.public_polls)
             for certificate in map(blocks.decode_certificate, certificates):
                 signers = tuple(sorted(vote.member_id for vote in certificate.finals))
                 for block, before, after in replay_certificate(certificate, state, identities):
@@ -94,7 +97,8 @@ class MinutesCache:
                         if change.poll is not None and change.tally is not None:
                             last_tallies[change.poll.poll_id] = summary, change
                     public_polls.update(visibility.iter_public_openings(before, after))
-                    state, decisions = after, decisions.with_block(before, after)
+                    state = after
+                    decisions = decisions.with_block(before, after)
             chain = ChainSummary(state, tuple(summaries), last_tallies, decisions, frozenset(public_polls))
         self._cached = chain
         return chain
@@ -192,7 +196,9 @@ def serialize_successors(decisions: DecisionLog, poll_id: bytes) -> tuple[schema
 def _serialize_change(
     change: BlockChange, decisions: DecisionLog, renderer: PhraseRenderer, *, all_voters: bool
 ) -> schemas.MinutesEntrySchema:
-    poll, voted, absent = change.poll, None, None
+    poll = change.poll
+    voted = None
+    absent = None
     holders: dict[bytes, bytes] = {}
     if poll is not None and change.tally is not None and (all_voters or len(poll.voters) <= MAX_LISTED_VOTERS):
         voter_ids = frozenset(change.voted)

@@ -45,7 +45,8 @@ def list_wording_lines(entry: MinutesEntrySchema) -> list[str]:
 
 def list_change_lines(change: WordingChangeSchema) -> list[str]:
     """Return one part of an amendment in the style of a diff."""
-    removed, added = change.before.splitlines(), change.after.splitlines()
+    removed = change.before.splitlines()
+    added = change.after.splitlines()
     return [f"{change.part}:", *(f"- {line}" for line in removed), *(f"+ {line}" for line in added)]
 
 
@@ -97,7 +98,8 @@ def render_html(result: MinutesView, *, closing_note: str = "") -> str:
         content = f'<a href="#block-{block_number}">{clean(text)}</a>' if is_linked else clean(text)
         return f'<p class="names">{content}</p>'
 
-    parts, included = [], {block.block for block in result.blocks}
+    parts = []
+    included = {block.block for block in result.blocks}
     for block in result.blocks:
         entries = [
             f"<li>{clean(entry.text)}{render_wording(entry)}"

@@ -34,7 +34,8 @@ def get_terms(tx: Transaction, membership: CoopMembership, office: str) -> dict[
     holders = dict(membership.roster.offices.get(office, ()))
     for member_id in terms_by_member.keys() & membership.roster.members.keys() - holders.keys():
         # The holder has left the co-op. The state has no date for that, but it was before they rejoined, if they did.
-        entry, now_ms = membership.roster.members[member_id], membership.roster.time_ms
+        entry = membership.roster.members[member_id]
+        now_ms = membership.roster.time_ms
         left_by_ms = entry.since_ms if entry.is_current else now_ms
         terms_by_member[member_id] = [
             (start, min(end, left_by_ms) if end > now_ms else end) for start, end in terms_by_member[member_id]

@@ -70,7 +70,8 @@ def cast_ballot(tx: Transaction, context: NodeContext, request: rpc_schemas.Cast
         if stage == "proposed":
             raise NodeError("Voting has not started yet. Run `coopnode vote show` to see why.")
         raise NodeError("Voting has ended. Run `coopnode vote show` to see the result.")
-    fields, choice = GovernanceView(tx, context).get_fields(poll.proposal), request.choice
+    fields = GovernanceView(tx, context).get_fields(poll.proposal)
+    choice = request.choice
     if isinstance(choice, str) and poll.effect["kind"] == "elect":
         choice = parsing.parse_election_choice(choice, fields["method"], fields["options"])
     elif isinstance(choice, str):
@@ -124,8 +125,10 @@ def export_vote_calendar(
     tx: Transaction, context: NodeContext, request: rpc_schemas.ExportVoteCalendar
 ) -> rpc_schemas.VoteCalendar:
     """Return all voting dates as iCalendar, with reminders for polls in which this member has not voted."""
-    governance, now_ms = GovernanceView(tx, context), context.env.now_ms()
-    polls, awaiting_ids = governance.list_polls(), {poll.id for poll in governance.list_awaiting_ballot()}
+    governance = GovernanceView(tx, context)
+    now_ms = context.env.now_ms()
+    polls = governance.list_polls()
+    awaiting_ids = {poll.id for poll in governance.list_awaiting_ballot()}
     text = calendar.render_feed(context.require_roster().name, polls, now_ms, awaiting_ids)
     return rpc_schemas.VoteCalendar(text, event_count=len(list(calendar.iter_events(polls, now_ms))))
 
@@ -149,7 +152,9 @@ def find_decrypted_poll(tx: Transaction, context: NodeContext, text: str) -> Pol
 
 def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> rpc_schemas.ProposalView:
     """Return a proposal with the details that concern only this node's member, such as their ballot status."""
-    governance, poll_id, last_count = GovernanceView(tx, context), proposal.statement_id, None
+    governance = GovernanceView(tx, context)
+    poll_id = proposal.statement_id
+    last_count = None
     if last_tally := governance.chain.last_tallies.get(poll_id):
         block, change = last_tally
         tally = minutes.serialize_recorded_tally(change, governance.get_member_name)
@@ -168,7 +173,8 @@ def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedSt
 
 def find_proposal(tx: Transaction, context: NodeContext, text: str) -> SignedStatement:
     """Return the proposal whose ID starts with `text`."""
-    prefix, proposals = text.strip().lower(), GovernanceView(tx, context).list_proposals()
+    prefix = text.strip().lower()
+    proposals = GovernanceView(tx, context).list_proposals()
     matches = [proposal for proposal in proposals if prefix and proposal.statement_id.hex().startswith(prefix)]
     if not matches:
         raise NotFoundError(
@@ -207,7 +213,8 @@ def get_policy_parameter(
 
 def get_minutes(tx: Transaction, context: NodeContext, request: rpc_schemas.GetMinutes) -> rpc_schemas.MinutesView:
     """Return the co-op's minutes for the blocks that match the request, with the names of all voters."""
-    cache, catalog = minutes.get_minutes_cache(context), CatalogReader(tx, context)
+    cache = minutes.get_minutes_cache(context)
+    catalog = CatalogReader(tx, context)
     chain = cache.get_chain(tx, context)
     blocks = list(chain.blocks)
     renderer = labels.PhraseRenderer(catalog.get_member_name)

@@ -152,7 +152,9 @@ def _iter_clock_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operat
     def join_names(member_ids: Iterable[bytes]) -> str:
         return ", ".join(sorted(map(context.get_trading_names(tx).get_name, member_ids)))
 
-    now_ms, chain_ms, clocks = context.env.now_ms(), get_chain_time_ms(context), peer_clocks.get_comparison(tx)
+    now_ms = context.env.now_ms()
+    chain_ms = get_chain_time_ms(context)
+    clocks = peer_clocks.get_comparison(tx)
     if clocks.is_outvoted:
         text = _(
             "This computer's clock shows {now}, which differs by {difference} from that of {names}. Votes and catalog "
@@ -192,7 +194,9 @@ def _iter_membership_alerts(tx: Transaction, context: NodeContext) -> Iterator[O
         )
         yield OperatorAlert(text, code="leaving")
     for proposal in _iter_proposals_about_us(tx, context):
-        poll, effect, title = state.polls.get(proposal.statement_id), proposal.effect, proposal.fields["title"]
+        poll = state.polls.get(proposal.statement_id)
+        effect = proposal.effect
+        title = proposal.fields["title"]
         if effect["kind"] == "expel" and poll is not None and poll.enact_at_ms is not None:
             if not get_open_appeals(poll, state):
                 text = _(
@@ -207,7 +211,8 @@ def _iter_membership_alerts(tx: Transaction, context: NodeContext) -> Iterator[O
 
 
 def _build_hearing_alert(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> OperatorAlert:
-    state, get_name = context.require_roster(), context.get_trading_names(tx).get_name
+    state = context.require_roster()
+    get_name = context.get_trading_names(tx).get_name
     text = _(
         "{name} has made a proposal about you, “{title}”: it {effect}. You can answer with a comment.",
         name=get_name(proposal.member_id),
@@ -224,7 +229,8 @@ def _build_hearing_alert(tx: Transaction, context: NodeContext, proposal: Signed
 
 def _iter_proposals_about_us(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:
     """Yield the polls and the standing proposals whose effect names this member."""
-    state, own_id = context.require_roster(), context.member_id
+    state = context.require_roster()
+    own_id = context.member_id
     for item in tx.gossip_items.list_by_topic(statements.PROPOSAL.encode()):
         if own_id in item.data:  # cheap prefilter: runs for every web page
             proposal = statements.decode_statement(item.data)
@@ -238,7 +244,8 @@ def _iter_proposals_about_us(tx: Transaction, context: NodeContext) -> Iterator[
 
 def get_name_warnings(tx: Transaction, context: NodeContext) -> dict[str, str]:
     """Return warnings that another member imitates this member's name or the reverse, by a stable hex key."""
-    names, own_id = context.get_trading_names(tx), context.member_id
+    names = context.get_trading_names(tx)
+    own_id = context.member_id
     warnings = {
         f"{conflict.member_id.hex()}{conflict.slot:x}": _(
             "The member with ID {id} has taken the name '{name}', which could be mistaken for yours. Buyers see them "

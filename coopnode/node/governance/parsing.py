@@ -145,7 +145,8 @@ def normalize_option(text: str) -> str:
 
 def parse_option(text: str, options: Sequence[str]) -> int:
     """Return the 0-based index of the option that `text` identifies."""
-    query, names = normalize_option(text), [normalize_option(label) for label in options]
+    query = normalize_option(text)
+    names = [normalize_option(label) for label in options]
     exact = [index for index, name in enumerate(names) if name == query]
     if len(exact) == 1:
         return exact[0]

@@ -78,13 +78,16 @@ def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) 
             "Invalid proposal effect. See the API reference for the supported effects and their fields."
         ) from error
     proposal_checks.check_effect(context.require_roster(), effect)
-    method, options, seats = request.method, request.options, request.seats
+    method = request.method
+    options = request.options
+    seats = request.seats
     if effect["kind"] == "elect":
         if options:
             raise InvalidInputError("Options cannot be used in an election: the candidates are the options.")
         names = context.get_trading_names(tx)
         options = tuple(_truncate_option(names.get_name(candidate)) for candidate in effect["candidates"])
-        method, seats = method or _default_election_method(context, request), seats or _default_seats(context, effect)
+        method = method or _default_election_method(context, request)
+        seats = seats or _default_seats(context, effect)
     if not method:
         method = effects.MEDIAN if effect["kind"] == "set_by_median" else "approval" if options else "yes_no"
     if method not in (effects.MOTION, effects.MEDIAN):
@@ -129,7 +132,8 @@ def _parse_dates(request: CreateProposal, now_ms: int) -> dict[str, Any]:
 
 def _find_payee(tx: Transaction, context: NodeContext, recipient: str) -> bytes | None:
     """Return the current member whose name or ID is an expense's recipient. Raises InvalidInputError if several."""
-    catalog, query = CatalogReader(tx, context), parsing.normalize_option(recipient)
+    catalog = CatalogReader(tx, context)
+    query = parsing.normalize_option(recipient)
     matches = [
         member_id
         for member_id in context.require_roster().current
@@ -142,7 +146,8 @@ def _find_payee(tx: Transaction, context: NodeContext, recipient: str) -> bytes 
 
 def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffect) -> Effect:
     """Return what a proposal does if it passes, in protocol form (protocol/spec/voting.md)."""
-    resolve, roster = partial(resolve_member, tx, context), context.require_roster()
+    resolve = partial(resolve_member, tx, context)
+    roster = context.require_roster()
     match requested:
         case rpc_schemas.ResolveEffect():
             return {"kind": "resolve"}
@@ -156,7 +161,8 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
             return {"kind": "set_by_median", "name": _require_parameter(context, name)}
         case rpc_schemas.RuleEffect(decision, rule):
             if not isinstance(rule, list):  # unspecified fields keep their values
-                changes, row = msgspec.to_builtins(rule), roster.charter[decision].to_row()
+                changes = msgspec.to_builtins(rule)
+                row = roster.charter[decision].to_row()
                 rule = [changes.get(name, value) for (name, _), value in zip(RULE_FIELDS, row, strict=True)]
             return {"kind": "set_rule", "decision": decision, "rule": rule}
         case rpc_schemas.ElectEffect(office, names, term_ms):

@@ -121,7 +121,8 @@ def check_schedule(poll: PollState, window_ms: int | None, review_ms: int) -> No
 
 def check_dates(poll: PollState, now_ms: int) -> None:
     """Reject dates for opening and closing that the poll would not get."""
-    fields, zone = poll.proposal.fields, poll.proposal.fields.get("time_zone")
+    fields = poll.proposal.fields
+    zone = poll.proposal.fields.get("time_zone")
 
     def format_bounds(requested_ms: int, earliest_ms: int, latest_ms: int) -> dict[str, Any]:
         # Times are shown to the minute, so round up to one that is accepted.
@@ -153,9 +154,11 @@ def check_dates(poll: PollState, now_ms: int) -> None:
 
 def _is_typeable(method: str, options: Sequence[str], index: int) -> bool:
     """Return whether the ballot parser selects exactly this option when given its text."""
-    text, expected = options[index], [index]
+    text = options[index]
+    expected = [index]
     if method in ("score", "star"):
-        text, expected = f"{text}=1", [int(other == index) for other in range(len(options))]
+        text = f"{text}=1"
+        expected = [int(other == index) for other in range(len(options))]
     try:
         return parsing.parse_choice(text, method, options) == expected
     except InvalidInputError:

@@ -30,7 +30,8 @@ def iter_warnings(
     get_name: labels.NameResolver,
 ) -> Iterator[str]:
     """Yield translated reasons why a proposal may not do what it says. `rule` holds its actual voting period."""
-    effect, requested_ms = proposal.effect, proposal.fields["window_ms"]
+    effect = proposal.effect
+    requested_ms = proposal.fields["window_ms"]
     if rule is not None and requested_ms not in (0, rule.window_ms):
         yield _(
             "The charter does not allow the requested voting period ({requested}). The voting period is {actual}.",
@@ -69,7 +70,8 @@ def iter_name_warnings(proposal: SignedStatement, names: TradingNames) -> Iterat
 
 def iter_poll_warnings(poll: PollState, member_names: Mapping[bytes, str]) -> Iterator[str]:
     """Yield warnings about dates that have moved, and about a member who seems to be a payee but is not recused."""
-    fields, effect = poll.proposal.fields, poll.effect
+    fields = poll.proposal.fields
+    effect = poll.effect
     actual = {"opens_ms": poll.opens_at_ms, "closes_ms": poll.closes_at_ms}
     if not poll.count_index and any(fields.get(name, time_ms) != time_ms for name, time_ms in actual.items()):
         opens, closes = (format_moment(time_ms, fields.get("time_zone")) for time_ms in actual.values())

@@ -77,7 +77,8 @@ def get_neutral_title(effect_kind: str) -> str:
 
 def redact_proposal(proposal: ProposalT, chain: ChainSummary) -> ProposalT:
     """Return the summary or the details of a proposal as outsiders see them."""
-    successors, kind = _redact_successors(proposal.superseded_by, chain), proposal.effect.kind
+    successors = _redact_successors(proposal.superseded_by, chain)
+    kind = proposal.effect.kind
     if proposal.is_public:
         # A warning can quote a conflicting proposal, which may be private.
         hidden = {"warnings"} if is_about_person(kind) else set()
@@ -90,7 +91,8 @@ def redact_proposal(proposal: ProposalT, chain: ChainSummary) -> ProposalT:
         tally = None if proposal.tally is None else _keep(proposal.tally, _TURNOUT_FIELDS)
     if not is_about_person(kind):
         return _keep(proposal, _PROGRESS_FIELDS | _WORDING_FIELDS, tally=tally, superseded_by=successors)
-    title, effect = get_neutral_title(kind), ProposalEffectSchema(kind=kind, text=_("makes a decision about a person"))
+    title = get_neutral_title(kind)
+    effect = ProposalEffectSchema(kind=kind, text=_("makes a decision about a person"))
     return _keep(proposal, _PROGRESS_FIELDS, title=title, effect=effect, tally=tally, superseded_by=successors)
 
 
@@ -98,14 +100,16 @@ def redact_entry(
     entry: MinutesEntrySchema, change: BlockChange, chain: ChainSummary, renderer: PhraseRenderer
 ) -> MinutesEntrySchema | None:
     """Return the entry of the minutes for `change` as outsiders see it, or None if they do not."""
-    poll, successors = change.poll, _redact_successors(entry.superseded_by, chain)
+    poll = change.poll
+    successors = _redact_successors(entry.superseded_by, chain)
     if poll is None:
         return _keep(entry, {"kind", "text"}) if change.kind in _STATE_ENTRY_KINDS else None
     if poll.poll_id in chain.public_polls:
         return structs.replace(entry, superseded_by=successors)
     if change.kind not in _POLL_ENTRY_KINDS and not change.is_decisive:
         return None
-    fields, tally = {"kind", "poll", "standing"}, _serialize_totals(change)
+    fields = {"kind", "poll", "standing"}
+    tally = _serialize_totals(change)
     if not is_about_person(poll.effect["kind"]):
         return _keep(entry, fields | {"text", "title", "wording"}, tally=tally, superseded_by=successors)
     title = get_neutral_title(poll.effect["kind"])

@@ -102,15 +102,18 @@ def _describe_waiting(
     tx: Transaction, poll: PollState, state: CoopState, get_name: NameResolver
 ) -> tuple[tuple[str, ...], str]:
     """Return the names of the trustees without a valid message for the current step, and an explanation."""
-    secret, board = poll.require_secret(), TrusteeBoard()
-    step, messages = board.load_step(tx, poll, state), board.get_messages(tx, poll)
+    secret = poll.require_secret()
+    board = TrusteeBoard()
+    step = board.load_step(tx, poll, state)
+    messages = board.get_messages(tx, poll)
     answered = {author for author, message in messages.items() if step is None or step.find_liar(message) != author}
     missing = set(list_participants(secret, state)) - answered
     required = secrecy.count_required_trustees(state)
     if secret.step is SecretStep.KEYS and len(answered.difference(secret.excluded)) >= required:
         missing.difference_update(secret.excluded)
     names = _sort_names(missing, get_name)
-    parts, deadline_ms = [_describe_step(poll, len(answered))], secret.deadline_ms
+    parts = [_describe_step(poll, len(answered))]
+    deadline_ms = secret.deadline_ms
     if names:
         parts.append(_("Waiting for the nodes of: {names}. Ask them to go online.", names=", ".join(names)))
     if secret.step is SecretStep.DECRYPT:
@@ -147,7 +150,8 @@ def _sort_names(member_ids: Iterable[bytes], get_name: NameResolver) -> tuple[st
 
 def export_poll(tx: Transaction, poll: PollState, coop_id: bytes) -> SecretPollExport:
     """Return the Belenios archive of a decrypted poll from the minutes. Raises NodeError if records are missing."""
-    secret, board = poll.require_secret(), TrusteeBoard()
+    secret = poll.require_secret()
+    board = TrusteeBoard()
     steps = [[board.find_message(tx, poll.poll_id, message_id) for message_id in ids] for ids in secret.message_ids]
     ballots = load_counted_ballots(tx, poll)
     if ballots is None or any(None in messages for messages in steps):

@@ -122,7 +122,8 @@ def cast_ballot(
         raise InvalidInputError("This poll opened under rules version 1 and cannot close early. Cast a normal ballot.")
     if isinstance(choice, int) and not poll.low <= choice <= poll.high:
         name = get_parameter_name(poll.effect)
-        low, high = labels.format_policy_value(name, poll.low), labels.format_policy_value(name, poll.high)
+        low = labels.format_policy_value(name, poll.low)
+        high = labels.format_policy_value(name, poll.high)
         requested = labels.format_policy_value(name, choice)
         raise InvalidInputError(
             "{value} is out of range: this poll allows {low} to {high}.", value=requested, low=low, high=high
@@ -159,7 +160,8 @@ def _encrypt_ballot(
             value=labels.format_policy_value(get_parameter_name(poll.effect), choice),
             values="; ".join(labels.format_policy_value(get_parameter_name(poll.effect), value) for value in values),
         )
-    coop_id, seed = context.require_membership().coop_id, context.env.random_bytes(SEED_BYTES)
+    coop_id = context.require_membership().coop_id
+    seed = context.env.random_bytes(SEED_BYTES)
     try:
         return elections.encrypt_choice(poll, coop_id, choice, owner, seed)
     except ProtocolError as error:

@@ -100,30 +100,39 @@ def _list_claims(poll: PollState, before: CoopState, after: CoopState) -> list[D
     effect = poll.effect
     match effect["kind"]:
         case "set_parameter" | "set_by_median":
-            subjects, can_expire = [DecisionSubject("policy", effect["name"])], False
+            subjects = [DecisionSubject("policy", effect["name"])]
+            can_expire = False
         case "set_rule":
-            subjects, can_expire = [DecisionSubject("rule", effect["decision"])], False
+            subjects = [DecisionSubject("rule", effect["decision"])]
+            can_expire = False
         case "elect":
             winners = [effect["candidates"][option] for option in after.outcomes[poll.poll_id].chosen]
-            subjects, can_expire = [DecisionSubject("seat", effect["office"], winner) for winner in winners], True
+            subjects = [DecisionSubject("seat", effect["office"], winner) for winner in winners]
+            can_expire = True
         case "recall":
-            subjects, can_expire = [DecisionSubject("seat", effect["office"], effect["member"])], False
+            subjects = [DecisionSubject("seat", effect["office"], effect["member"])]
+            can_expire = False
         case "admit":
             applicant_id = statements.decode_statement(effect["application"]).member_id
-            subjects, can_expire = [DecisionSubject("membership", member_id=applicant_id)], True
+            subjects = [DecisionSubject("membership", member_id=applicant_id)]
+            can_expire = True
         case "reinstate" if before.members[effect["member"]].suspended_until_ms:
-            subjects, can_expire = [DecisionSubject("suspension", member_id=effect["member"])], False
+            subjects = [DecisionSubject("suspension", member_id=effect["member"])]
+            can_expire = False
         case "reinstate" if holds.list_member_holds(replace(before, time_ms=after.time_ms), effect["member"]):
             return []
         case "hold":
-            subjects, can_expire = [DecisionSubject("hold", poll.poll_id.hex(), effect["member"])], True
+            subjects = [DecisionSubject("hold", poll.poll_id.hex(), effect["member"])]
+            can_expire = True
         case "reinstate" | "expel":
             subjects = [DecisionSubject("membership", member_id=effect["member"])]
             can_expire = effect["kind"] == "reinstate"
         case "suspend":
-            subjects, can_expire = [DecisionSubject("suspension", member_id=effect["member"])], True
+            subjects = [DecisionSubject("suspension", member_id=effect["member"])]
+            can_expire = True
         case "rekey":
-            subjects, can_expire = [DecisionSubject("key", member_id=effect["member"])], False
+            subjects = [DecisionSubject("key", member_id=effect["member"])]
+            can_expire = False
         case _:
             return []
     return [DecisionClaim(poll.poll_id, subject, can_expire) for subject in subjects]
@@ -131,7 +140,8 @@ def _list_claims(poll: PollState, before: CoopState, after: CoopState) -> list[D
 
 def _is_revoked(claim: DecisionClaim, poll: PollState) -> bool:
     """Return whether a decision ends a claim as a side effect, without settling that subject itself."""
-    effect, subject = poll.effect, claim.subject
+    effect = poll.effect
+    subject = claim.subject
     if effect["kind"] == "expel":
         return claim.can_expire and subject.member_id == effect["member"]
     # An election replaces all elected tellers. In any other office, the winners join the current holders.

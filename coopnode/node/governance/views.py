@@ -90,8 +90,10 @@ class GovernanceView:
 
     def serialize_summary(self, proposal: SignedStatement) -> schemas.ProposalSchema:
         """Return a proposal with its state and tally."""
-        fields, poll_id = proposal.fields, proposal.statement_id
-        poll, outcome = self._state.polls.get(poll_id), self._state.outcomes.get(poll_id)
+        fields = proposal.fields
+        poll_id = proposal.statement_id
+        poll = self._state.polls.get(poll_id)
+        outcome = self._state.outcomes.get(poll_id)
         if poll is not None and poll.enact_at_ms is None:
             tally: schemas.TallySchema | None = self._serialize_provisional_tally(poll)
         else:
@@ -125,7 +127,8 @@ class GovernanceView:
 
     def serialize_detail(self, proposal: SignedStatement) -> schemas.ProposalDetailSchema:
         """Return a proposal with its text, rule, ballots and comments."""
-        fields, poll_id = proposal.fields, proposal.statement_id
+        fields = proposal.fields
+        poll_id = proposal.statement_id
         poll = self._state.polls.get(poll_id)
         items = self._tx.gossip_items.list_statements(poll_id)
         archived = [
@@ -244,7 +247,8 @@ class GovernanceView:
 
     def get_tellers(self) -> schemas.TellersResponse:
         """Return the tellers, their quorum and the holders of other elected offices."""
-        state, get_name = self._state, self.get_member_name
+        state = self._state
+        get_name = self.get_member_name
         quorum = quorum_size(len(state.tellers))
         return schemas.TellersResponse(
             teller_epoch=state.teller_epoch,
@@ -293,7 +297,8 @@ class GovernanceView:
         """Return whether a poll was fully public when it opened, or would be if it opened now."""
         if "publicity" not in self._state.policy_entries:  # spares most co-ops the replay of the chain
             return False
-        poll_id, replayed = proposal.statement_id, self.chain.state
+        poll_id = proposal.statement_id
+        replayed = self.chain.state
         if poll_id in replayed.polls or poll_id in replayed.outcomes:
             return poll_id in self.chain.public_polls
         return visibility.allows_publicity(replayed, proposal)
@@ -324,7 +329,8 @@ class GovernanceView:
 
     def _serialize_parameter(self, name: str) -> schemas.PolicyParameterSchema:
         state = scheduled_effects.anticipate_fee(self._state, self._now_ms) if name == parameters.FEE else self._state
-        parameter, current = parameters.PARAMETERS.get(name), state.policy_entries.get(name)
+        parameter = parameters.PARAMETERS.get(name)
+        current = state.policy_entries.get(name)
         value = parameters.PARAMETERS[name].default if current is None else current.value
         allowed_range = bounds = None
         if parameter is not None and isinstance(parameter.default, int):
@@ -355,7 +361,8 @@ class GovernanceView:
             return labels.serialize_poll_rule(poll.rule, fields, len(poll.voters))
         if proposal.statement_id in self._state.outcomes or (decision := self._get_decision_class(proposal)) is None:
             return None
-        rule, fields = self._state.charter[decision], proposal.fields
+        rule = self._state.charter[decision]
+        fields = proposal.fields
         if "closes_ms" in fields:
             opens_ms = max(fields.get("opens_ms", 0), self._now_ms + rule.notice_ms)
             fields = {**fields, "window_ms": max(fields["closes_ms"] - opens_ms, rule.window_ms)}
@@ -414,7 +421,8 @@ class GovernanceView:
     ) -> tuple[schemas.BallotSchema, ...]:
         if proposal.fields["hidden"] and self.get_state(proposal.statement_id) in ("notice", "open"):
             return ()
-        fields, get_name = self.get_fields(proposal), self.get_member_name
+        fields = self.get_fields(proposal)
+        get_name = self.get_member_name
         cast_ballots = [item for item in items if item.kind == statements.BALLOT and "election" not in item.fields]
         ballots = [
             schemas.BallotSchema(

@@ -29,7 +29,8 @@ def update_products(tx: Transaction, context: NodeContext, request: schemas.Upda
     """
     if not 1 <= len(request.skus) <= MAX_BULK_PRODUCTS:
         raise InvalidInputError("Select between 1 and {limit:,} products.", limit=MAX_BULK_PRODUCTS)
-    items, failures = [], []
+    items = []
+    failures = []
     for sku in dict.fromkeys(request.skus):
         try:
             items.append(operations.get_inventory_item(tx, context, schemas.GetInventoryItem(sku)))

@@ -171,7 +171,9 @@ def parse_date(text: str, *, month_first: bool | None = None) -> date | None:
 
 
 def _build_date(match: re.Match[str], month_first: bool | None) -> date:
-    first, second, third = int(match[1]), int(match[3]), int(match[4])
+    first = int(match[1])
+    second = int(match[3])
+    third = int(match[4])
     if len(match[1]) == 4:
         return date(first, second, third)
     if match[2] == "." or first > 12 or second > 12 or first == second:

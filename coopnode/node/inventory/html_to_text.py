@@ -74,7 +74,8 @@ def _strip_tags(source: str) -> str:
 
 def _strip_comments(source: str) -> str:
     """Remove comments. As in a browser, an unclosed comment extends to the end of the input."""
-    parts, position = [], 0
+    parts = []
+    position = 0
     while (start := source.find("<!--", position)) >= 0:
         parts.append(source[position:start])
         end = source.find("-->", start)

@@ -24,7 +24,8 @@ from coopnode.protocol.durations import DAY_S
 
 log = logging.getLogger(__name__)
 
-INITIAL_DELAY_S, INTERVAL_S = 15 * 60.0, 24 * 3_600.0
+INITIAL_DELAY_S = 15 * 60.0
+INTERVAL_S = 24 * 3_600.0
 TOUCH_AFTER_DAYS = 10
 """The age at which a referenced image's modification time is refreshed."""
 RETENTION_DAYS = 30 + TOUCH_AFTER_DAYS
@@ -35,7 +36,8 @@ _HASHES = re.compile(_HASH_PREFIX + rb"(?=(.{32}))", re.S)
 
 async def run_image_gc(host: NodeHost) -> None:
     """Delete unused images once a day, starting soon after startup. Never returns."""
-    context, wait_s = host.context, INITIAL_DELAY_S
+    context = host.context
+    wait_s = INITIAL_DELAY_S
     image_store = ImageStore(context.data_dir.images)
     while True:
         await idle(wait_s)

@@ -161,7 +161,8 @@ def list_inventory(tx: Transaction, context: NodeContext, request: schemas.ListI
     inventory_filter = InventoryFilter(
         request.text, request.is_published, request.stock, request.category, request.after_sku
     )
-    limit, offset = max(0, request.limit), max(0, request.offset)
+    limit = max(0, request.limit)
+    offset = max(0, request.offset)
     skus, total = tx.inventory.search(inventory_filter, request.sort, limit, offset)
     items = [
         _build_item(tx, context, key, records.decode_listing(key, value))
@@ -190,7 +191,8 @@ def queue_listing(tx: Transaction, sku: str, listing: ListingRecord, *, is_publi
 
 def queue_quantity(tx: Transaction, context: NodeContext, sku: str, quantity_milli: int) -> None:
     """Queue the stock quantity at the default location. Raises InvalidInputError."""
-    key, stock = records.make_stock_key(sku), {"updated_at_ms": context.env.now_ms(), "quantity_milli": quantity_milli}
+    key = records.make_stock_key(sku)
+    stock = {"updated_at_ms": context.env.now_ms(), "quantity_milli": quantity_milli}
     tx.pending_edits.add([(STOCK, key, own_records.encode_own_record(STOCK, key, stock))])
 
 

@@ -165,7 +165,9 @@ def describe_sale(context: NodeContext, periods: tuple[PricePeriod, ...]) -> Sal
 
 def queue_sale(tx: Transaction, context: NodeContext, key: bytes, state: ProductState, sale: SalePrice) -> None:
     """Queue a product with its first sale replaced, or removed if *sale* has no price. Raises InvalidInputError."""
-    regular, now_ms, previous = get_price(unpack(state.listing)), context.env.now_ms(), _find_sale(state.periods)
+    regular = get_price(unpack(state.listing))
+    now_ms = context.env.now_ms()
+    previous = _find_sale(state.periods)
     periods = tuple(period for period in state.periods if period is not previous)
     if sale.price:
         price_minor = parse_price_input(sale.price, regular.get("currency", context.config.currency), "sale_price")

@@ -82,7 +82,8 @@ class RejectionLog:
         self._is_writing = True
         try:
             while self._pending:
-                batch, self._pending = self._pending, []
+                batch = self._pending
+                self._pending = []
                 await self._write(_record_rejections, batch)
                 await asyncio.sleep(BATCH_INTERVAL_S)
         finally:

@@ -60,7 +60,8 @@ class AntiEntropy:
         """Close an outbound connection that relays none of the gossip seen elsewhere; the dialer replaces it."""
         if is_full_mesh(len(self._context.require_roster().current)):
             return
-        connections, now_ms = self._gossip.get_connections(), self._context.env.monotonic_ms()
+        connections = self._gossip.get_connections()
+        now_ms = self._context.env.monotonic_ms()
         get_stats = self._gossip.broadcaster.get_stats
         tracked = {peer: stats for peer, link in connections.items() if (stats := get_stats(link)) is not None}
         peer = select_peer_to_rotate(tracked, self._gossip.get_neighbors(), now_ms)

@@ -26,7 +26,8 @@ CHECK_INTERVAL_S = 1.0
 POLL_INTERVAL_S = 0.2
 """Short enough to catch a visit, which stays open for a second."""
 MAX_POLLS = 15
-INITIAL_BACKOFF_MS, MAX_BACKOFF_MS = 2_000, 300_000
+INITIAL_BACKOFF_MS = 2_000
+MAX_BACKOFF_MS = 300_000
 
 
 async def confirm_ballots(host: PeerHost) -> None:
@@ -57,20 +58,24 @@ async def run_confirmations(host: PeerHost, gossiper: GossipService, visit: Visi
 
     Attempts back off, and start over when the member votes or a teller that has not confirmed connects.
     """
-    context, due_ms, backoff_ms = host.context, 0, INITIAL_BACKOFF_MS
+    context = host.context
+    due_ms = 0
+    backoff_ms = INITIAL_BACKOFF_MS
     previous: set[tuple[bytes, bytes, bool]] = set()
     while True:
         await idle(CHECK_INTERVAL_S)
         if context.membership is None or not context.membership.roster.polls:
             continue
-        unconfirmed, neighbors = await host.read(_find_unconfirmed, context), gossiper.get_neighbors()
+        unconfirmed = await host.read(_find_unconfirmed, context)
+        neighbors = gossiper.get_neighbors()
         current = {
             (teller_id, ballot_id, teller_id in neighbors)
             for teller_id, ballot_ids in unconfirmed.items()
             for ballot_id in ballot_ids
         }
         if current - previous:
-            due_ms, backoff_ms = 0, INITIAL_BACKOFF_MS
+            due_ms = 0
+            backoff_ms = INITIAL_BACKOFF_MS
         previous = current
         if not unconfirmed or context.env.monotonic_ms() < due_ms:
             continue
@@ -78,7 +83,8 @@ async def run_confirmations(host: PeerHost, gossiper: GossipService, visit: Visi
             for teller_id in unconfirmed.keys() - host.get_connections().keys():
                 visit(teller_id)
         await confirm_ballots(host)
-        due_ms, backoff_ms = context.env.monotonic_ms() + backoff_ms, min(2 * backoff_ms, MAX_BACKOFF_MS)
+        due_ms = context.env.monotonic_ms() + backoff_ms
+        backoff_ms = min(2 * backoff_ms, MAX_BACKOFF_MS)
 
 
 def _find_unconfirmed(tx: Transaction, context: NodeContext) -> dict[bytes, list[bytes]]:

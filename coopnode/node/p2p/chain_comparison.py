@@ -24,7 +24,8 @@ async def is_on_other_chain(host: PeerHost, connection: PeerConnection, status: 
 
     Call after fetching the peer's blocks. The chains are compared at most once per connection. Raises NoResponseError.
     """
-    peer, context = connection.peer or b"", host.context
+    peer = connection.peer or b""
+    context = host.context
     roster = context.require_roster()
     if not context.is_member or not roster.is_member(peer) or versions.is_left_behind(roster):
         return False
@@ -55,7 +56,8 @@ async def _compare(host: PeerHost, connection: PeerConnection, peer: bytes) -> C
         received_bytes += sum(map(len, response.certificates))
         if not response.has_more or not response.certificates:
             await host.import_blocks([], response.identities)
-            membership, now_ms = host.context.require_membership(), host.context.env.now_ms()
+            membership = host.context.require_membership()
+            now_ms = host.context.env.now_ms()
             return await host.read(chain_forks.find_fork, membership, peer, list(chain), now_ms)
         # Its last block may have been discarded with a change of tellers, and share its slot with the next one.
         slot = blocks.decode_certificate(response.certificates[-1]).blocks[0].slot

@@ -16,7 +16,8 @@ from coopnode.node.storage import Transaction
 
 log = logging.getLogger(__name__)
 TransactionWriter = Callable[[Callable[[Transaction], None]], Awaitable[None]]
-CUT_OFF_SINCE_KEY, LAST_CONTACT_KEY = "cut_off_since_ms", "last_peer_contact_ms"
+CUT_OFF_SINCE_KEY = "cut_off_since_ms"
+LAST_CONTACT_KEY = "last_peer_contact_ms"
 CHECK_INTERVAL_S = 1.0
 GRACE_PERIOD_MS = 15_000
 """Time allowed for the first connection, after startup or after the co-op gains its second member."""
@@ -38,7 +39,9 @@ class CutOffMonitor:
     """Tracks whether a running node is cut off, and since when. Runs on the event loop."""
 
     def __init__(self, context: NodeContext, gossip: GossipService, write: TransactionWriter) -> None:
-        self._context, self._gossip, self._write = context, gossip, write
+        self._context = context
+        self._gossip = gossip
+        self._write = write
         self.grace_period_ms = GRACE_PERIOD_MS
         self._since_ms, self._last_contact_ms = self._saved = context.database.read(_load_state)
         self._waiting_since_ms: int | None = None
@@ -61,7 +64,8 @@ class CutOffMonitor:
         elif self.list_connected_members():
             if self._since_ms is not None:
                 log.info("Connected to the co-op again")
-            self._since_ms, self._was_connected = None, True
+            self._since_ms = None
+            self._was_connected = True
             self._last_contact_ms = self._context.get_confirmed_time_ms()
         elif self._since_ms is None:
             if self._waiting_since_ms is None:
@@ -80,7 +84,8 @@ class CutOffMonitor:
 
     async def save(self) -> None:
         """Check now, and save the state if it has changed or the stored time of the last contact is too old."""
-        since_ms, last_contact_ms = self.check(), self._last_contact_ms
+        since_ms = self.check()
+        last_contact_ms = self._last_contact_ms
         saved_since_ms, saved_contact_ms = self._saved
         drift_ms = abs((last_contact_ms or 0) - (saved_contact_ms or 0))
         if since_ms != saved_since_ms or drift_ms >= CONTACT_SAVE_INTERVAL_MS:

@@ -74,7 +74,8 @@ class DialBackoff(Struct):
 
     def postpone(self, now_ms: int) -> None:
         """Schedule the next attempt and double the wait for the one after."""
-        self.last_attempt_ms, self.next_ms = now_ms, now_ms + self.wait_ms
+        self.next_ms = now_ms + self.wait_ms
+        self.last_attempt_ms = now_ms
         self.wait_ms = min(2 * self.wait_ms, MAX_BACKOFF_MS)
 
 
@@ -117,7 +118,8 @@ class PeerDialer:
 
     def pin_peers(self, member_ids: Iterable[bytes]) -> None:
         """Keep direct connections to these members in addition to the overlay's. Replaces the previous set."""
-        previous, self._pinned_peers = self._pinned_peers, frozenset(member_ids)
+        previous = self._pinned_peers
+        self._pinned_peers = frozenset(member_ids)
         if self._pinned_peers - previous:
             self.wake()
 
@@ -150,7 +152,8 @@ class PeerDialer:
         self._dial_circuits(addresses, now_ms)
 
     def _dial_direct(self, addresses: Sequence[PeerAddressRow], now_ms: int) -> None:
-        own_id, members = self._context.member_id, self._context.require_roster().current
+        own_id = self._context.member_id
+        members = self._context.require_roster().current
         banned = set(self.get_banned_peers())
         # A circuit does not count here, so that it is replaced as soon as a direct connection is possible.
         relayed = {connection.peer for connection in self._gossip.connections if connection.is_circuit}
@@ -165,7 +168,8 @@ class PeerDialer:
         policies = self._get_policies(addresses)
         max_wait_ms = MAX_BACKOFF_MS if neighbors or relayed else MAX_ISOLATED_BACKOFF_MS
         for address in sorted(addresses, key=self._get_dial_priority):
-            member_id, source = address.member_id, parse_address_source(address.source)
+            member_id = address.member_id
+            source = parse_address_source(address.source)
             if address.url in busy_urls or member_id == own_id or self._is_skipped(address):
                 continue
             if member_id is not None and (member_id not in target_peers or _get_claim(address) in active_claims):
@@ -254,7 +258,8 @@ class PeerDialer:
         task.add_done_callback(lambda _: self._dialing.pop(address.url, None))
 
     async def _dial(self, address: PeerAddressRow, policy: AddressPolicy, *, visit: bool) -> None:
-        url, coop_id = address.url, self._context.require_membership().coop_id
+        url = address.url
+        coop_id = self._context.require_membership().coop_id
         is_from_mdns = parse_address_source(address.source) is AddressSource.MDNS
         # Use a separate client, so that connections and DNS results are never shared between policies.
         async with open_client(policy, self._lookup) as client:

@@ -60,8 +60,11 @@ class GossipService:
     def __init__(
         self, host: PeerHost, throttle: QuotaThrottle, peer_bans: PeerBanList, sync_scheduler: SyncScheduler
     ) -> None:
-        self._host, self._context = host, host.context
-        self._throttle, self._peer_bans, self._sync_scheduler = throttle, peer_bans, sync_scheduler
+        self._host = host
+        self._context = host.context
+        self._throttle = throttle
+        self._peer_bans = peer_bans
+        self._sync_scheduler = sync_scheduler
         self.request_limiter: PeerRequestLimiter[PeerConnection] = PeerRequestLimiter(host.context.env)
         self.broadcaster = GossipBroadcaster(self._context.env)
         self.duplicate_detector = DuplicateNodeDetector(host)
@@ -236,8 +239,10 @@ class GossipService:
                 send_identity_log(self._context.require_membership(), connection, opened.identity.member_id)
             connection.close(rejection.reason, rejection.detail)
             return
-        connection.peer, connection.instance = opened.identity.member_id, opened.instance
-        connection.identity, connection.opened_ms = opened.identity, self._context.env.now_ms()
+        connection.peer = opened.identity.member_id
+        connection.instance = opened.instance
+        connection.identity = opened.identity
+        connection.opened_ms = self._context.env.now_ms()
         if connection.on_authenticated is not None:
             connection.on_authenticated(connection)
         self._spawn(self._start_admission(connection, connection.peer), "open")

@@ -51,7 +51,9 @@ log = logging.getLogger(__name__)
 MAX_PROBLEM_BYTES = 64 * 1024
 TIMEOUT_S = 20.0
 MAX_CHAIN_RESPONSE_BYTES = 4 * MAX_MESSAGE_BYTES
-GENESIS_PATH, ROSTER_PATH, APPLICATIONS_PATH = "/coop/v1/genesis", "/coop/v1/roster", "/coop/v1/applications"
+GENESIS_PATH = "/coop/v1/genesis"
+ROSTER_PATH = "/coop/v1/roster"
+APPLICATIONS_PATH = "/coop/v1/applications"
 INITIAL_POLL_INTERVAL_S = 0.3
 NAMES_PER_REQUEST = 1_000
 """Page size when fetching member names."""
@@ -308,7 +310,8 @@ def decode_invitation(text: str) -> InvitationCode:
 
 
 def _parse_invitation(context: NodeContext, text: str) -> InvitationCode:
-    code, membership = decode_invitation(text), context.membership
+    code = decode_invitation(text)
+    membership = context.membership
     if membership is not None and (context.is_member or membership.coop_id != code.coop_id):
         raise NodeError(
             "This node already belongs to the co-op '{name}'. To move to its successor, use `coopnode coop continue "

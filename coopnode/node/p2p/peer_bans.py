@@ -146,13 +146,19 @@ def _classify_bad_signature(
     signed: SignedObject
     if kind is ItemKind.HEAD:
         head = catalog_head.decode_head(data)
-        signed, domain, author, epoch = head.signed, catalog_head.HEAD_DOMAIN, head.stream.member_id, head.version.epoch
+        signed = head.signed
+        domain = catalog_head.HEAD_DOMAIN
+        author = head.stream.member_id
+        epoch = head.version.epoch
     else:
         statement = statements.decode_statement(data)
         if statement.kind == statements.APPLICATION:
             # An application carries its own invitation and identity, so the fault is ambiguous.
             return PeerVerdict.EXCUSED
-        signed, domain, author, epoch = statement.signed, statement.kind, statement.member_id, statement.epoch
+        signed = statement.signed
+        domain = statement.kind
+        author = statement.member_id
+        epoch = statement.epoch
     items = tx.gossip_items.list_by_kind(ItemKind.IDENTITY, author)
     key_changes = [identity.decode_identity_statement(item.data) for item in items]
     return misbehavior.classify_bad_signature(

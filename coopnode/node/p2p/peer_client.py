@@ -51,8 +51,10 @@ CONNECT_TIMEOUT_S = 10.0
 """Time allowed for the connection, the encryption handshake and the listener's proof together."""
 KEEP_ALIVE_S = 15.0
 """How long an idle tunnel is reused. Shorter than the idle timeouts of nodes and reverse proxies."""
-BLOCKS_PATH, BALLOTS_PATH = "/coop/v1/blocks", "/coop/v1/ballots"
-SEARCH_PATH, LISTINGS_PATH = "/coop/v1/search", "/coop/v1/listings"
+BLOCKS_PATH = "/coop/v1/blocks"
+BALLOTS_PATH = "/coop/v1/ballots"
+SEARCH_PATH = "/coop/v1/search"
+LISTINGS_PATH = "/coop/v1/listings"
 BACKUPS_PATH = "/coop/v1/backups"
 MEMBERS_ONLY_PATHS = (BACKUPS_PATH, BLOCKS_PATH, BALLOTS_PATH, SEARCH_PATH, LISTINGS_PATH)
 """Requests for these paths prove who we are. All others are anonymous."""
@@ -242,7 +244,8 @@ class PeerClient:
         It covers what the listener was checked against, so that a tunnel is not reused after a key change or an
         expulsion.
         """
-        membership, checked_against = self._context.membership, None
+        membership = self._context.membership
+        checked_against = None
         if membership is not None and isinstance(target.listener, bytes):
             known = membership.get_identity(target.listener)
             checked_against = None if known is None else known.current.statement_id

@@ -45,8 +45,11 @@ class ClockMonitor:
     """Keeps `NodeContext.peer_clock_base_ms` and the stored comparison current. Runs on the event loop."""
 
     def __init__(self, host: NodeHost, gossip: GossipService) -> None:
-        self._host, self._context, self._gossip = host, host.context, gossip
-        env, read = host.context.env, host.context.database.read
+        self._host = host
+        self._context = host.context
+        self._gossip = gossip
+        env = host.context.env
+        read = host.context.database.read
         self._own_base_ms = env.now_ms() - env.monotonic_ms()
         self._saved = read(get_comparison)
         # Until a peer answers, a long absence cannot be told from a clock that was wrong at boot.
@@ -55,7 +58,8 @@ class ClockMonitor:
 
     async def check(self) -> None:
         """Compare the clocks, and tell the peers if ours was set. Raises StorageError."""
-        context, previous_ms = self._context, self._own_base_ms
+        context = self._context
+        previous_ms = self._own_base_ms
         own_ms = self._own_base_ms = context.env.now_ms() - context.env.monotonic_ms()
         bases_ms = {
             peer: connection.clock_base_ms

@@ -192,7 +192,8 @@ class QueryForwarder:
         The node of the catalog's *author* comes first, then connected nodes that store all catalogs, then the most
         recently seen ones.
         """
-        context, connections = self.host.context, self.host.get_connections()
+        context = self.host.context
+        connections = self.host.get_connections()
         addresses, replicas = await self.host.read(_load_addresses_and_replicas)
         if context.membership is None:
             return []
@@ -242,7 +243,9 @@ def verify_listings(
     """
     bundle = proved_records.decode_proved_records(data)
     rows = {(row.head.stream.member_id, row.collection, row.key): row for row in bundle.rows}
-    verifier, listings, rejections = _RowVerifier(tx, context), {}, []
+    verifier = _RowVerifier(tx, context)
+    listings = {}
+    rejections = []
     for member_id, sku in requested:
         listing = rows.pop((member_id, LISTING, records.make_listing_key(sku)), None)
         stock = rows.pop((member_id, STOCK, records.make_stock_key(sku)), None)

@@ -105,7 +105,8 @@ class AuthorThrottleState(Struct):
     def start_cooldown(self, now_ms: int, wait_ms: int) -> None:
         """Start or restart the period during which an over-quota author's catalog updates are held back."""
         self.arrivals.clear()
-        self.cooldown_started_ms, self.cooldown_until_ms = now_ms, now_ms + max(wait_ms, MIN_COOLDOWN_MS)
+        self.cooldown_until_ms = now_ms + max(wait_ms, MIN_COOLDOWN_MS)
+        self.cooldown_started_ms = now_ms
 
 
 class QuotaThrottle:
@@ -257,7 +258,8 @@ class QuotaThrottle:
         context = self._host.context
         if not context.require_roster().is_member(author):
             author = b""  # applicants share one account, because their number is unbounded
-        state, quota = self._authors.get(author), context.get_quota(author)
+        state = self._authors.get(author)
+        quota = context.get_quota(author)
         if state is None:
             state = self._authors[author] = AuthorThrottleState(AuthorRateLimiter(quota, now_ms), now_ms)
         state.account.set_quota(quota, now_ms)
@@ -318,8 +320,10 @@ class QuotaThrottle:
 
     async def _end_cooldown(self, state: AuthorThrottleState, now_ms: int) -> None:
         """Process an author's held-back catalog updates. Keep throttling if the author is still over quota."""
-        queued, state.unvalidated_heads = state.unvalidated_heads, {}
-        arrivals, elapsed_ms = max(state.arrivals.values(), default=0), now_ms - state.cooldown_started_ms
+        queued = state.unvalidated_heads
+        state.unvalidated_heads = {}
+        arrivals = max(state.arrivals.values(), default=0)
+        elapsed_ms = now_ms - state.cooldown_started_ms
         skipped_heads = arrivals + len(state.delayed_heads) > 1
         # The cooldown is still active, so these heads are delayed too; the newest is released below.
         for heads_by_connection in queued.values():

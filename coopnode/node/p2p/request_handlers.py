@@ -81,12 +81,14 @@ def _handle_get_deltas(tx: Transaction, request: messages.DeltaRequest) -> messa
     if stream_state is None or stream_state.head is None or stream_state.remote_summaries:
         return messages.DeltaResponse(request.request, None, [])  # a partial replica cannot serve deltas
     segments: list[list[Any]] = []
-    size, last_rev = 0, request.from_rev
+    size = 0
+    last_rev = request.from_rev
     version = head.decode_head(stream_state.head).version
     if version.epoch == request.epoch:
         for rev, bodies in tx.catalogs.get_delta_chain(stream_state, request.epoch, min(request.from_rev, MAX_SEQ)):
             segments.append(build_wire_segment(rev, bodies))
-            size, last_rev = size + len(bodies), rev
+            size = size + len(bodies)
+            last_rev = rev
     elements = 5 + sum(3 + 3 * len(bodies) for _, bodies in segments)
     is_too_large = size > MAX_RESPONSE_BYTES or len(segments) > MAX_ITEMS or elements > MAX_MESSAGE_VALUES
     if is_too_large or last_rev != version.rev:

@@ -57,14 +57,16 @@ class Actor(Struct):
 
         Adds to `events`, which the caller stores, if the request writes, is sensitive or is denied.
         """
-        is_sensitive, outcome = request.is_sensitive(), AuditOutcome.FAILED
+        is_sensitive = request.is_sensitive()
+        outcome = AuditOutcome.FAILED
         is_audited = is_sensitive or (request.is_audited and not is_read_only)
         try:
             self.require(*request.list_permissions(), fresh=is_sensitive)
             yield
             outcome = AuditOutcome.OK
         except PermissionDeniedError:
-            outcome, is_audited = AuditOutcome.DENIED, True
+            outcome = AuditOutcome.DENIED
+            is_audited = True
             raise
         except StaleAuthenticationError:
             is_audited = False  # it is repeated once they have authenticated

@@ -52,7 +52,8 @@ def record_event(tx: Transaction, now_ms: int, event: AuditEvent) -> None:
     """Append an entry within a transaction. The owner is notified if it is sensitive and succeeded."""
     target = "".join(filter(str.isprintable, event.target[:MAX_TARGET_CHARS]))
     is_sensitive = int(event.is_sensitive and event.outcome is AuditOutcome.OK)
-    channel, outcome = event.channel.value, event.outcome.value
+    channel = event.channel.value
+    outcome = event.outcome.value
     tx.audit_log.add(AuditRow(now_ms, channel, event.actor, event.address, event.action, target, outcome, is_sensitive))
 
 

@@ -11,7 +11,8 @@ from coopnode.node.state.supervision import idle
 from coopnode.protocol.durations import MINUTE_MS, SECOND_MS
 
 CHECK_INTERVAL_S = 2.0
-MIN_BACKOFF_MS, MAX_BACKOFF_MS = 2 * SECOND_MS, 5 * MINUTE_MS
+MIN_BACKOFF_MS = 2 * SECOND_MS
+MAX_BACKOFF_MS = 5 * MINUTE_MS
 
 
 async def run_ballot_catch_up(host: PeerHost, forwarder: QueryForwarder) -> None:
@@ -20,14 +21,16 @@ async def run_ballot_catch_up(host: PeerHost, forwarder: QueryForwarder) -> None
     It looks for work after each new block, and with a growing delay while some is left.
     """
     context = host.context
-    checked_block_id, backoff_ms = None, MIN_BACKOFF_MS
+    checked_block_id = None
+    backoff_ms = MIN_BACKOFF_MS
     retry_ms: int | None = None
     while True:
         await idle(CHECK_INTERVAL_S)
         if context.membership is None:
             continue
         if context.membership.roster.block_id != checked_block_id:
-            checked_block_id, backoff_ms = context.membership.roster.block_id, MIN_BACKOFF_MS
+            checked_block_id = context.membership.roster.block_id
+            backoff_ms = MIN_BACKOFF_MS
         elif retry_ms is None or context.env.monotonic_ms() < retry_ms:
             continue
         is_complete = True

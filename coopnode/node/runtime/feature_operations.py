@@ -49,7 +49,8 @@ def disable_feature(tx: Transaction, context: NodeContext, request: DisableFeatu
 def _list_obligations(tx: Transaction, context: NodeContext, module: Module) -> list[Message]:
     functions = hooks.list_obligations.load(lambda manifest: manifest is module)
     obligations = [obligation for function in functions for obligation in function(tx, context)]
-    kinds, statuses = (kind for kinds in module.jobs.values() for kind in kinds), (JobStatus.PENDING, JobStatus.FAILED)
+    kinds = (kind for kinds in module.jobs.values() for kind in kinds)
+    statuses = (JobStatus.PENDING, JobStatus.FAILED)
     if count := sum(tx.jobs.count(kind=kind, status=status) for kind in kinds for status in statuses):
         obligations.append(Message("Unfinished background jobs: {count}", count=count))
     if not obligations and module.is_configured(context.config, context.data_dir):

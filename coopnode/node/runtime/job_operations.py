@@ -26,7 +26,8 @@ MAX_LISTED_PER_KIND = 50
 
 def list_jobs(tx: Transaction, context: NodeContext, _: ListFailedJobs) -> FailedJobList:
     """Return the jobs whose last attempt failed."""
-    catalog, counts = CatalogReader(tx, context), tx.jobs.count_failing(1)
+    catalog = CatalogReader(tx, context)
+    counts = tx.jobs.count_failing(1)
     jobs = [job for kind in counts for job in tx.jobs.list_failing(MAX_LISTED_PER_KIND, kind=kind)]
     return FailedJobList([_build_view(tx, catalog, get_job_kind(job.kind), job) for job in jobs], counts)
 

@@ -47,8 +47,10 @@ class JobRunner:
     """Starts workers for the due jobs. *get_kind* may import code, so it is called on a thread."""
 
     def __init__(self, host: NodeHost, get_kind: Callable[[str], JobKind]) -> None:
-        self._host, self._get_kind = host, get_kind
-        self._is_woken, self._claiming = asyncio.Event(), asyncio.Lock()
+        self._host = host
+        self._get_kind = get_kind
+        self._is_woken = asyncio.Event()
+        self._claiming = asyncio.Lock()
         self._workers: dict[asyncio.Task[None], _Worker] = {}
         self._next_purge_ms = 0
 
@@ -58,7 +60,8 @@ class JobRunner:
 
     async def run_forever(self) -> None:
         """Run until canceled. Raises StorageError, and can then be called again."""
-        database, loop = self._host.context.database, asyncio.get_running_loop()
+        database = self._host.context.database
+        loop = asyncio.get_running_loop()
         database.on_jobs_queued = lambda: loop.call_soon_threadsafe(self.wake)
         try:
             while True:
@@ -74,7 +77,8 @@ class JobRunner:
 
     async def _start_workers(self) -> None:
         """Start the workers that are needed. Raises what has ended a worker."""
-        now_ms, now_s = self._host.context.env.now_ms(), asyncio.get_running_loop().time()
+        now_ms = self._host.context.env.now_ms()
+        now_s = asyncio.get_running_loop().time()
         due = await self._host.read(lambda tx: tx.jobs.list_due_destinations(now_ms))
         for task in [task for task in self._workers if task.done()]:
             del self._workers[task]
@@ -90,7 +94,8 @@ class JobRunner:
 
     async def _work(self, worker: _Worker) -> None:
         kind = await asyncio.to_thread(self._get_kind, worker.kind)
-        worker.max_workers, has_worked = kind.max_workers, False
+        worker.max_workers = kind.max_workers
+        has_worked = False
         while (job := await self._claim_next(worker, kind)) is not None:
             await self._record(kind, job, await self._run(kind, job))
             has_worked = True
@@ -98,7 +103,8 @@ class JobRunner:
             self.wake()
 
     async def _claim_next(self, worker: _Worker, kind: JobKind) -> JobRow | None:
-        worker.job_id, worker.slow_at_s = 0, float("inf")
+        worker.slow_at_s = float("inf")
+        worker.job_id = 0
         async with self._claiming:
             running = {other.job_id for other in self._workers.values() if other.job_id}
             job = await self._host.read(

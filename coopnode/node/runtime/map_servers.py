@@ -130,7 +130,8 @@ def build_search_url(server_url: str, text: str, home: tuple[int, int] | None) -
 
 
 def _to_place(feature: _Feature) -> FoundPlace:
-    (lon, lat), properties = feature.geometry.coordinates, feature.properties
+    (lon, lat) = feature.geometry.coordinates
+    properties = feature.properties
     parts = dict.fromkeys(str(properties[name]) for name in _LABEL_PROPERTIES if properties.get(name))
     label = str(properties.get("display_name") or ", ".join(parts))
     return FoundPlace(round(lat * DEGREE_E7), round(lon * DEGREE_E7), label[:200], SOURCE)

@@ -135,7 +135,8 @@ class NodeRuntime:
         self.reachability = ReachabilityService(self, self.gossiper, self.delivery_loop.announce)
         self.relay_server = CircuitRelayServer(self, self.gossiper, self.reachability, self.peer_bans)
         self.relay_client = CircuitRelayClient(self, self.gossiper, self.reachability)
-        self.settings, self.backups = SettingsService(context), BackupScheduler(context)
+        self.settings = SettingsService(context)
+        self.backups = BackupScheduler(context)
         self.continuous_backup = ContinuousBackup(self)
         self.gossiper.request_handlers[BackupRequest] = partial(holder.serve_append, context)
         self.url = ""
@@ -306,7 +307,8 @@ class NodeRuntime:
 
         *run* takes the place of `execute` where a front end runs the operation differently, as in the background.
         """
-        operation, stored_count = registry.find_operation(get_operation_name(type(request))), len(actor.events)
+        operation = registry.find_operation(get_operation_name(type(request)))
+        stored_count = len(actor.events)
         try:
             with actor.perform(request, is_read_only=operation is None or operation.is_read_only):
                 return await (run or self.execute)(request)
@@ -405,7 +407,8 @@ class NodeRuntime:
         while True:
             await idle(TICK_INTERVAL_S, self._batch_due)
             self._batch_due.clear()
-            batch, self._incoming = self._incoming, []
+            batch = self._incoming
+            self._incoming = []
             if not batch:
                 continue
             try:
@@ -502,7 +505,8 @@ class NodeRuntime:
     async def _run_on_writer(self, function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run `function` on the writer thread, outside a transaction."""
         self._write_count += 1
-        run, call_context = asyncio.get_running_loop().run_in_executor, copy_context()
+        run = asyncio.get_running_loop().run_in_executor
+        call_context = copy_context()
         return await run(self._writer, lambda: call_context.run(lambda: function(*args, **kwargs)))
 
     async def on_stream_synced(self, result: StreamSyncResult) -> None:
@@ -523,7 +527,8 @@ class NodeRuntime:
             if await self.run_action(self._process_tick):
                 self.gossiper.fetch_missing_blocks()
             await self._update_scope()
-            verified, self.gossiper.verified_addresses = self.gossiper.verified_addresses, []
+            verified = self.gossiper.verified_addresses
+            self.gossiper.verified_addresses = []
             rejections = Counter[str]()
             if self._dialer is not None:
                 rejections, self._dialer.rejections = self._dialer.rejections, rejections

@@ -87,7 +87,8 @@ def _list_membership_warnings(tx: Transaction, context: NodeContext) -> list[str
     """Return warnings if this member is dormant (cannot vote), others are leaving or the tellers' term is ending."""
     if context.membership is None:
         return []
-    state, warnings = context.membership.roster, []
+    state = context.membership.roster
+    warnings = []
     entry = state.members.get(context.member_id)
     if context.is_member and entry is not None and entry.status == DORMANT:
         warnings.append(

@@ -76,7 +76,8 @@ class SettingsService:
 
     def save(self, values: Mapping[str, SettingValue]) -> None:
         """Save values entered in the browser, all or none, and apply the live ones. Raises InvalidInputError."""
-        context, saved = self._context, self.load_saved()
+        context = self._context
+        saved = self.load_saved()
         changes = {name: value for name, value in values.items() if value != getattr(saved, name)}
         for name in changes:
             if reason := self.get_lock_reason(name):
@@ -139,7 +140,8 @@ class SettingsService:
             self.trial_ends_at_ms = None
 
     def _save_trial(self, previous: dict[str, SettingValue], config: NodeConfig) -> None:
-        trial, path = SettingsTrial(previous, self._get_access_settings(config)), self._context.data_dir.settings_trial
+        trial = SettingsTrial(previous, self._get_access_settings(config))
+        path = self._context.data_dir.settings_trial
         if trial.previous == trial.tried:
             path.unlink(missing_ok=True)
         else:

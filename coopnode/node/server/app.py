@@ -60,7 +60,8 @@ def create_app(node: NodeRuntime) -> web.Application:
     The application behind the HTTP tunnel is stored under `TUNNEL_APP_KEY`.
     """
     services = WebServices(node)
-    request_metrics, readiness = RequestMetrics(), ReadinessChecker(node)
+    request_metrics = RequestMetrics()
+    readiness = ReadinessChecker(node)
     metrics = MetricsCollector(node, request_metrics, readiness)
     before_cache = _create_module_middleware(node, is_after_cache=False)
     search_limit = fair_queue.create_search_limit_middleware(node)
@@ -135,12 +136,14 @@ async def serve(
     should restart, otherwise None.
     """
     reduce_collections()
-    node, shutdown = NodeRuntime(context), ShutdownController()
+    node = NodeRuntime(context)
+    shutdown = ShutdownController()
     node.settings.overridden = frozenset(overridden)
     runner = create_runner(node, shutdown_timeout_s=SHUTDOWN_TIMEOUT_S)
     runner.app[SHUTDOWN_KEY] = shutdown
     await runner.setup()
-    listener, router_ports = PublicListener(runner), RouterPorts(context, node.reachability.set_router_address)
+    listener = PublicListener(runner)
+    router_ports = RouterPorts(context, node.reachability.set_router_address)
     node.certificates.get_router_problem = router_ports.get_problem
     metrics = runner.app[METRICS_KEY]
 

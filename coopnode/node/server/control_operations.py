@@ -81,7 +81,10 @@ class ControlOperations:
     # Operations that need more than a transaction
 
     async def _search(self, request: SearchListings) -> ListingSearchResponse:
-        node, text, limit, offset = self._node, request.text, request.limit, request.offset
+        node = self._node
+        text = request.text
+        limit = request.limit
+        offset = request.offset
         page = await node.read(
             lambda tx: listing_lookup.search_listings(node, tx, node.open_catalog(tx), text, limit, offset)
         )
@@ -136,7 +139,8 @@ class ControlOperations:
         if request.endpoints:
             return await node.execute(request)
         request.endpoints = node.relay_client.get_invitation_urls() or await node.reachability.get_invitation_urls()
-        result, report = await node.execute(request), await connectivity.get_report(node)
+        result = await node.execute(request)
+        report = await connectivity.get_report(node)
         assert report.peer_access is not None
         if set(result.endpoints) <= set(request.endpoints):  # otherwise it also leads to other members
             result.warning = describe_invitation_problem(report.peer_access, result.warning)

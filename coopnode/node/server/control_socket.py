@@ -34,7 +34,8 @@ class ControlServer:
     def __init__(
         self, node: NodeRuntime, create_operations: Callable[[], control_operations.ControlOperations]
     ) -> None:
-        self._node, self._create_operations = node, create_operations
+        self._node = node
+        self._create_operations = create_operations
         self._operations: control_operations.ControlOperations | None = None
         self._runner: web.AppRunner | None = None
         self._path: Path | None = None

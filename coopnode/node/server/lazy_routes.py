@@ -62,7 +62,8 @@ class LazyRoutes(web.AbstractResource):
         self._section = next(roots, "/")
         if len(prefixes) == 1 and re.fullmatch(r"[^*]+[/$]", prefixes[0]):
             self._section = prefixes[0][:-1]
-        self._create_routes, self._condition = create_routes, condition
+        self._create_routes = create_routes
+        self._condition = condition
         self._router = Lazy(self._create_router)
 
     def _create_router(self) -> web.UrlDispatcher:

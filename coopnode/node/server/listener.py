@@ -186,7 +186,8 @@ class PublicListener:
         name, sock = named
         self._retained_sockets.append(NamedSocket(name, sock.dup()))  # the runner closes its own copy
         filtering = FilteringSocket(sock.family, sock.type, sock.proto, fileno=sock.detach())
-        filtering.admit, filtering.interceptor = self._admit, interceptor
+        filtering.admit = self._admit
+        filtering.interceptor = interceptor
         if sys.platform == "linux":  # accept only once data has arrived, so the accept queue can peek at it
             filtering.setsockopt(socket.IPPROTO_TCP, socket.TCP_DEFER_ACCEPT, DEFER_ACCEPT_S)
         self._serving_sockets.append(filtering)

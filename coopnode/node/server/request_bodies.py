@@ -24,7 +24,8 @@ MAX_FORM_FIELDS = 10_000
 """Carts and orders have up to 1,000 lines, each with several fields."""
 MAX_PARTS = 32
 """In a stranger's multipart body. A part costs a hundred times as much to parse as a URL-encoded field."""
-MAX_PART_HEADER_LINES, MAX_PART_HEADER_BYTES = 24, 1_024
+MAX_PART_HEADER_LINES = 24
+MAX_PART_HEADER_BYTES = 1_024
 MAX_SMALL_CHUNKS, _SMALL_CHUNK_BYTES = 2_000, 256
 """With `Transfer-Encoding: chunked`, a chunk of one byte costs as much as a large one."""
 FORM_CHARSETS = frozenset({"utf-8", "utf8", "us-ascii", "iso-8859-1", "iso-8859-15", "windows-1252"})
@@ -58,21 +59,25 @@ class PostedForm:
 
 FORM_CHECK_KEY: web.RequestKey[Callable[[PostedForm], Awaitable[None]]] = web.RequestKey("form_check")
 """Lets middleware see a form before the handler does."""
-_FORM_KEY, _UPLOADS_KEY = web.RequestKey("form", PostedForm), web.RequestKey("uploads", ExitStack)
+_FORM_KEY = web.RequestKey("form", PostedForm)
+_UPLOADS_KEY = web.RequestKey("uploads", ExitStack)
 
 
 class _BodyStream:
     """The methods of `StreamReader` that the multipart reader uses, with limits on bytes, HTTP chunks and lines."""
 
     def __init__(self, request: web.Request, max_bytes: int) -> None:
-        self._source, self._max_bytes, self._buffer = request.content, max_bytes, bytearray()
+        self._source = request.content
+        self._max_bytes = max_bytes
+        self._buffer = bytearray()
         self._size_bytes = self._chunk_count = self.line_count = 0
 
     async def read(self, size: int) -> bytes:
         while len(self._buffer) < size and not self._source.at_eof():
             data, is_chunk_end = await self._source.readchunk()
             self._buffer += data
-            self._size_bytes, self._chunk_count = self._size_bytes + len(data), self._chunk_count + is_chunk_end
+            self._size_bytes = self._size_bytes + len(data)
+            self._chunk_count = self._chunk_count + is_chunk_end
             _check_size(self._size_bytes, self._max_bytes)
             if self._chunk_count > MAX_SMALL_CHUNKS + self._size_bytes // _SMALL_CHUNK_BYTES:
                 raise ValueError("too many HTTP chunks")
@@ -99,7 +104,8 @@ class MultipartBody:
     """Streams a multipart body (RFC 2046) without nested parts. Raises NodeError if it is malformed or too large."""
 
     def __init__(self, request: web.Request, max_bytes: int, max_parts: int = MAX_PARTS) -> None:
-        self._stream, self._remaining_parts = _BodyStream(request, max_bytes), max_parts
+        self._stream = _BodyStream(request, max_bytes)
+        self._remaining_parts = max_parts
         self._part: BodyPartReader | None = None
         with _reject_malformed_body():
             self._reader = MultipartReader(request.headers, cast("StreamReader", self._stream))
@@ -109,7 +115,8 @@ class MultipartBody:
         while await self.read_chunk():
             pass
         await asyncio.sleep(0)  # reading buffered data never yields
-        self._stream.line_count, self._remaining_parts = 0, self._remaining_parts - 1
+        self._stream.line_count = 0
+        self._remaining_parts = self._remaining_parts - 1
         with _reject_malformed_body():
             part = await self._reader.next()
             if isinstance(part, MultipartReader) or (part is not None and self._remaining_parts < 0):
@@ -148,13 +155,15 @@ async def read_posted_form(
     Raises NodeError if the form is malformed or too large.
     """
     if _FORM_KEY not in request:
-        form, max_text_bytes = PostedForm(), max_bytes if is_staff else MAX_BODY_BYTES
+        form = PostedForm()
+        max_text_bytes = max_bytes if is_staff else MAX_BODY_BYTES
         with _reject_malformed_body():
             if request.content_type == "multipart/form-data":
                 body = MultipartBody(request, max_bytes, MAX_FORM_FIELDS if is_staff else MAX_PARTS)
                 form = await _read_parts(body, max_text_bytes, request.setdefault(_UPLOADS_KEY, ExitStack()))
             elif request.content_type == "application/x-www-form-urlencoded":
-                data, charset = await read_body(request, max_text_bytes), request.charset or "utf-8"
+                data = await read_body(request, max_text_bytes)
+                charset = request.charset or "utf-8"
                 form = (
                     await asyncio.to_thread(parse_form, data, charset)
                     if len(data) > _MAX_INLINE_BYTES
@@ -175,7 +184,8 @@ def parse_form(data: bytes, charset: str = "utf-8") -> PostedForm:
     """Parse a URL-encoded form. Raises ValueError for too many fields or a wrong encoding."""
     if charset.lower() not in FORM_CHARSETS:
         raise ValueError("unsupported charset")
-    form, text = PostedForm(), data.rstrip().decode(charset)
+    form = PostedForm()
+    text = data.rstrip().decode(charset)
     form.texts = parse_qs(text, keep_blank_values=True, encoding=charset, max_num_fields=MAX_FORM_FIELDS)
     return form
 
@@ -187,7 +197,8 @@ def close_uploads(request: web.Request) -> None:
 
 
 async def _read_parts(body: MultipartBody, max_text_bytes: int, uploads: ExitStack) -> PostedForm:
-    form, text_bytes = PostedForm(), 0
+    form = PostedForm()
+    text_bytes = 0
     while (part := await body.next_part()) is not None:
         name, filename = (text.encode(errors="replace").decode() for text in (part.name or "", part.filename or ""))
         if filename:

@@ -211,11 +211,9 @@ class NodeContext:
 
     @contextmanager
     def _restore_on_error(self) -> Iterator[None]:
-        ingest_snapshot, publisher_snapshot, was_member = (
-            self.ingest.snapshot(),
-            self.publisher.snapshot(),
-            self._was_member,
-        )
+        ingest_snapshot = self.ingest.snapshot()
+        publisher_snapshot = self.publisher.snapshot()
+        was_member = self._was_member
         keys = self.keys
         try:
             yield
@@ -295,7 +293,8 @@ class NodeContext:
 
     def get_trading_names(self, tx: Transaction) -> TradingNames:
         """Return the members' names after the latest block. Raises NodeError if this node belongs to no co-op."""
-        membership, cached = self.require_membership(), self._trading_names
+        membership = self.require_membership()
+        cached = self._trading_names
         if cached is None or cached[0] is not membership.roster:
             names = TradingNames(membership.roster, tx.predecessors.get_member_names(), membership.genesis.time_ms)
             cached = self._trading_names = membership.roster, names
@@ -330,7 +329,8 @@ class NodeContext:
         Stops at the first invalid batch of blocks (finality certificate) and returns its error; earlier blocks stay
         imported.
         """
-        has_new_blocks, rejection = False, None
+        has_new_blocks = False
+        rejection = None
         roster_proof = tx.meta.get(local_coop_state.ROSTER_PROOF_KEY)
         if roster_proof is not None:  # blocks apply to the genesis, not to the preview
             self._set_roster_proof(tx, None)
@@ -527,11 +527,13 @@ class NodeContext:
     @contextmanager
     def publish_together(self, tx: Transaction) -> Iterator[None]:
         """Make the `publish` calls within one, so that a batch of orders signs one catalog version."""
-        outer, self._deferred_publications = self._deferred_publications, 0
+        outer = self._deferred_publications
+        self._deferred_publications = 0
         try:
             yield
         finally:
-            count, self._deferred_publications = self._deferred_publications, outer
+            count = self._deferred_publications
+            self._deferred_publications = outer
         if count:
             self.publish(tx)
 
@@ -558,7 +560,8 @@ class NodeContext:
             tx.post_commit.own_items.append(_head_to_item(published.head))
 
     def _get_own_account(self) -> AuthorRateLimiter:
-        now_ms, quota = self.env.monotonic_ms(), self.get_quota(self.member_id)
+        now_ms = self.env.monotonic_ms()
+        quota = self.get_quota(self.member_id)
         if self._account is None:
             self._account = AuthorRateLimiter(quota, now_ms)
         self._account.set_quota(quota, now_ms)
@@ -575,7 +578,8 @@ class NodeContext:
         previous_head = self.publisher.get_own_head(tx)
         size = 0 if previous_head is None else previous_head.record_bytes
         cost = QuotaCost(heads=1, changes=count) if count <= MAX_DELTA_OPS else QuotaCost(heads=1, bytes=size)
-        now_ms, account = self.env.monotonic_ms(), self._get_own_account()
+        now_ms = self.env.monotonic_ms()
+        account = self._get_own_account()
         wait_ms = account.get_wait_ms(now_ms, cost)
         if wait_ms:
             self.publish_due_ms, self.exhausted_bucket = now_ms + wait_ms, account.get_limiting_bucket(now_ms, cost)
@@ -676,7 +680,8 @@ class NodeContext:
 
     def _request_rename(self, tx: Transaction) -> None:
         """Ask the tellers to record the configured name, unless it is recorded, requested or another member's."""
-        name, roster = self.config.name, self.require_membership().roster
+        name = self.config.name
+        roster = self.require_membership().roster
         slot = statements.compute_slot(statements.RENAME, self.member_id)
         pending = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, slot)
         if (

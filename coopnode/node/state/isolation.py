@@ -21,7 +21,9 @@ T = TypeVar("T")
 log = logging.getLogger(__name__)
 MAX_SET_ASIDE_PER_MEMBER, MAX_SET_ASIDE_PER_ORIGIN = 20, 1_000
 """Limits on the items of one kind that are recorded for one member, and for any other origin."""
-GOSSIP_JOB, CONSENSUS_JOB, BLOCK_JOB = "gossip", "consensus", "block"
+GOSSIP_JOB = "gossip"
+CONSENSUS_JOB = "consensus"
+BLOCK_JOB = "block"
 
 
 class ItemOutcome(Struct):

@@ -158,7 +158,9 @@ def generate_claim_keys(
     *log* is the key history that the co-op has on record. The new keys take effect only after a `rekey` vote
     (protocol/spec/voting.md). With an empty *log*, they start a new identity, which needs no vote.
     """
-    signing_seed, rotation_seed, recovery_seed = random_bytes(32), random_bytes(32), random_bytes(32)
+    signing_seed = random_bytes(32)
+    rotation_seed = random_bytes(32)
+    recovery_seed = random_bytes(32)
     rotation = keys.derive_public_key(rotation_seed)
     body = identity.encode_identity_body(
         seq=log[-1].seq + 1 if log else 0,
@@ -318,7 +320,8 @@ def save_keys(path: Path, member_keys: MemberKeys, passphrase: str | None, rando
     if passphrase is None:
         content: dict[str, Any] = {"version": 1, "sealed": False, "keys": _encode_base64(secret)}
     else:
-        salt, nonce = random_bytes(16), random_bytes(12)
+        salt = random_bytes(16)
+        nonce = random_bytes(12)
         ciphertext = ChaCha20Poly1305(derive_passphrase_key(passphrase, salt)).encrypt(
             nonce, secret, b"coopnode keys v1"
         )
@@ -344,7 +347,8 @@ def save_keys(path: Path, member_keys: MemberKeys, passphrase: str | None, rando
 def is_newer_key_file(path: Path, other: Path) -> bool:
     """Return whether *path* has more key changes than *other* for the same member. Needs no passphrase."""
     try:
-        content, other_content = _read_key_file(path), _read_key_file(other)
+        content = _read_key_file(path)
+        other_content = _read_key_file(other)
         return bool(content["first"] == other_content["first"] and content["changes"] > other_content["changes"])
     except (NodeError, KeyError, TypeError):  # corrupt, missing, or written before these fields existed
         return False

@@ -147,8 +147,11 @@ def load_own_records(
     """
     if not keys:
         return {}
-    keys, values = keys if is_sorted else sorted(keys, key=hash_key), dict[bytes, bytes | None]()
-    first, last, wanted = hash_key(keys[0]), hash_key(keys[-1]), set(keys)
+    keys = keys if is_sorted else sorted(keys, key=hash_key)
+    values = dict[bytes, bytes | None]()
+    first = hash_key(keys[0])
+    last = hash_key(keys[-1])
+    wanted = set(keys)
     for prefix in tx.catalogs.list_chunk_prefixes(stream, collection, first.hex(), last.hex()):
         if keys[find_hash_range(keys, *get_hash_range(prefix))]:
             rows = tx.catalogs.get_records_by_prefix(stream, collection, prefix)

@@ -248,7 +248,8 @@ class CatalogPublisher:
 
     def is_awaiting_key_vote(self, membership: CoopMembership) -> bool:
         """Return whether members have yet to approve this node's new key; until then, peers reject its signatures."""
-        claim_id, identity = self.keys.claim_id, membership.get_identity(self.stream.member_id)
+        claim_id = self.keys.claim_id
+        identity = membership.get_identity(self.stream.member_id)
         return claim_id is not None and (
             identity is None or all(statement.statement_id != claim_id for statement in identity.log)
         )
@@ -545,7 +546,8 @@ class CatalogPublisher:
     def _sign_head(
         self, tx: Transaction, draft: _StreamDraft, previous: SignedHead | None, coop_id: bytes
     ) -> PublishedHead:
-        stream_state, now_us = draft.stream_state, self._env.now_us()
+        stream_state = draft.stream_state
+        now_us = self._env.now_us()
         is_current_epoch = previous is not None and previous.version.epoch == self.get_epoch(tx)
         if previous is not None and is_current_epoch and previous.version.rev > now_us + MAX_CLOCK_SKEW_MS * 1000:
             # Our clock was ahead, so peers would defer any later revision. A new epoch resets the revisions.
@@ -625,7 +627,8 @@ class CatalogPublisher:
         """
         self.advance_epoch(tx)
         self._start_store_generation(tx)
-        now_ms, since_ms = self._env.now_ms(), self._last_known_ms - RECOVERY_MARGIN_MS
+        now_ms = self._env.now_ms()
+        since_ms = self._last_known_ms - RECOVERY_MARGIN_MS
         if (
             now_ms < tx.meta.get_int(RESTORED_AT_KEY) + RECOVERY_REQUEST_TTL_MS
         ):  # some peers may not have seen the previous request yet

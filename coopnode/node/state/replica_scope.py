@@ -30,13 +30,15 @@ class ReplicaScopeResolver:
 
     def resolve(self, membership: CoopMembership | None, get_names: Callable[[], TradingNames]) -> bool:
         """Recompute which catalogs this node replicates; return whether that changed."""
-        config, previous = self._config, self.scope
+        config = self._config
+        previous = self.scope
         members: frozenset[bytes] | None = None
         if config.replica_members:
             roster = None if membership is None else membership.roster
             if self._is_resolved and roster is self._resolved_roster:
                 return False
-            self._is_resolved, self._resolved_roster = True, roster
+            self._is_resolved = True
+            self._resolved_roster = roster
             ids = () if roster is None else roster.members
             names = {member_id: get_names().get_name(member_id) for member_id in ids}
             members, self.problems = resolve_member_names(config.replica_members, ids, names)

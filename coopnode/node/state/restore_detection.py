@@ -19,7 +19,8 @@ MIN_GAP_SIZE = 1 << 12
 """Minimum sequence numbers skipped per start. Most restores lose fewer gossip items than this."""
 RANDOM_BYTES, DISCARDED_BITS = 3, 4
 """Adds up to a million numbers per gap, so that 8,000 starts fit into a four-byte cursor."""
-_MISSING_KEY, _MAX_MISSING_PERIODS = "missing_periods_ms", 8
+_MISSING_KEY = "missing_periods_ms"
+_MAX_MISSING_PERIODS = 8
 _NUMBER_BYTES = 8
 _ROW_BYTES = 2 * _NUMBER_BYTES
 
@@ -29,7 +30,8 @@ def add_sequence_gap(tx: Transaction, instance: bytes) -> None:
 
     The random *instance* ID determines the size of the range.
     """
-    last, rows = get_latest_cursor(tx), _load_gap_rows(tx)
+    last = get_latest_cursor(tx)
+    rows = _load_gap_rows(tx)
     if not last:
         return  # no peer can have a cursor yet
     if last != tx.gossip_items.get_last_seq():
@@ -44,7 +46,8 @@ def get_latest_cursor(tx: Transaction) -> int:
 
     Sequence numbers that were skipped at startup after that item are ignored.
     """
-    numbers, last = _load_gap_bounds(tx), tx.gossip_items.get_last_seq()
+    numbers = _load_gap_bounds(tx)
+    last = tx.gossip_items.get_last_seq()
     return numbers[-2] if numbers and numbers[-1] == last else last
 
 
@@ -57,7 +60,8 @@ def is_valid_cursor(tx: Transaction, cursor: int) -> bool:
 
 def record_missing_period(tx: Transaction, since_ms: int, until_ms: int) -> None:
     """Record the period whose changes a restore may have lost, for the operator. One that it overlaps is extended."""
-    periods_ms, since_ms = list_missing_periods(tx), min(since_ms, until_ms)
+    periods_ms = list_missing_periods(tx)
+    since_ms = min(since_ms, until_ms)
     while periods_ms and since_ms <= periods_ms[-1][1] <= until_ms:
         since_ms = min(since_ms, periods_ms.pop()[0])
     periods_ms.append((since_ms, until_ms))
@@ -81,7 +85,8 @@ def _load_gap_rows(tx: Transaction) -> bytes:
 
     Ranges that were recorded under an earlier database ID are ignored.
     """
-    stored, nonce = tx.meta.get(GAPS_KEY) or b"", _get_store_nonce(tx)
+    stored = tx.meta.get(GAPS_KEY) or b""
+    nonce = _get_store_nonce(tx)
     return stored[len(nonce) :] if stored.startswith(nonce) else b""
 
 

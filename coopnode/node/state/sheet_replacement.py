@@ -87,7 +87,9 @@ def forget_refusal(tx: Transaction) -> None:
 
 def pursue_request(ctx: ValidationContext, keys: MemberKeys, publish: PublishStatement) -> Iterator[GossipItem]:
     """Sign the proposal or the ballot that a pending request still lacks. Raises ProtocolError as *publish* does."""
-    tx, state, member_id = ctx.tx, ctx.roster, keys.identity.member_id
+    tx = ctx.tx
+    state = ctx.roster
+    member_id = keys.identity.member_id
     statement = keystore.sign_sheet_change(keys)
     if get_own_statement(tx) != statement:
         yield from _withdraw_proposal(ctx, member_id, publish)

@@ -30,7 +30,8 @@ log = logging.getLogger(__name__)
 MAX_FAILED_ROUNDS = 3
 """This many failed rounds in a row make a task stalled."""
 MAX_ROUND_S = 300.0
-MIN_RESTART_DELAY_S, MAX_RESTART_DELAY_S = 0.5, 30.0
+MIN_RESTART_DELAY_S = 0.5
+MAX_RESTART_DELAY_S = 30.0
 STORAGE_RETRY_DELAY_S = 2.0
 """Delay before a restart while the disk is full or the database server is unreachable."""
 MAX_CAUSE_LENGTH = 200
@@ -168,7 +169,8 @@ def waiting() -> Iterator[None]:
     if (state := _get_own_state()) is not None:
         if not state.has_round_failed:
             state.failed_rounds = 0
-        state.has_round_failed, state.deadline_s = False, None
+        state.has_round_failed = False
+        state.deadline_s = None
     try:
         yield
     finally:
@@ -194,7 +196,8 @@ def report_failure(error: Exception, *, restarts: bool = False) -> None:
     if state is not None:
         state.supervisor.failure_counts[state.name] += 1
         state.failed_rounds += restarts or not state.has_round_failed
-        state.has_round_failed, state.cause = True, f"{type(error).__name__}: {error}"[:MAX_CAUSE_LENGTH]
+        state.cause = f"{type(error).__name__}: {error}"[:MAX_CAUSE_LENGTH]
+        state.has_round_failed = True
 
 
 @contextmanager

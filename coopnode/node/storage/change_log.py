@@ -151,7 +151,8 @@ class ChangeLog(Table):
 
     def iter_changes(self, member_id: bytes, after_seq: int) -> Iterator[RowChange]:
         """Yield each row that has changed since change number *after_seq*, once."""
-        keys, queries = ", ".join(f"key{index}" for index in range(MAX_KEY_COLUMNS)), dict[str, str]()
+        keys = ", ".join(f"key{index}" for index in range(MAX_KEY_COLUMNS))
+        queries = dict[str, str]()
         for table, *padded in self._db.execute(
             f"SELECT DISTINCT name, {keys} FROM {LOG_TABLE} WHERE seq > ?", (after_seq,)
         ):

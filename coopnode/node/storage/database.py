@@ -218,7 +218,8 @@ class Database:
             self._mark_idle()
             self._writer.take_post_commit()  # nothing may carry over to the next transaction
         if connection.total_changes != changes_before:
-            self.version, self.write_error = self.version + 1, ""
+            self.version = self.version + 1
+            self.write_error = ""
         if self._writer.jobs.has_new_work:
             self._writer.jobs.has_new_work = False
             self.on_jobs_queued()

@@ -50,12 +50,15 @@ class ImageStore:
 
     def __init__(self, path: Path, max_cache_bytes: int = MAX_CACHE_BYTES, max_own_bytes: int = 0) -> None:
         """Open the store at *path*. A *max_own_bytes* of 0 means unlimited."""
-        self._own_directory, self._cache_directory = path / OWN_DIRECTORY, path / "others"
-        self._max_cache_bytes, self._max_own_bytes = max_cache_bytes, max_own_bytes
+        self._own_directory = path / OWN_DIRECTORY
+        self._cache_directory = path / "others"
+        self._max_cache_bytes = max_cache_bytes
+        self._max_own_bytes = max_own_bytes
         self._own_bytes: int | None = None
         self._bytes_since_eviction = max_cache_bytes
         """Bytes written to the cache since the last eviction pass."""
-        self._add_lock, self._eviction_lock = threading.Lock(), threading.Lock()
+        self._add_lock = threading.Lock()
+        self._eviction_lock = threading.Lock()
 
     # Own images
 
@@ -170,7 +173,8 @@ class ImageStore:
         excess_bytes = bytes_by_hour.total() - self._max_cache_bytes + self._max_cache_bytes // _EVICTION_DIVISOR
         if excess_bytes <= 0:
             return
-        remaining_bytes, cutoff_hour = excess_bytes, 0
+        remaining_bytes = excess_bytes
+        cutoff_hour = 0
         for cutoff_hour in sorted(bytes_by_hour):
             remaining_bytes -= bytes_by_hour[cutoff_hour]
             if remaining_bytes <= 0:

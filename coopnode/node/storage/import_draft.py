@@ -88,7 +88,8 @@ class ImportDraft:
         """Return a collection's runs, except one that another thread is still writing."""
         if not self._path.exists():
             return []
-        runs, size = [], self._path.stat().st_size
+        runs = []
+        size = self._path.stat().st_size
         with self._path.open("rb") as file:
             while len(header := file.read(_HEADER.size)) == _HEADER.size:
                 number, record_count, bounds = _HEADER.unpack(header)

@@ -136,9 +136,11 @@ def iter_signed_rows(tx: Transaction, table: str) -> Iterator[SignedRow]:
     """Yield the readable rows of one of the `SIGNED_TABLES` or `MODULE_SIGNED_TABLES`."""
     kind = "kind" if table == "gossip_items" else f"'{table}'"
     if module_table := MODULE_SIGNED_TABLES.find(table):
-        id_column, private = module_table.id_column, module_table.private_column
+        id_column = module_table.id_column
+        private = module_table.private_column
     else:
-        id_column, private = SIGNED_TABLES[table], "private" if table == "messages" else "NULL"
+        id_column = SIGNED_TABLES[table]
+        private = "private" if table == "messages" else "NULL"
     author = {"gossip_items": "member_id", "messages": "author"}.get(table, "x''")
     try:
         for rowid, row_kind, member_id, object_id, data, private_data in tx.connection.execute(
@@ -181,7 +183,8 @@ def _matches_head(tx: Transaction, state: StreamState, is_expired: DeadlineCheck
 
 def _recompute_outline(tries: CollectionStore, collection: CollectionRow, is_expired: DeadlineCheck) -> TrieOutline:
     """Recompute a collection's trie hashes from its records. Raises ValueError if they differ from the stored ones."""
-    collection_id, root = collection.collection_id, collection.local_summary.hash
+    collection_id = collection.collection_id
+    root = collection.local_summary.hash
     chunk_rows = {}
     for prefix in tries.list_chunk_prefixes(collection_id):
         if is_expired():
@@ -199,7 +202,8 @@ def iter_intact_records(tx: Transaction, state: StreamState) -> Iterator[tuple[s
     """Yield (collection, key, value) for the records of a corrupt catalog that still match their stored hashes."""
     tries = CollectionStore(tx.connection)
     for name, collection in state.collections.items():
-        collection_id, root = collection.collection_id, collection.local_summary.hash
+        collection_id = collection.collection_id
+        root = collection.local_summary.hash
         for prefix in tries.list_chunk_prefixes(collection_id) if collection.is_local else ():
             try:
                 rows = tries.get_records_by_prefix(collection_id, prefix)

@@ -35,7 +35,8 @@ def is_additive(sql: str) -> bool:
     It may create tables, fill them from others and add indexes. It may not constrain an existing table, or add a column
     to one, because rows are read and written by position.
     """
-    created, affected = set[str](), set(re.findall(r"(?i)\bREFERENCES\W+(\w+)", sql))
+    created = set[str]()
+    affected = set(re.findall(r"(?i)\bREFERENCES\W+(\w+)", sql))
     for statement in filter(None, (" ".join(part.split()) for part in sql.split(";"))):
         if match := re.match(r"CREATE TABLE (\w+) \(", statement):
             created.add(match[1])

@@ -52,7 +52,8 @@ class CachingConnection(sqlite3.Connection):
             (version,) = super().execute("PRAGMA data_version").fetchone()
             if version != self._data_version:
                 self._results.clear()
-            self._data_version, self._is_version_current = version, True
+            self._data_version = version
+            self._is_version_current = True
         return self._data_version
 
     def execute(self, sql: str, values: Any = (), /) -> sqlite3.Cursor:
@@ -60,7 +61,8 @@ class CachingConnection(sqlite3.Connection):
         if sql.startswith(_CACHED) and self.in_transaction:
             return cast(sqlite3.Cursor, _CachedCursor(self._select(sql, values)))
         if sql == "COMMIT":
-            cursor, self._has_uncommitted = super().execute(sql), False
+            cursor = super().execute(sql)
+            self._has_uncommitted = False
             return cursor
         if sql.startswith(("BEGIN", "ROLLBACK")):  # BEGIN, because a full disk rolls back without a statement.
             if self._has_uncommitted:
@@ -90,7 +92,8 @@ class CachingConnection(sqlite3.Connection):
         return rows
 
     def _invalidate(self, sql: str) -> None:
-        self._has_uncommitted, changed = True, _list_tables(sql)
+        changed = _list_tables(sql)
+        self._has_uncommitted = True
         for tables, results in self._results.items():
             if not changed or not changed.isdisjoint(tables):
                 results.clear()

@@ -28,8 +28,10 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.p2p.items import ItemKind
 
-MIN_ROWID, MAX_ROWID = -(2**63), 2**63 - 1
-SQLITE_MAGIC, HEADER_BYTES = b"SQLite format 3\0", 100
+MIN_ROWID = -(2**63)
+MAX_ROWID = 2**63 - 1
+SQLITE_MAGIC = b"SQLite format 3\0"
+HEADER_BYTES = 100
 PARENT_TABLES = (
     ("collections.stream_id", "streams"),
     ("deltas.stream_id", "streams"),
@@ -133,7 +135,8 @@ def _copy_table(old: sqlite3.Connection, new: sqlite3.Connection, table: str) ->
     if not columns:
         return 0
     select_list = ", ".join('"{}"'.format(column.replace('"', '""')) for column in old_columns[: len(columns)])
-    column_list, placeholders = ", ".join(columns), ", ".join("?" * len(columns))
+    column_list = ", ".join(columns)
+    placeholders = ", ".join("?" * len(columns))
     insert = f"INSERT OR IGNORE INTO {table} ({column_list}) VALUES ({placeholders})"
     count = 0
     for row in _iter_readable_rows(old, new, table, select_list, [row[1] for row in table_info if row[5]]):
@@ -180,7 +183,8 @@ def _find_next_readable(old: sqlite3.Connection, sql: str, after: int) -> int | 
         except sqlite3.DatabaseError:
             return False
 
-    low, step = max(after, 0), 1
+    low = max(after, 0)
+    step = 1
     while not is_readable(low + step):
         step *= 2
         if low + step > MAX_ROWID:

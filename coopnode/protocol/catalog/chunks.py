@@ -45,7 +45,8 @@ def encode_chunk(records: Sequence[tuple[bytes, bytes]]) -> bytes:
     part_count = sum(map(len, flat)) // PART_BYTES + 1
     if part_count == 1:
         return deflate(msgpack.packb(flat, use_bin_type=True))
-    compressor, part_length = zlib.compressobj(1), -(-len(records) // part_count) * 2
+    compressor = zlib.compressobj(1)
+    part_length = -(-len(records) // part_count) * 2
     output = [compressor.compress(_array_header(len(flat)))]
     for start in range(0, len(flat), part_length):
         part = flat[start : start + part_length]
@@ -60,7 +61,8 @@ def read_chunk_value(packed: bytes, key: bytes, value_hash: bytes, position: flo
     `position` estimates where the record is in the chunk, from 0 to 1. Returns None if no value matching `value_hash`
     is found there; the caller must then decode the whole chunk.
     """
-    offsets, end = list[int](), packed.find(_FLUSH_MARKER)
+    offsets = list[int]()
+    end = packed.find(_FLUSH_MARKER)
     while end >= 0:
         offsets.append(end + len(_FLUSH_MARKER))
         end = packed.find(_FLUSH_MARKER, offsets[-1])
@@ -107,7 +109,8 @@ def decode_chunk(packed: bytes, prefix: str) -> RecordChunk:
         )
     if not set(map(type, flat)) <= {bytes}:
         raise ProtocolError(RejectionReason.WRONG_SHAPE, "a chunk may only contain byte strings")
-    keys, values = flat[::2], flat[1::2]
+    keys = flat[::2]
+    values = flat[1::2]
     if keys and (max(map(len, keys)) > limits.MAX_KEY_BYTES or min(map(len, keys)) == 0):
         raise ProtocolError(RejectionReason.RECORD_KEY, f"a key must be 1 to {limits.MAX_KEY_BYTES} bytes long")
     if values and max(map(len, values)) > limits.MAX_VALUE_BYTES:
@@ -183,7 +186,8 @@ def decode_delta(bodies: Mapping[str, bytes]) -> dict[str, dict[bytes, bytes | N
         flat = unpack(body)
         if type(flat) is not list or len(flat) % 2 or not flat:
             raise ProtocolError(RejectionReason.WRONG_SHAPE, "a delta must be a list of key-value pairs")
-        keys, values = flat[::2], flat[1::2]
+        keys = flat[::2]
+        values = flat[1::2]
         _check_operations(keys, values)
         if encode(flat) != body:
             raise ProtocolError(RejectionReason.NOT_CANONICAL, "the delta is not canonically encoded")

@@ -60,7 +60,8 @@ def compute_fingerprints(title: str, gtin: str = "") -> tuple[bytes, ...]:
 
 def decode_hiding_record(key: bytes, value: bytes) -> HidingRecord:
     """Decode a `hidden` record. Raises ProtocolError (record_key, record_value, or an encoding error)."""
-    member_id, sku = key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:]
+    member_id = key[:MEMBER_ID_BYTES]
+    sku = key[MEMBER_ID_BYTES:]
     if len(member_id) < MEMBER_ID_BYTES:
         raise ProtocolError(RejectionReason.RECORD_KEY, "the key must begin with a member ID")
     if sku:

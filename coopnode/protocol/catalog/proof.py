@@ -106,7 +106,9 @@ def verify_record_proof(proof: bytes, head: SignedHead, collection: str, key: by
     The caller must have verified the head's signature. Raises ProtocolError (proof_mismatch) or for invalid encoding.
     """
     value = validation.check_row(decode(proof, limits.MAX_PROOF_BYTES), _ROW)
-    rows, levels, leaf = value[1], value[2], value[3]
+    rows = value[1]
+    levels = value[2]
+    leaf = value[3]
     collections = {name: trie.SubtreeSummary(count, size, root) for name, count, size, root in rows}
     names = [row[0] for row in rows]
     if names != sorted(set(names)) or trie.compute_state_root(collections) != head.state_root:
@@ -123,7 +125,8 @@ def compute_root(levels: list[list[Any]], leaf: bytes, key: bytes) -> tuple[trie
 
     The caller must compare the root with a trusted one. Raises ProtocolError (proof_mismatch).
     """
-    depth, key_hex = len(levels), _sha256(key).hexdigest()
+    depth = len(levels)
+    key_hex = _sha256(key).hexdigest()
     entry_count = trie.count_entries(leaf)
     if len(leaf) % trie.ENTRY_BYTES or entry_count > limits.LEAF_ENTRIES:
         raise ProtocolError(

@@ -103,7 +103,8 @@ class TokenBucket:
     def set_rate(self, rate_per_minute: int, burst: int, now_ms: int) -> None:
         """Change the rate and burst without refunding consumed tokens."""
         self._refill(now_ms)
-        self._rate_per_minute, self._burst = rate_per_minute, burst
+        self._rate_per_minute = rate_per_minute
+        self._burst = burst
         self._level = min(self._level, burst * MINUTE_MS)
 
     def get_wait_ms(self, now_ms: int, cost: int) -> int:

@@ -23,11 +23,21 @@ from coopnode.protocol.fields import validate_currency as validate_currency  # R
 from coopnode.protocol.fields import validate_gtin, validate_unit_code, validate_url
 from coopnode.protocol.fields import validate_region as validate_region
 
-LISTING, STOCK, PROFILE, STOREFRONT, POLICY = "listing", "stock", "profile", "storefront", "policy"
-RFQ, SECTION, TESTIMONIAL = "rfq", "section", "testimonial"
-GROUP_BUY, HIDDEN, LEGAL = "group-buy", "hidden", "legal"
-GROUP_BUY_PART, SUPPLIER = "group-buy-part", "supplier"
-SUPPLIER_LISTING, SUPPLIER_PURCHASES = "supplier-listing", "supplier-purchases"
+LISTING = "listing"
+STOCK = "stock"
+PROFILE = "profile"
+STOREFRONT = "storefront"
+POLICY = "policy"
+RFQ = "rfq"
+SECTION = "section"
+TESTIMONIAL = "testimonial"
+GROUP_BUY = "group-buy"
+HIDDEN = "hidden"
+LEGAL = "legal"
+GROUP_BUY_PART = "group-buy-part"
+SUPPLIER = "supplier"
+SUPPLIER_LISTING = "supplier-listing"
+SUPPLIER_PURCHASES = "supplier-purchases"
 MEMBERS_ONLY_COLLECTIONS = frozenset(
     {"account", "journal", "cost", "countersigned", "discount", "handbook", "record-copy", GROUP_BUY, HIDDEN}
     | {GROUP_BUY_PART, SUPPLIER, SUPPLIER_LISTING, SUPPLIER_PURCHASES}

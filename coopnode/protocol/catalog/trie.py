@@ -171,7 +171,8 @@ def find_entry(packed: bytes, key_hash: bytes) -> bytes | None:
 
 def bisect_entries(packed: bytes, key_hash: bytes, *, after: bool = False) -> int:
     """Return how many of the sorted record digests precede `key_hash`, counting an equal one if `after` is set."""
-    low, high = 0, len(packed) // ENTRY_BYTES
+    low = 0
+    high = len(packed) // ENTRY_BYTES
     while low < high:
         middle = (low + high) // 2
         middle_hash = packed[middle * ENTRY_BYTES : middle * ENTRY_BYTES + HASH_BYTES]

@@ -17,7 +17,8 @@ def normalize_code(text: str) -> str:
 
 def derive_code_key(code: str, seller_id: bytes) -> bytes:
     """Return the key of a seller's code. It takes about 50 ms and 16 MB, to slow down guessing."""
-    password, salt = normalize_code(code).encode(errors="replace"), b"coopnode discount code" + seller_id
+    password = normalize_code(code).encode(errors="replace")
+    salt = b"coopnode discount code" + seller_id
     return hashlib.scrypt(password, salt=salt, n=2**14, r=8, p=1, dklen=32)
 
 

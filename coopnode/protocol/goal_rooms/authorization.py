@@ -45,12 +45,15 @@ class EntryAuthorizer:
 
         Returns False if a rotation may invalidate entries that were already applied.
         """
-        room, is_sequential, rotations = self._room, True, dict[bytes, dict[int, int]]()
+        room = self._room
+        is_sequential = True
+        rotations = dict[bytes, dict[int, int]]()
         for entry in self._entries:
             key_number = entry.key_number
             if not key_number:
                 continue
-            member_id, bit = get_party_member_id(entry.author), self._causal_order.get_bit(entry.entry_id)
+            member_id = get_party_member_id(entry.author)
+            bit = self._causal_order.get_bit(entry.entry_id)
             uses = room.key_uses.setdefault(member_id, {})
             uses[key_number] = uses.get(key_number, 0) | bit
             if any(_is_valid_change(ChangeKind.NEW_KEY, change) for change in _get_changes(payloads[entry.entry_id])):
@@ -83,7 +86,8 @@ class EntryAuthorizer:
 
     def _get_departures(self, participant: RoomParticipant) -> int:
         """Return a bitmask of the entries by authorized parties that end a participation or that of its side's lead."""
-        room, mask = self._room, 0
+        room = self._room
+        mask = 0
         for party in {participant.party, participant.side} - {room.buyer}:
             for author in (party, participant.side, room.buyer):
                 mask |= room.departures.get((party, author), 0)
@@ -125,7 +129,8 @@ class EntryAuthorizer:
             raise error
 
     def _find_key_error(self, entry: RoomEntry) -> ProtocolError | None:
-        member_id, key_number = get_party_member_id(entry.author), entry.key_number
+        member_id = get_party_member_id(entry.author)
+        key_number = entry.key_number
         uses = self._room.key_uses.get(member_id, {})
         if any(
             later > key_number and self._causal_order.has_seen_any(entry.entry_id, mask) for later, mask in uses.items()
@@ -144,7 +149,8 @@ class EntryAuthorizer:
         """
         if not entry.parents:
             return
-        participant, causal_order = self._room.participants.get(entry.author), self._causal_order
+        participant = self._room.participants.get(entry.author)
+        causal_order = self._causal_order
         if participant is None or not causal_order.has_seen(entry.entry_id, participant.join_entry_id):
             raise ProtocolError(RejectionReason.NOT_A_PARTY, "the author is not in this room")
         if participant.leave_entry_id is not None and causal_order.has_seen(entry.entry_id, participant.leave_entry_id):

@@ -84,7 +84,8 @@ def extend_causal_order(previous: CausalOrder, new: Iterable[RoomEntry]) -> Caus
     new_entries = {entry.entry_id: entry for entry in new}
     if not previous.missing.isdisjoint(new_entries):
         return None
-    extended, last = _append_entries(previous, new_entries), len(previous.order) - 1
+    extended = _append_entries(previous, new_entries)
+    last = len(previous.order) - 1
     if len(extended.order) < len(previous.order) + len(new_entries):
         return None
     if new_entries and last >= 0 and _sort_key(extended, last) > _sort_key(extended, last + 1):
@@ -98,7 +99,8 @@ def _sort_key(causal_order: CausalOrder, position: int) -> tuple[int, bytes]:
 
 def _append_entries(previous: CausalOrder, new_entries: Mapping[bytes, RoomEntry]) -> CausalOrder:
     """Topologically sort a goal room's new log entries and append them to the existing order."""
-    positions, children = dict(previous._positions), defaultdict[bytes, list[RoomEntry]](list)
+    positions = dict(previous._positions)
+    children = defaultdict[bytes, list[RoomEntry]](list)
     pending_parents: dict[bytes, int] = {}
     missing = set(previous.missing)
     depth_by_id: dict[bytes, int] = {}

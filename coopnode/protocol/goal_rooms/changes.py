@@ -194,8 +194,12 @@ ROW_PREFIX = "= "
 DELETED_FIELD = "deleted"
 """Tombstone field of every item: true hides the item but keeps its history."""
 
-SCENARIO, TASK, COMMITMENT, READING = "scenario", "task", "commitment", "reading"
-OFFER, FILE = "offer", "file"
+SCENARIO = "scenario"
+TASK = "task"
+COMMITMENT = "commitment"
+READING = "reading"
+OFFER = "offer"
+FILE = "file"
 
 ITEM_SCHEMAS: dict[str, RoomItemSchema] = {
     SCENARIO: RoomItemSchema(
@@ -266,7 +270,8 @@ def _check_upsert(change: Mapping[str, Any]) -> None:
     schema = ITEM_SCHEMAS.get(change["kind"])
     if schema is None:
         raise ProtocolError(RejectionReason.UNKNOWN_EVENT, "unknown item kind")
-    fields, validators = change["set"], {**schema.required, **schema.optional}
+    fields = change["set"]
+    validators = {**schema.required, **schema.optional}
     if len(fields) > limits.MAX_ROOM_ITEM_FIELDS:
         raise ProtocolError(
             RejectionReason.OUT_OF_RANGE, f"an item can have at most {limits.MAX_ROOM_ITEM_FIELDS} fields"

@@ -110,7 +110,8 @@ def _apply_entries(
 ) -> None:
     """Apply log entries to a goal room's state, in the given order."""
     for room_entry in entries:
-        step, payload = _ReducerStep(room, causal_order, room_entry), decoded[room_entry.entry_id]
+        step = _ReducerStep(room, causal_order, room_entry)
+        payload = decoded[room_entry.entry_id]
         try:
             authorizer.check_key(room_entry)
             if isinstance(payload, ProtocolError):
@@ -170,7 +171,9 @@ def _apply_create(step: _ReducerStep, change: RoomChange) -> None:
 
 
 def _apply_invite(step: _ReducerStep, change: RoomChange) -> None:
-    room, party, role = step.room, change["party"], changes.RoomRole(change["role"])
+    room = step.room
+    party = change["party"]
+    role = changes.RoomRole(change["role"])
     if role is changes.RoomRole.SELLER:
         step.require_buyer("invite sellers")
     if not room.is_signer(step.author):
@@ -225,7 +228,8 @@ def _apply_comment(step: _ReducerStep, change: RoomChange) -> None:
 
 
 def _apply_propose(step: _ReducerStep, change: RoomChange) -> None:
-    room_entry, room = step.entry, step.room
+    room_entry = step.entry
+    room = step.room
     if room_entry.entry_id in room.proposals:
         raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "an entry can contain only one proposal")
     room.proposals[room_entry.entry_id] = GoalProposal(
@@ -281,13 +285,15 @@ def _adopt_if_signed(room: GoalRoom) -> None:
     """Adopt the proposed goal that the buyer signed last, if all active sellers have signed it too."""
     proposal = room.proposals.get(room.last_signed.get(room.buyer, b""))
     if proposal is not None and not proposal.is_adopted and all(party in proposal.agreed for party in room.signers):
-        proposal.is_adopted, room.adopted_proposal = True, proposal
+        proposal.is_adopted = True
+        room.adopted_proposal = proposal
 
 
 def _apply_close(step: _ReducerStep, change: RoomChange) -> None:
     step.require_buyer("close the goal")
     _check_open(step)
-    room, room_entry = step.room, step.entry
+    room = step.room
+    room_entry = step.entry
     terms = None if room.adopted_proposal is None else room.adopted_proposal.terms
     room.outcome = GoalOutcome(
         changes.GoalResult(change["result"]), change["reason"], room_entry.at_ms, room_entry.entry_id, terms
@@ -296,8 +302,10 @@ def _apply_close(step: _ReducerStep, change: RoomChange) -> None:
 
 def _apply_handover(step: _ReducerStep, change: RoomChange) -> None:
     _check_open(step)
-    room, side = step.room, step.room.participants[step.author].side
-    recipient, proposal = room.get_active_participant(change["party"]), room.proposals.get(change["proposal"])
+    room = step.room
+    side = step.room.participants[step.author].side
+    recipient = room.get_active_participant(change["party"])
+    proposal = room.proposals.get(change["proposal"])
     if side == room.buyer:
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only a seller's side can hand over")
     if recipient is None or recipient.side != side or recipient.party == step.author:
@@ -346,9 +354,11 @@ def _check_open(step: _ReducerStep) -> None:
 
 def _apply_upsert(step: _ReducerStep, change: RoomChange) -> None:
     _check_open(step)
-    room, key = step.room, change["key"]
+    room = step.room
+    key = change["key"]
     item = room.items.get(key)
-    schema, fields = changes.ITEM_SCHEMAS[change["kind"]], change["set"]
+    schema = changes.ITEM_SCHEMAS[change["kind"]]
+    fields = change["set"]
     if item is None:
         if missing := schema.required.keys() - fields.keys():
             raise ProtocolError(RejectionReason.WRONG_SHAPE, f"a new item must have a '{min(missing)}'")

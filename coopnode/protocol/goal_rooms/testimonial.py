@@ -132,7 +132,8 @@ def verify_testimonial_proof(data: bytes, coop_id: bytes | None) -> tuple[Signed
     Raises ProtocolError: unknown_author if the membership proof lacks the buyer, or any decoding or verification error.
     """
     encoded, encoded_proof = validation.check_row(decode(data, MAX_MESSAGE_BYTES), PROOF_FIELDS)
-    testimonial, verified_state = decode_testimonial(encoded), state_proofs.verify_state_proof(encoded_proof, coop_id)
+    testimonial = decode_testimonial(encoded)
+    verified_state = state_proofs.verify_state_proof(encoded_proof, coop_id)
     identity = verified_state.get_identity(get_party_member_id(testimonial.buyer))
     if identity is None:
         raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the proof does not contain the buyer's signing key")

@@ -94,7 +94,8 @@ def get_requested_entries(
     causal_order: CausalOrder, requested_ids: Iterable[bytes], known_ids: Iterable[bytes]
 ) -> list[RoomEntry]:
     """Return the requested room log entries and their ancestors, except those the requester already has."""
-    needed, present = causal_order.get_causal_past(requested_ids), causal_order.get_causal_past(known_ids)
+    needed = causal_order.get_causal_past(requested_ids)
+    present = causal_order.get_causal_past(known_ids)
     return [entry for entry in causal_order.order if entry.entry_id in needed and entry.entry_id not in present]
 
 

@@ -207,7 +207,8 @@ def select_ballots(
     for ballot in filter(None, map(ballots.get, sorted(list_counts))):
         by_voter[ballot.voter].append(ballot)
     needed = support_threshold(teller_count)
-    counted, equivocators = [], []
+    counted = []
+    equivocators = []
     for voter, voter_ballots in sorted(by_voter.items()):
         if len(voter_ballots) == 1:  # Fast path: no other ballot of this voter can add support.
             counted += voter_ballots if list_counts[voter_ballots[0].ballot_id] >= needed else []

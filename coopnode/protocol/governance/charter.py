@@ -17,9 +17,16 @@ from coopnode.protocol.durations import DAY_MS, SECOND_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.tally.majority import HALF
 
-ORDINARY, NUMBER, SPENDING = "ordinary", "number", "spending"
-ADMISSION, SUSPENSION, EXPULSION, APPEAL = "admission", "suspension", "expulsion", "appeal"
-CHARTER, ELECTION, RECALL = "charter", "election", "recall"
+ORDINARY = "ordinary"
+NUMBER = "number"
+SPENDING = "spending"
+ADMISSION = "admission"
+SUSPENSION = "suspension"
+EXPULSION = "expulsion"
+APPEAL = "appeal"
+CHARTER = "charter"
+ELECTION = "election"
+RECALL = "recall"
 
 MAX_DENOMINATOR = 10_000
 """Allows every percentage with two decimals."""
@@ -44,7 +51,8 @@ class VotingRule(Struct, frozen=True):
 
     def to_row(self) -> RuleRow:
         """Encode the rule as [notice_ms, window_ms, quorum, threshold, timelock_ms]."""
-        quorum, threshold = list(self.quorum.as_integer_ratio()), list(self.threshold.as_integer_ratio())
+        quorum = list(self.quorum.as_integer_ratio())
+        threshold = list(self.threshold.as_integer_ratio())
         return [self.notice_ms, self.window_ms, quorum, threshold, self.timelock_ms]
 
     def get_window_ms(self, requested_ms: int) -> int:

@@ -33,7 +33,8 @@ from coopnode.protocol.governance.statements import SignedStatement
 TELLERS_OFFICE = "tellers"
 """The elected office whose holders validate blocks."""
 MAX_TERM_MS = 10 * 366 * DAY_MS
-MOTION, MEDIAN = "yes_no", "number"
+MOTION = "yes_no"
+MEDIAN = "number"
 EffectT = TypeVar("EffectT", bound=effect_types.Effect)
 _MEMBER = validation.binary(MEMBER_ID_BYTES)
 
@@ -72,7 +73,8 @@ def check_effect(proposal: SignedStatement, state: CoopState) -> str:
 
     Raises ProtocolError (unknown_effect, wrong_method, out_of_range, not_member, not_entitled, bad_action).
     """
-    definition, fields = get_effect_definition(proposal), proposal.effect
+    definition = get_effect_definition(proposal)
+    fields = proposal.effect
     if definition.since > state.rules_version:
         raise ProtocolError(RejectionReason.UNKNOWN_EFFECT, f"the effect needs rules version {definition.since}")
     if definition.methods and proposal.fields["method"] not in definition.methods:

@@ -56,7 +56,8 @@ def get_interim_end_ms(proposal: SignedStatement, state: CoopState) -> int:
     taking turns or by naming one listing after another.
     """
     assert proposal.effect["kind"] == "hold"
-    target, hold_ms = _get_target(proposal.effect), parameters.get_int_parameter(state.policy, "hold_ms")
+    target = _get_target(proposal.effect)
+    hold_ms = parameters.get_int_parameter(state.policy, "hold_ms")
     if not hold_ms or not is_steward(state, proposal.member_id):
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only a steward can place a hold, and only if hold_ms is set")
     earlier = [hold for hold in state.holds.values() if hold.target.member_id == target.member_id]

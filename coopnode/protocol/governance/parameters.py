@@ -26,7 +26,8 @@ SECRECY_PREFIX = "secret_"
 FEE = "fee_bp"
 SHARE_PRICE = "share_price"
 """The parameter that holds an amount and its currency, such as "250.00 EUR". Any other text means a free share."""
-RULES_VERSION, MAX_RULES_VERSION = "rules_version", 65_535
+RULES_VERSION = "rules_version"
+MAX_RULES_VERSION = 65_535
 PolicyValue = int | str
 
 
@@ -199,7 +200,8 @@ def is_interpreted(policy: Mapping[str, PolicyValue], name: str) -> bool:
 
 def get_int_parameter(policy: Mapping[str, PolicyValue], name: str) -> int:
     """Return a numeric parameter's current value clamped to its bounds, or its default."""
-    parameter, value = PARAMETERS[name], policy.get(name)
+    parameter = PARAMETERS[name]
+    value = policy.get(name)
     if not isinstance(value, int) or (parameter.since > 1 and not is_interpreted(policy, name)):
         value = parameter.default
     assert isinstance(value, int)
@@ -208,7 +210,8 @@ def get_int_parameter(policy: Mapping[str, PolicyValue], name: str) -> int:
 
 def get_choice_parameter(policy: Mapping[str, PolicyValue], name: str) -> str:
     """Return a string parameter's current value if it is allowed, or its default."""
-    parameter, value = PARAMETERS[name], policy.get(name)
+    parameter = PARAMETERS[name]
+    value = policy.get(name)
     is_valid = value in parameter.choices and (parameter.since == 1 or is_interpreted(policy, name))
     return str(value if is_valid else parameter.default)
 

@@ -174,7 +174,9 @@ class PollState(Struct, frozen=True, dict=True):
     @cached_property
     def question(self) -> PollQuestion:
         """The settings needed to count the ballots, such as the voting method and the number of options and seats."""
-        fields, responses, accepted = self.proposal.fields, dict(self.revisions.responses), None
+        fields = self.proposal.fields
+        responses = dict(self.revisions.responses)
+        accepted = None
         if self.effect["kind"] == "elect":
             accepted = frozenset(
                 index for index, member in enumerate(self.effect["candidates"]) if responses.get(member)
@@ -314,7 +316,8 @@ def check_count_plausible(count: CountResult, poll: PollState) -> None:
 
     Nodes without the ballots trust a signed count, so it must at least be safe to process.
     """
-    question, chosen = poll.question, count.chosen
+    question = poll.question
+    chosen = count.chosen
     possible = range(poll.low, poll.high + 1) if question.method == "number" else range(question.option_count)
     if question.accepted is not None and not question.accepted.issuperset(chosen):
         raise ProtocolError(RejectionReason.WRONG_COUNT, "a winner has not accepted their nomination")

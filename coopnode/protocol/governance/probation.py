@@ -33,7 +33,8 @@ def _is_founding(state: CoopState) -> bool:
 
 def record_support(statement: SignedStatement, state: CoopState) -> CoopState:
     """Apply a verified `support` statement. Raises ProtocolError (not_entitled, bad_action)."""
-    member_id, supporter_id = statement.fields["newcomer"], statement.member_id
+    member_id = statement.fields["newcomer"]
+    supporter_id = statement.member_id
     if not state.is_active(supporter_id):
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only an active member can support a newcomer")
     entry = state.probations.get(member_id)

@@ -45,7 +45,9 @@ def record_proxy(statement: SignedStatement, state: CoopState) -> CoopState:
 
     Raises ProtocolError (not_member, not_entitled, out_of_range, bad_action).
     """
-    giver_id, holder_id, until_ms = statement.member_id, statement.fields.get("holder"), statement.fields["until_ms"]
+    giver_id = statement.member_id
+    holder_id = statement.fields.get("holder")
+    until_ms = statement.fields["until_ms"]
     state.require_member(giver_id)
     recorded = state.proxies.get(giver_id)
     if recorded is not None and statement.order <= (recorded.epoch, recorded.revision):
@@ -87,7 +89,8 @@ def _select_proxies(poll: PollState, valid: dict[bytes, bytes], state: CoopState
     if not poll.allows_proxies:
         return ()
     limit = parameters.get_int_parameter(state.policy, "max_proxies")
-    selected, held = [], Counter[bytes]()
+    selected = []
+    held = Counter[bytes]()
     for pair in valid.items():
         giver_id, holder_id = pair
         if (

@@ -160,7 +160,8 @@ def check_confirmed(
 
     Raises ProtocolError (not_enough_finals) unless they are a majority.
     """
-    rule, group = get_rule(before), hash_group(before.block_id, callers)
+    rule = get_rule(before)
+    group = hash_group(before.block_id, callers)
     confirmers = rule.electorate & {call.member_id for call in verified if call.fields["group"] == group}
     if not rule.is_majority(confirmers):
         raise ProtocolError(

@@ -24,7 +24,9 @@ MAX_HOLD_WINDOW_MS = DAY_MS
 """The longest voting period that a hold can ask for. A longer one in the voting rule still applies."""
 AMENDABLE_EFFECT_FIELDS = frozenset({"value", "rule", "term_ms", "amount_minor", "for_ms"})
 """All other fields say what or whom a proposal is about, and an amendment must be germane."""
-NOMINATED, ACCEPTED, DECLINED = "nominated", "accepted", "declined"
+NOMINATED = "nominated"
+ACCEPTED = "accepted"
+DECLINED = "declined"
 
 
 class ProposalRevisions(Struct, frozen=True):

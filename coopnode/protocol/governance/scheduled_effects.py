@@ -98,7 +98,8 @@ def _get_lapse_ms(poll: PollState, state: CoopState) -> int:
 
 def _restore_voting_rights(state: CoopState) -> CoopState:
     """Activate newcomers whose waiting period is over and end expired suspensions."""
-    now_ms, pending_expulsions = state.time_ms, member_effects.get_pending_expulsions(state)
+    now_ms = state.time_ms
+    pending_expulsions = member_effects.get_pending_expulsions(state)
     starts = ((entry, state.get_voting_start_ms(entry)) for entry in state.members.newcomers)
     eligible = [entry for entry, start_ms in starts if start_ms is not None and start_ms <= now_ms]
     state = state.with_members(replace(entry, status=ACTIVE) for entry in eligible)

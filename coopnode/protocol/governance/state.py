@@ -450,7 +450,8 @@ class CoopState:
         Raises ProtocolError (unknown_author, bad_signature, epoch_not_fenced, identity_frozen).
         """
         self.check_key_epoch(statement)
-        entry, identity = self.members.get(statement.member_id), get_identity(statement.member_id)
+        entry = self.members.get(statement.member_id)
+        identity = get_identity(statement.member_id)
         if entry is not None and identity is not None:
             identity = identity.with_recorded_epoch(entry.epoch)
         statements.verify_author(statement, self.coop_id, lambda _: identity)
@@ -516,12 +517,14 @@ class CoopState:
 
         Unless the poll has passed, this lifts its interim hold. A newcomer who is refused a vote becomes an associate.
         """
-        count, amendment = poll.last_count or InterimResult(False, False, (), 0), poll.revisions.amendment
+        count = poll.last_count or InterimResult(False, False, (), 0)
+        amendment = poll.revisions.amendment
         summary = (count.voters, len(poll.voters), count.chosen, None if amendment is None else amendment.statement_id)
         outcome = PollOutcome(poll.poll_id, poll.decision, result, self.slot, self.time_ms, *summary)
         polls = {poll_id: other for poll_id, other in self.polls.items() if poll_id != poll.poll_id}
         closed = replace(self, polls=polls, outcomes={**self.outcomes, poll.poll_id: outcome})
-        is_refused, effect = result in (PollResult.REJECTED, PollResult.NO_QUORUM), poll.effect
+        is_refused = result in (PollResult.REJECTED, PollResult.NO_QUORUM)
+        effect = poll.effect
         if is_refused and effect["kind"] == "grant_vote" and effect["member"] in self.probations:
             closed = closed.with_member(self.members[effect["member"]].without_readiness(self.slot, ASSOCIATE))
         return closed if result is PollResult.PASSED else closed.with_holds_lifted([poll.poll_id])

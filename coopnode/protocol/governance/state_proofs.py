@@ -124,7 +124,8 @@ class VerifiedState(Struct, frozen=True):
 
     def get_identity(self, member_id: bytes) -> MemberIdentity | None:
         """Return a member's key history, or None if the proof lacks the member or their last recorded key change."""
-        entry, log = self.get_member(member_id), self.identity_logs.get(member_id, ())
+        entry = self.get_member(member_id)
+        log = self.identity_logs.get(member_id, ())
         if entry is None or all(statement.statement_id != entry.identity_id for statement in log):
             return None  # A partial log could contradict the missing statements.
         return crypto_identity.resolve_identity(log, member_id, entry.identity_id)
@@ -198,7 +199,8 @@ def verify_state_proof(data: bytes, coop_id: bytes | None) -> VerifiedState:
     invalid.
     """
     verifier = replay_state_proof(data, coop_id)
-    genesis, block = verifier.genesis, verifier.block
+    genesis = verifier.genesis
+    block = verifier.block
     slot, time_ms = (0, genesis.time_ms) if block is None else (block.slot, block.time_ms)
     return VerifiedState(
         genesis.coop_id,
@@ -251,10 +253,12 @@ class StateProofVerifier:
 
     def __init__(self, genesis: CoopGenesis, log: Mapping[bytes, Sequence[IdentityStatement]]) -> None:
         start = create_genesis_state(genesis)
-        self.genesis, self.identity_logs = genesis, log
+        self.genesis = genesis
+        self.identity_logs = log
         self.block: BlockHeader | None = None
         """The last proved block, or None before the first step."""
-        self.teller_epoch, self.tellers = start.teller_epoch, start.tellers
+        self.teller_epoch = start.teller_epoch
+        self.tellers = start.tellers
         self.recorded_identities = {entry.member_id: entry.identity_id for entry in start.members.values()}
         """Member ID -> ID of their latest key change recorded by a block, as proved so far."""
         self.entries: dict[bytes, bytes | None] = dict(start.rows())
@@ -264,7 +268,8 @@ class StateProofVerifier:
         """Verify one step of a state proof. Raises ProtocolError, after which the verifier must be discarded."""
         if step.parent_state is not None:
             self._reconvene(step.certificate.calls, self.restore_public_state(step.parent_state), step.unfinalized)
-        certificate, block = step.certificate, step.certificate.blocks[0]
+        certificate = step.certificate
+        block = step.certificate.blocks[0]
         if self.block is not None and block.slot < self.block.slot:
             raise ProtocolError(RejectionReason.WRONG_SLOT, "the steps of a state proof must be in slot order")
         if any(later.parent != earlier.block_id for earlier, later in pairwise(certificate.blocks)):
@@ -279,7 +284,8 @@ class StateProofVerifier:
                 self.recorded_identities[entry.member_id] = entry.identity_id
         self.entries = {state_entry.key: state_entry.value for state_entry in step.entries}
         tellers_value = self.entries.get(TELLERS_KEY)
-        teller_epoch, tellers = self.teller_epoch, self.tellers
+        teller_epoch = self.teller_epoch
+        tellers = self.tellers
         if tellers_value is not None:
             teller_epoch, tellers, *_ = decode(tellers_value, MAX_MESSAGE_BYTES)
         signing_epoch = certificate.blocks[-1].teller_epoch
@@ -290,7 +296,9 @@ class StateProofVerifier:
                     RejectionReason.WRONG_SLOT, "the state proof does not establish the tellers of this block"
                 )
             self._require_quorum(certificate, tellers)
-        self.teller_epoch, self.tellers, self.block = teller_epoch, tuple(tellers), block
+        self.tellers = tuple(tellers)
+        self.teller_epoch = teller_epoch
+        self.block = block
 
     def restore_public_state(self, entries: StateRows) -> CoopState:
         """Return the public state after the last proved block. Raises ProtocolError (wrong_state) for other entries."""
@@ -300,7 +308,8 @@ class StateProofVerifier:
 
     def _require_quorum(self, certificate: HeaderCertificate, tellers: Sequence[bytes]) -> None:
         """Raise ProtocolError (not_enough_finals) unless a quorum of `tellers` signed the certificate."""
-        last, signers = certificate.blocks[-1], set()
+        last = certificate.blocks[-1]
+        signers = set()
         for final in certificate.finals:
             if final.fields != {"teller_epoch": last.teller_epoch, "slot": last.slot, "block": last.block_id}:
                 raise ProtocolError(RejectionReason.WRONG_SLOT, "a final vote is for a different block")
@@ -346,4 +355,5 @@ class StateProofVerifier:
         callers = {call.member_id for call in calls}
         reconvene.check_confirmed(replace(before, block_id=block_ids[-1]), callers, filter(self._is_valid_vote, calls))
         state = reconvene.build_state(before, callers)
-        self.teller_epoch, self.tellers = state.teller_epoch, state.tellers
+        self.teller_epoch = state.teller_epoch
+        self.tellers = state.tellers

@@ -55,7 +55,8 @@ def get_proposed_version(effect: Effect) -> int:
 
 def record_version(statement: SignedStatement, state: CoopState) -> CoopState:
     """Record the version that a member's node supports. Raises ProtocolError (not_member, bad_action)."""
-    member_id, version = statement.member_id, statement.fields["rules"]
+    member_id = statement.member_id
+    version = statement.fields["rules"]
     state.require_member(member_id)
     recorded = state.versions.get(member_id)
     if recorded is not None and statement.order <= (recorded.epoch, recorded.revision):
@@ -95,7 +96,8 @@ def apply_reports(state: CoopState, teller_contacts: Sequence[SignedStatement], 
         counts = Counter(member_id for contact in teller_contacts for member_id in set(contact.fields.get(name, ())))
         return frozenset(member_id for member_id, count in counts.items() if 3 * count > len(state.tellers))
 
-    former, suspended = find_reported("former") - {own_id}, find_reported("suspended")
+    former = find_reported("former") - {own_id}
+    suspended = find_reported("suspended")
     is_same = (former, suspended) == (state.reported_former, state.reported_suspended)
     return state if is_same else replace(state, reported_former=former, reported_suspended=suspended)
 

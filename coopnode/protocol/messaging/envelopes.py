@@ -21,7 +21,9 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage
 
-ENVELOPE, RECEIPT, FETCH = "envelope", "receipt", "fetch"
+ENVELOPE = "envelope"
+RECEIPT = "receipt"
+FETCH = "fetch"
 KEY_ID_BYTES = 8
 _HASH = validation.binary(32)
 _MS = validation.integer(0, 2**53)

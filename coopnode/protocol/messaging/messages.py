@@ -122,10 +122,8 @@ def check_thread_id(message: DirectMessage) -> None:
 
     Otherwise anyone who knows or can predict an ID could start the thread first and so lock out its real parties.
     """
-    subject, members = (
-        message.thread_id[-_SUBJECT_BYTES:],
-        (message.member_id, get_party_member_id(message.recipients[0])),
-    )
+    subject = message.thread_id[-_SUBJECT_BYTES:]
+    members = (message.member_id, get_party_member_id(message.recipients[0]))
     directions = (members, members[::-1]) if message.read_counts[0] else (members,)
     if len(message.recipients) != 1 or all(
         message.thread_id != _bind_thread_id(subject, message.kind, *direction) for direction in directions

@@ -48,7 +48,9 @@ def preview_amendment(order: OrderState, body: EventBody) -> OrderState:
 
     Raises ProtocolError (out_of_range, limit_exceeded).
     """
-    lines, changes, additions = list(order.lines), body.get("changes", ()), body.get("additions", ())
+    lines = list(order.lines)
+    changes = body.get("changes", ())
+    additions = body.get("additions", ())
     numbers = {change["line"] for change in changes}
     if len(numbers) < len(changes) or any(n >= len(lines) or is_deposit(lines[n].quoted) for n in numbers):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, "a changed line is unknown, repeated or a deposit")

@@ -84,7 +84,8 @@ def calculate_due_commission_minor(order: OrderState) -> int:
     Nothing that a guest says counts, because the storefront's own node may speak for them. A member who pays through
     the monthly statement is charged for the goods once they are received, which covers all of it.
     """
-    commission_minor, total_minor = calculate_commission_minor(order), order.total.total_minor
+    commission_minor = calculate_commission_minor(order)
+    total_minor = order.total.total_minor
     is_delivered = order.status in (OrderStatus.RECEIVED, OrderStatus.COMPLETED)
     if order.is_centrally_billed and is_delivered and not order.dispute:
         return commission_minor

@@ -30,7 +30,8 @@ def get_customer_id(order: OrderState, coop_id: bytes) -> bytes | None:
     *coop_id* is the one that direct messages are signed for. The caller decides whether the buyer's node is still the
     company's home node.
     """
-    home_id, proof = get_party_member_id(order.buyer), (order.request or {}).get("company")
+    home_id = get_party_member_id(order.buyer)
+    proof = (order.request or {}).get("company")
     if not order.buyer[-1]:
         return home_id
     if proof is None:

@@ -211,7 +211,9 @@ class ProductCost:
 def compute_costs(products: Sequence[GroupBuyProduct], total: OrderTotal) -> dict[str, ProductCost]:
     """Return what a bulk order supplies of each product. Its shipping fee is split by the value of the goods."""
     quantities = sum_by_sku((line.quoted["sku"], line.quantity) for line in total.lines if not line.is_deposit)
-    goods, deposits, sku = dict.fromkeys(quantities, 0), dict.fromkeys(quantities, 0), ""
+    goods = dict.fromkeys(quantities, 0)
+    deposits = dict.fromkeys(quantities, 0)
+    sku = ""
     for line in total.lines:
         sku = sku if line.is_deposit else line.quoted["sku"]
         goods[sku] += max(0, line.gross_minor - line.allowance_minor)

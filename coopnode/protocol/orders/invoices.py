@@ -57,7 +57,8 @@ def apply_credit_note(order: OrderState, body: EventBody, message_id: bytes) -> 
     is_shipping_due = not order.has_shipping_fee or ("lines" not in body and _is_fee_outdated(order, invoice))
     shipping = invoice.open_shipping if body.get("includes_shipping", is_shipping_due) else None
     credited = [replace(item, quantity=quantities[item.line]) for item in invoice.open_items if item.line in quantities]
-    remaining, reduced = [], []
+    remaining = []
+    reduced = []
     for item in invoice.open_items:
         rest = replace(item, quantity=decode_decimal(item.quantity - quantities.get(item.line, 0)))
         if rest.quantity and "lines" not in body and _is_reduced(order, rest):
@@ -94,7 +95,8 @@ def list_invoices_to_credit(order: OrderState) -> list[OrderInvoice]:
 
 def is_repriced(invoiced: LinePrice, current: LinePrice) -> bool:
     """Return whether a line's price has changed in a way that needs a new invoice, and not just a credit note."""
-    (old_price, old_allowance), (price, allowance) = _get_terms(invoiced), _get_terms(current)
+    (old_price, old_allowance) = _get_terms(invoiced)
+    (price, allowance) = _get_terms(current)
     return price != old_price or allowance < old_allowance
 
 

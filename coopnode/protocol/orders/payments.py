@@ -25,7 +25,8 @@ def select_payment_method(quote: QuoteBody, placement: EventBody) -> QuotedPayme
 
     Raises ProtocolError (out_of_range).
     """
-    methods, index = quote.get("payment_methods", ()), placement.get("payment_method")
+    methods = quote.get("payment_methods", ())
+    index = placement.get("payment_method")
     if not methods and index is None:
         return None
     if index is None or index >= len(methods):

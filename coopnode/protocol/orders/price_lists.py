@@ -25,7 +25,8 @@ PRICE_LIST = "price_list"
 """The kind of direct message."""
 HEAD = 0
 """The `part` number of a head. Parts with lines count from 1."""
-MAX_PART_LINES, MAX_PARTS = 4_000, 25
+MAX_PART_LINES = 4_000
+MAX_PARTS = 25
 MAX_PRICE_LINES = MAX_PART_LINES * MAX_PARTS
 MAX_PART_BYTES = 900 * KIB
 MAX_LINES_PER_SKU = 100

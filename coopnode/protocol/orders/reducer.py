@@ -45,7 +45,8 @@ def reduce_order(messages: Sequence[DirectMessage]) -> OrderState:
 
 def apply_message(order: OrderState, message: DirectMessage) -> OrderState:
     """Return the order after one more message. An invalid one is recorded with its rejection reason."""
-    side, kind = order.get_side(message.author), None
+    side = order.get_side(message.author)
+    kind = None
     try:
         if message.parties != {order.buyer, order.seller}:
             raise ProtocolError(RejectionReason.NOT_A_PARTY, "the message is not between this order's buyer and seller")
@@ -141,7 +142,8 @@ def _on_cancel(order: OrderState, body: EventBody, _: bytes) -> OrderState:
 
 
 def _on_shipment(order: OrderState, body: EventBody, _: bytes) -> OrderState:
-    number, status = body["shipment"], ShipmentStatus(body["status"])
+    number = body["shipment"]
+    status = ShipmentStatus(body["status"])
     if number <= len(order.shipments):
         if "lines" in body:
             raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"the contents of shipment {number} cannot be changed")
@@ -189,7 +191,8 @@ def _on_request_return(order: OrderState, body: EventBody, _: bytes) -> OrderSta
 def _on_withdraw(order: OrderState, body: EventBody, _: bytes) -> OrderState:
     # The seller may have shipped or canceled meanwhile. That must not void the statement, so no quantity is too high.
     quantities = select_quantities(order, body, [_MAX_QUANTITY] * len(order.lines))
-    canceled, returning = {}, {}
+    canceled = {}
+    returning = {}
     for number, quantity in quantities.items():
         line = order.lines[number]
         canceled[number] = min(quantity, line.unfulfilled)

@@ -107,7 +107,8 @@ class PricedLine:
     @property
     def net_price_minor(self) -> ExactNumber:
         """The net price before the discount (BT-146), with the fewest decimals that reproduce the net amount."""
-        units, amount_minor = Fraction(self.quantity) / self.base_quantity, self.net_minor + self.discount_minor
+        units = Fraction(self.quantity) / self.base_quantity
+        amount_minor = self.net_minor + self.discount_minor
         exact = self._to_net(self._list_price_minor)
         prices = (
             round_to_places(price, places)
@@ -272,7 +273,8 @@ class _TaxLedger:
         self._sums: dict[TaxRate, tuple[int, int]] = {}
 
     def add_line(self, quoted: QuoteLine, quantity: Quantity) -> PricedLine:
-        tax, amount_minor = get_tax_rate(quoted), compute_line_amount(quoted, quantity)
+        tax = get_tax_rate(quoted)
+        amount_minor = compute_line_amount(quoted, quantity)
         if not quantity:
             return PricedLine(quoted, quantity, tax, 0, 0, 0)
         if is_tax_included(quoted):
@@ -301,7 +303,8 @@ class _TaxLedger:
 
     def close(self) -> tuple[tuple[TaxSubtotal, ...], int]:
         """Return the subtotals and the rounding amount."""
-        subtotals, rounding_minor = [], 0
+        subtotals = []
+        rounding_minor = 0
         for tax, (gross_minor, net_minor) in sorted(self._sums.items()):
             taxable_minor = _round_net(gross_minor, tax) + net_minor
             tax_minor = tax.compute_tax(taxable_minor)
@@ -328,7 +331,8 @@ def _split_by_tax_rate(amount_minor: int, tax_included: bool, basis: Sequence[Pr
     values: dict[TaxRate, int] = {}
     for quoted, quantity in basis:
         if quantity and not is_deposit(quoted):
-            tax, value_minor = get_tax_rate(quoted), compute_line_amount(quoted, quantity)
+            tax = get_tax_rate(quoted)
+            value_minor = compute_line_amount(quoted, quantity)
             if is_tax_included(quoted) != tax_included:
                 value_minor = (
                     value_minor + tax.compute_tax(value_minor) if tax_included else _round_net(value_minor, tax)
@@ -347,9 +351,8 @@ def _round_net(gross_minor: int, tax: TaxRate) -> int:
 
 def _scale(value: int, multiplier: ExactNumber, divisor: ExactNumber) -> int:
     """Return value x multiplier / divisor, rounded half up. Several times faster than the same with `Fraction`."""
-    (multiplier_top, multiplier_bottom), (divisor_top, divisor_bottom) = (
-        multiplier.as_integer_ratio(),
-        divisor.as_integer_ratio(),
-    )
-    numerator, denominator = value * multiplier_top * divisor_bottom, multiplier_bottom * divisor_top
+    (multiplier_top, multiplier_bottom) = multiplier.as_integer_ratio()
+    (divisor_top, divisor_bottom) = divisor.as_integer_ratio()
+    numerator = value * multiplier_top * divisor_bottom
+    denominator = multiplier_bottom * divisor_top
     return (2 * numerator + denominator) // (2 * denominator)

@@ -56,7 +56,8 @@ _AMOUNT = validation.integer(0, MAX_PRICE_MINOR)
 _SIGNED_AMOUNT = validation.integer(-MAX_PRICE_MINOR, MAX_PRICE_MINOR)
 _LABEL = validation.text(1, 100)
 _COMMON = {"type": validation.one_of(*TradeMessageType), "customer": validation.blob(1, 32), "revision": _COUNTER}
-_KEY, _SIGNATURE = validation.binary(COMPANY_KEY_BYTES), validation.binary(keys.SIGNATURE_BYTES)
+_KEY = validation.binary(COMPANY_KEY_BYTES)
+_SIGNATURE = validation.binary(keys.SIGNATURE_BYTES)
 _MEMBER = validation.binary(MEMBER_ID_BYTES)
 _PROOF = {
     "sequence": validation.integer(0, 2**52),
@@ -109,7 +110,8 @@ _SELLER_SCHEMAS: dict[str, tuple[_Fields, _Fields]] = {
 
 def get_seller_and_home(message: DirectMessage) -> tuple[bytes, bytes]:
     """Return the member IDs of the seller and of the customer's node."""
-    author, recipient = message.member_id, get_party_member_id(message.recipients[0])
+    author = message.member_id
+    recipient = get_party_member_id(message.recipients[0])
     return (recipient, author) if message.body["type"] in CUSTOMER_TYPES else (author, recipient)
 
 

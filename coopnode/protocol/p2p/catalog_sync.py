@@ -130,13 +130,16 @@ class TrieSync:
             return [self._make_request("", [])]
         batches: list[TrieRequest] = []
         while self._queue:
-            collection, prefixes, records = self._queue[0][0], list[str](), 0
+            collection = self._queue[0][0]
+            prefixes = list[str]()
+            records = 0
             while self._queue and self._queue[0][0] == collection and records < limits.RECORDS_PER_REQUEST:
                 location = self._queue.popleft()
                 if location not in self._expected:
                     continue  # It was requeued, but the response arrived after all.
                 # An inner node returns 16 summaries, which cost about as much as a few records.
-                prefix, expected = location[1], self._expected[location].count
+                prefix = location[1]
+                expected = self._expected[location].count
                 records += expected if expected <= limits.CHUNK_ENTRIES else limits.LEAF_ENTRIES
                 prefixes.append(prefix)
                 if len(prefixes) == limits.MAX_TRIE_PREFIXES:
@@ -246,7 +249,8 @@ class TrieSync:
         subtrees. A count must be zero exactly if the child's hash is the empty hash; otherwise a malicious peer could
         make us delete a subtree.
         """
-        count, total = sum(child.count for child in children), sum(child.size for child in children)
+        count = sum(child.count for child in children)
+        total = sum(child.size for child in children)
         if len(prefix) >= limits.MAX_TRIE_DEPTH or count <= limits.LEAF_ENTRIES:
             raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "a leaf cannot have children")
         if max(count, total) > limits.MAX_INT or any(

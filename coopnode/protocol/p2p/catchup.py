@@ -94,7 +94,8 @@ class CatchUpExchange:
             if self._missing_ids:
                 requests.append(messages.ItemsRequest(0, list(self._missing_ids)[:MAX_ITEMS]))
             else:
-                self.checkpoint, self._phase = self._first_checkpoint, _Phase.DONE
+                self.checkpoint = self._first_checkpoint
+                self._phase = _Phase.DONE
         if self._phase is _Phase.CURSOR:
             nonce, cursor = self.checkpoint or (bytes(8), 0)
             requests.append(messages.ChangesRequest(0, nonce, cursor, self._frontier))

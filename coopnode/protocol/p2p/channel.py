@@ -78,7 +78,8 @@ class SecureChannel:
             raise ProtocolError(RejectionReason.TOO_LARGE, "the frame is too large")
         part = self._receive_cipher.decrypt(frame)
         if not self._parts:
-            self._missing_bytes, part = _parse_length(part, self._max_received_bytes), part[LENGTH_BYTES:]
+            self._missing_bytes = _parse_length(part, self._max_received_bytes)
+            part = part[LENGTH_BYTES:]
         self._missing_bytes -= len(part)
         if self._missing_bytes < 0:
             raise ProtocolError(RejectionReason.TRAILING, "the frame extends beyond the end of the message")

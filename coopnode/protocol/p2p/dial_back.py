@@ -70,5 +70,6 @@ def tally_outcomes(outcomes: Iterable[DialBackOutcome]) -> DialBackVerdict:
     A tie counts as reachable: the requester has seen each successful dial-back arrive, but must take failures on trust.
     """
     answers = [outcome is DialBackOutcome.REACHED for outcome in outcomes if outcome is not DialBackOutcome.DECLINED]
-    reached, failed = answers.count(True), answers.count(False)
+    reached = answers.count(True)
+    failed = answers.count(False)
     return DialBackVerdict(reached >= failed if answers else None, max(reached, failed) >= DIAL_BACK_QUORUM)

@@ -10,7 +10,10 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 
 # Range modes in set reconciliation.
-SKIP, FINGERPRINT, LISTED, DIFFERENCE = 0, 1, 2, 3
+SKIP = 0
+FINGERPRINT = 1
+LISTED = 2
+DIFFERENCE = 3
 
 U32 = validation.integer(0, 2**32 - 1)
 U64 = validation.integer(0, limits.MAX_INT)

@@ -129,7 +129,9 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         """Reset the connection's statistics and start a new evaluation period."""
         link_state = self._links.get(connection)
         if link_state is not None:
-            link_state.since_ms, link_state.items_seen, link_state.items_relayed = now_ms, 0, 0
+            link_state.since_ms = now_ms
+            link_state.items_seen = 0
+            link_state.items_relayed = 0
 
     def get_queue_length(self, connection: ConnectionT) -> int:
         """Return the number of gossip items queued for the connection."""
@@ -156,13 +158,15 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         to_wake: list[ConnectionT] = []
         if source is not None and sender is not None:
             holders.add(sender)
-            source.suspect, source.failed_grafts = False, 0
+            source.suspect = False
+            source.failed_grafts = 0
             source.score = min(MAX_LINK_SCORE, source.score + 1)
             if not should_defer:
                 delay_ms = 0 if missing is None else now_ms - missing.announced_at_ms
                 self._tree_delay_ms = max(delay_ms, self._tree_delay_ms - self._tree_delay_ms // 16)
                 # Even on a lazy link: either the peer has not seen our prune yet or we requested the item.
-                source.eager, source.prune_pending = True, False
+                source.eager = True
+                source.prune_pending = False
         superseded_id = self._cache_item(short_id, item)
         for connection, link_state in self._links.items():
             if superseded_id is not None:
@@ -227,7 +231,8 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         if isinstance(message, PruneMessage):
             self._make_lazy(link_state, now_ms)
         elif isinstance(message, GraftMessage):
-            link_state.eager, link_state.prune_pending = True, False
+            link_state.eager = True
+            link_state.prune_pending = False
             for short_id in split_short_ids(message.ids):
                 item = self._recent.get(short_id)
                 if item is not None:

@@ -76,13 +76,16 @@ class PlumtreeLink(Struct):
         Dequeue the waiting items and return their short IDs for announcing. Items queued with `force_eager` stay
         queued.
         """
-        self.eager, self.score = False, 0
+        self.eager = False
+        self.score = 0
         slots = [slot for slot, (_, force_eager) in self.queue.items() if not force_eager]
         return [self.queue.pop(slot)[0].item_id[:SHORT_ID_BYTES] for slot in slots]
 
     def request_graft(self, short_id: bytes | None) -> None:
         """Switch to sending gossip in full and ask the peer to do the same, also requesting `short_id` if given."""
-        self.eager, self.prune_pending, self.graft_pending = True, False, True
+        self.eager = True
+        self.prune_pending = False
+        self.graft_pending = True
         if short_id is not None:
             self.graft_ids[short_id] = None
 

@@ -129,7 +129,8 @@ class SetReconciler:
         requested = [(lower, upper) for lower, upper, mode, _ in _iter_ranges(request.ranges) if mode != SKIP]
         pending: list[tuple[bytes, bytes]] = []
         difference = SetDifference([], [])
-        end, index = b"", 0
+        end = b""
+        index = 0
         for lower, end, mode, payload in _iter_ranges(response.ranges):
             if mode == SKIP:
                 continue

@@ -350,7 +350,8 @@ class PeerSession:
         identity = crypto_identity.resolve_identity(
             log, hello.member_id, self._local.get_recorded_identity_id(hello.member_id)
         )
-        self._remote_hello, self._remote_identity = hello, identity
+        self._remote_hello = hello
+        self._remote_identity = identity
         if self._role is SessionRole.LISTENER:
             self._write(self._local_hello)
         self._write(messages.AuthMessage(self._sign_transcript()))

@@ -96,12 +96,14 @@ def verify_responses(
 ) -> list[EvidenceItem]:
     """Return the messages between the trade's members in one member's responses. Anything invalid is left out."""
     identities = {member_id: identity for member_id in trade[2:] if (identity := get_identity(member_id)) is not None}
-    items, parts = [], []
+    items = []
+    parts = []
     for body in bodies:
         parts.append(body["part"])
         if not body["last"]:
             continue
-        data, parts = b"".join(parts), []
+        data = b"".join(parts)
+        parts = []
         try:
             rows = decode(data, len(data))
             _EVIDENCE(rows, "evidence")
@@ -204,10 +206,13 @@ def apply_proof(
 
     Evidence can be incomplete, so what a member has admitted in their own report still counts.
     """
-    (seller_entry, buyer_entry), (proven_sales, proven_purchases) = reported, proven
+    (seller_entry, buyer_entry) = reported
+    (proven_sales, proven_purchases) = proven
     is_admitted = seller_entry.sold.count and seller_entry.sold.fee_minor > proven_sales.sold.fee_minor
     sold = seller_entry.sold if is_admitted else proven_sales.sold
-    claimed, accepted, shown = seller_entry.billed_sales, buyer_entry.billed_purchases, proven_sales.billed_sales
+    claimed = seller_entry.billed_sales
+    accepted = buyer_entry.billed_purchases
+    shown = proven_sales.billed_sales
     billed = BilledAmounts(
         max(shown.charged_minor, min(claimed.charged_minor, accepted.charged_minor)),
         max(shown.credited_minor, min(claimed.credited_minor, accepted.credited_minor)),

@@ -9,8 +9,12 @@ from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging.messages import DirectMessage
 
 BILL = "bill"
-FEE, COMMISSION, CLEARED_COMMISSION = "fee", "commission", "cleared_commission"
-DOCUMENT, RECEIVED, PAID = "document", "received", "paid"
+FEE = "fee"
+COMMISSION = "commission"
+CLEARED_COMMISSION = "cleared_commission"
+DOCUMENT = "document"
+RECEIVED = "received"
+PAID = "paid"
 _AMOUNT = validation.integer(-MAX_PRICE_MINOR, MAX_PRICE_MINOR)
 FIELDS: dict[str, validation.FieldValidator] = {
     "event": validation.one_of(DOCUMENT, RECEIVED, PAID),

@@ -82,7 +82,8 @@ OPTIONAL_FIELDS: dict[str, validation.FieldValidator] = {
     "url": validation.text(1, 500),  # a sponsor's website
     "until_ms": validation.integer(0, 2**53),  # how long the sponsor is displayed
 }
-ISSUER, INVOICE = "issuer", "invoice"
+ISSUER = "issuer"
+INVOICE = "invoice"
 ISSUER_FIELDS = (
     "name",
     "address",

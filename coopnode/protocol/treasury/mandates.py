@@ -34,7 +34,9 @@ class MandateEventKind(StrEnum):
     """The treasurer confirms a revocation, after which no more debits follow."""
 
 
-_NAME, _ID, _MONTH = validation.text(1, 280), validation.text(1, 35), validation.integer(0, MAX_MONTH)
+_NAME = validation.text(1, 280)
+_ID = validation.text(1, 35)
+_MONTH = validation.integer(0, MAX_MONTH)
 _TREASURER_EVENTS = {
     MandateEventKind.REQUEST.value: {"creditor_name": _NAME, "creditor_id": _ID},
     MandateEventKind.DEBIT.value: {
@@ -105,7 +107,8 @@ def check_message(message: DirectMessage, first: DirectMessage | None) -> None:
 def reduce_mandate(by_treasurer: Sequence[DirectMessage], by_member: Sequence[DirectMessage]) -> MandateState:
     """Return the state of a thread from each side's validated messages, in order. The first request is required."""
     request = _select(by_treasurer, MandateEventKind.REQUEST)[-1]
-    debits, grants = _select(by_treasurer, MandateEventKind.DEBIT), _select(by_member, MandateEventKind.GRANT)
+    debits = _select(by_treasurer, MandateEventKind.DEBIT)
+    grants = _select(by_member, MandateEventKind.GRANT)
     decisions = _select(by_member, MandateEventKind.GRANT, MandateEventKind.REVOKE)
     is_revoked = bool(decisions) and decisions[-1].body["event"] == MandateEventKind.REVOKE
     is_granted = bool(grants) and not is_revoked and grants[-1].body["creditor_id"] == request.body["creditor_id"]

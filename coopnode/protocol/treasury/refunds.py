@@ -28,7 +28,8 @@ class Patronage(Struct, frozen=True):
 
 def compute_patronage(accounts: MemberAccounts, year: int, currency: str, unpaid: Mapping[bytes, int]) -> Patronage:
     """Total a year's fees. *accounts* also covers all later months; *unpaid* is what each member owes for the year."""
-    on_sales, on_purchases = Counter[bytes](), Counter[bytes]()
+    on_sales = Counter[bytes]()
+    on_purchases = Counter[bytes]()
     for seller in accounts:
         unpaid_minor = max(0, unpaid.get(seller, 0))
         for buyer, fee_minor, own_fee_minor in _iter_fees_by_buyer(accounts, seller, year, currency):
@@ -75,11 +76,13 @@ def allocate_surplus(
     surplus_minor = fees_minor + (other_result_minor if basis == "equal" else min(0, other_result_minor))
     if surplus_minor <= 0 or basis == "none":
         return {}
-    weights, total = dict.fromkeys(members, 1), len(members)
+    weights = dict.fromkeys(members, 1)
+    total = len(members)
     if (halves := _SELLER_HALVES.get(basis)) is not None:
         total = 2 * fees_minor
         for member in members:
-            sold_minor, bought_minor = patronage.on_sales.get(member, 0), patronage.on_purchases.get(member, 0)
+            sold_minor = patronage.on_sales.get(member, 0)
+            bought_minor = patronage.on_purchases.get(member, 0)
             weights[member] = halves * sold_minor + (2 - halves) * bought_minor
     scaled_pool = surplus_minor * (BP_SCALE - reserve_bp)
     return {

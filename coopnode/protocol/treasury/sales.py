@@ -77,7 +77,8 @@ def derive_order_sales(
     timestamp of any message up to the quote, so a seller gains nothing by backdating the quote.
     """
     sales: list[RecognizedSale] = []
-    seller, buyer = get_party_member_id(order.seller), get_party_member_id(order.buyer)
+    seller = get_party_member_id(order.seller)
+    buyer = get_party_member_id(order.buyer)
     previous: tuple[int, ...] = (0, 0, 0, 0, 0)
     for checkpoint in _iter_checkpoints(order, now_ms):
         amounts = _compute_amounts(checkpoint, fee_at)
@@ -96,7 +97,8 @@ def derive_order_sales(
 def derive_referral_sales(thread_id: bytes, order: OrderState, now_ms: int) -> list[RecognizedSale]:
     """Return the billed commission of a storefront whose own node placed the order, and so needs no report of it."""
     referrer = (order.quote or {}).get("commission", {})
-    curator, seller = get_party_member_id(order.buyer), get_party_member_id(order.seller)
+    curator = get_party_member_id(order.buyer)
+    seller = get_party_member_id(order.seller)
     if not referrer.get("on_statement") or referrer["member"] != curator or curator == seller:
         return []
     amounts = (
@@ -116,7 +118,8 @@ def derive_commission_sales(thread_id: bytes, messages: Sequence[DirectMessage])
         (at_ms, body["currency"], body["amount_minor"] if body["due"] and body.get("on_statement") else 0)
         for at_ms, body in zip(_list_times_ms(messages), bodies, strict=True)
     )
-    curator, seller = get_party_member_id(messages[0].recipients[0]), messages[0].member_id
+    curator = get_party_member_id(messages[0].recipients[0])
+    seller = messages[0].member_id
     return _list_commission_sales(thread_id, curator, seller, messages[0].body["number"], amounts)
 
 
@@ -132,7 +135,8 @@ def _list_commission_sales(
     for at_ms, currency, owed_minor in amounts:
         if owed_minor == billed_minor or (sales and currency != sales[0].currency):
             continue
-        change_minor, billed_minor = owed_minor - billed_minor, owed_minor
+        change_minor = owed_minor - billed_minor
+        billed_minor = owed_minor
         sale_id = _compute_sale_id([thread_id, len(sales), curator, seller, at_ms, currency, 0, 0, change_minor])
         head = sale_id, curator, seller, False, at_ms, currency
         sales.append(RecognizedSale(*head, 0, 0, change_minor, order_number=number, is_commission=True))
@@ -177,7 +181,8 @@ def _get_delivery_ms(order: OrderState) -> int | None:
 
 def _iter_checkpoints(order: OrderState, now_ms: int) -> Iterator[_Checkpoint]:
     """Replay an order, and yield its state after each message and at each deadline from the accrual of its fee on."""
-    accrual, delivery_ms = _get_accrual(order), _get_delivery_ms(order)
+    accrual = _get_accrual(order)
+    delivery_ms = _get_delivery_ms(order)
     messages = [event.message for event in order.history]
     times_ms = _list_times_ms(messages)
     until_ms = max([now_ms, *times_ms])
@@ -185,10 +190,13 @@ def _iter_checkpoints(order: OrderState, now_ms: int) -> Iterator[_Checkpoint]:
         return
     moments = [(at_ms, position) for position, at_ms in enumerate(times_ms)]
     moments += [(at_ms, -1) for at_ms in list_deadlines_ms(order) if at_ms <= until_ms]
-    state, quoted_ms, is_delivered = OrderState(order.buyer, order.seller), 0, False
+    state = OrderState(order.buyer, order.seller)
+    quoted_ms = 0
+    is_delivered = False
     for at_ms, position in sorted(moments):
         if position >= 0:
-            quote_id, state = state.quote_id, order_reducer.apply_message(state, messages[position])
+            quote_id = state.quote_id
+            state = order_reducer.apply_message(state, messages[position])
             quoted_ms = quoted_ms if state.quote_id == quote_id else at_ms
         has_period_ended = delivery_ms is not None and delivery_ms <= at_ms
         is_delivered |= state.status in FULFILLED_STATUSES or (state.status is OrderStatus.SHIPPED and has_period_ended)
@@ -198,8 +206,10 @@ def _iter_checkpoints(order: OrderState, now_ms: int) -> Iterator[_Checkpoint]:
 
 def _compute_amounts(checkpoint: _Checkpoint, fee_at: Callable[[int], int]) -> tuple[int, int, int, int, int]:
     """Return an order's running totals of the five amounts of a `RecognizedSale`, in the order of its fields."""
-    order, quoted_ms = checkpoint.order, checkpoint.quoted_ms
-    net_minor, quoted_bp = order.total.goods_net_minor, (order.quote or {}).get("fee_bp", 0)
+    order = checkpoint.order
+    quoted_ms = checkpoint.quoted_ms
+    net_minor = order.total.goods_net_minor
+    quoted_bp = (order.quote or {}).get("fee_bp", 0)
     # Shipping is the seller's claim, so the co-op does not collect while the buyer contests the order.
     is_billed = order.is_centrally_billed and checkpoint.is_delivered and not order.dispute
     billed_minor = order.balance_due_minor if is_billed else 0

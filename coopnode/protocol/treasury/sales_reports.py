@@ -285,7 +285,8 @@ def add_carried_fees(
 
     *monthly_rows* must hold, for every month up to *last*, the totals of all members for whom `has_carried_fees`.
     """
-    totals, fees = dict(reconciliation.totals), dict(reconciliation.fees)
+    totals = dict(reconciliation.totals)
+    fees = dict(reconciliation.fees)
     cumulative: defaultdict[tuple[bytes, str], MemberTotals] = defaultdict(MemberTotals)
     for month, member_id, currency, month_totals in sorted(monthly_rows, key=lambda row: row[:3]):
         key = member_id, currency
@@ -329,14 +330,16 @@ def compare_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]
     discrepancies = []
     for trade, seller_entry, buyer_entry in iter_trades(accounts):
         month, currency, seller, buyer = trade
-        (sold, shares_minor), (bought, goods_minor) = _get_sales(seller_entry), _get_purchases(buyer_entry)
+        (sold, shares_minor) = _get_sales(seller_entry)
+        (bought, goods_minor) = _get_purchases(buyer_entry)
         if seller != buyer and is_disputed(seller_entry, buyer_entry):
             discrepancies.append(build_discrepancy(trade, seller_entry, buyer_entry))
         if not sold.count and (seller == buyer or not bought.count):
             continue
         fee_minor = sold.fee_minor if seller == buyer else max(sold.fee_minor, min(0, bought.fee_minor))
         fees[month, currency] += fee_minor
-        seller_totals, buyer_totals = totals[seller, currency], totals[buyer, currency]
+        seller_totals = totals[seller, currency]
+        buyer_totals = totals[buyer, currency]
         seller_totals.sold_minor += sold.net_minor
         seller_totals.fee_minor += fee_minor
         if seller == buyer:
@@ -376,7 +379,8 @@ def is_disputed(seller_entry: AccountEntry, buyer_entry: AccountEntry) -> bool:
 
 def build_discrepancy(trade: TradeKey, seller_entry: AccountEntry, buyer_entry: AccountEntry) -> AccountDiscrepancy:
     """Return what each side reports for a disputed trade."""
-    sold, bought = seller_entry.sold, buyer_entry.bought
+    sold = seller_entry.sold
+    bought = buyer_entry.bought
     return AccountDiscrepancy(*trade, sold if sold.count else None, bought if bought.count else None)
 
 

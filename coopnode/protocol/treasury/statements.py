@@ -136,10 +136,8 @@ def build_statements(
     coop_fees: defaultdict[str, int] = defaultdict(int)
     lines, discrepancies = _match_reports(accounts, first)
     for line in lines:
-        seller_statement, buyer_statement = (
-            statements[line.seller, line.currency],
-            statements[line.buyer, line.currency],
-        )
+        seller_statement = statements[line.seller, line.currency]
+        buyer_statement = statements[line.buyer, line.currency]
         seller_statement.sold_minor += line.billed.charged_minor
         seller_statement.sales_credits_minor += line.billed.credited_minor
         buyer_statement.bought_minor += line.billed.charged_minor
@@ -174,10 +172,12 @@ def _match_reports(
     Credits first cancel the charges that the buyer has not reported. Otherwise a buyer could omit a charge, report its
     reversal, and be paid by the seller.
     """
-    lines, discrepancies = [], []
+    lines = []
+    discrepancies = []
     unconfirmed = Counter[tuple[str, bytes, bytes]]()
     for trade, seller_entry, buyer_entry in sales_reports.iter_trades(accounts):
-        seller_report, buyer_report = seller_entry.billed_sales, buyer_entry.billed_purchases
+        seller_report = seller_entry.billed_sales
+        buyer_report = buyer_entry.billed_purchases
         charged_minor = min(seller_report.charged_minor, buyer_report.charged_minor)
         credited_minor = min(seller_report.credited_minor, buyer_report.credited_minor)
         open_minor = unconfirmed[trade[1:]] + seller_report.charged_minor - charged_minor

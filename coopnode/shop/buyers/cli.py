@@ -37,7 +37,8 @@ def unblock_buyer(state: CliContext, buyer: str) -> None:
 
 
 def _print_erased_guest_data(erased: rpc_schemas.ErasedGuestData) -> None:
-    checkouts, rooms = output.pluralize(erased.checkouts, "checkout"), output.pluralize(erased.rooms, "goal room")
+    checkouts = output.pluralize(erased.checkouts, "checkout")
+    rooms = output.pluralize(erased.rooms, "goal room")
     output.print_line(f"Erased the guest from {checkouts}, {rooms} and {output.pluralize(erased.reports, 'report')}.")
 
 

@@ -49,7 +49,8 @@ class GuestQuota:
 
         Raises NodeError with status 404 if guests are disabled, or 429 if the visitor's share is used up.
         """
-        quota, now_ms = self._get_quota(), self._node.context.env.monotonic_ms()
+        quota = self._get_quota()
+        now_ms = self._node.context.env.monotonic_ms()
         if not quota.total and self._disabled is not None:
             raise NodeError(self._disabled, status=404, code="no_guests")
         use = self._usage.try_acquire(get_client_key(request), quota, now_ms, amount)
@@ -72,6 +73,7 @@ class GuestQuota:
         return self._own_quota._replace(total=min(setting, self._own_quota.total))
 
     async def _tell_owner(self) -> None:
-        node, kind = self._node, RefusalKind.VISITORS
+        node = self._node
+        kind = RefusalKind.VISITORS
         if not await node.read(refusals.is_recent, node.context, kind, refusals.RECORD_INTERVAL_MS):
             await node.write(refusals.record_refusal, node.context, kind)

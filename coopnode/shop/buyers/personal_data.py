@@ -47,7 +47,8 @@ class AccountExport(Struct):
 
 def export_account(tx: Transaction, context: NodeContext, user: BuyerUserRow) -> dict[str, object]:
     """Return a user's data: the fields of `AccountExport`, and those of the modules."""
-    catalog, orders = CatalogReader(tx, context), []
+    catalog = CatalogReader(tx, context)
+    orders = []
     for token in order_history.list_access_tokens(tx, context, user.account_id):
         with suppress(NotFoundError):
             orders += checkout.build_checkout_views(tx, context, catalog, token, guests_only=True)
@@ -75,7 +76,8 @@ def delete_account(tx: Transaction, context: NodeContext, user_id: int) -> list[
     if user is None:
         return []
     account_id = user.account_id
-    mailbox, open_tokens = MessageBox(tx, context), []
+    mailbox = MessageBox(tx, context)
+    open_tokens = []
     for token in order_history.list_access_tokens(tx, context, account_id):
         rows = tx.table(OrderTable).list_by_cart(checkout.hash_access_token(token))
         if all(map(_is_finished, rows)):
@@ -92,7 +94,8 @@ def _is_finished(order: OrderRow) -> bool:
 
 def erase_guest_by_email(tx: Transaction, context: NodeContext, request: EraseGuestData) -> ErasedGuestData:
     """Erase the account, checkouts, rooms and reports with this address. Raises NotFoundError if none."""
-    email, mailbox = parse_email(request.email).casefold(), MessageBox(tx, context)
+    email = parse_email(request.email).casefold()
+    mailbox = MessageBox(tx, context)
     checkouts = [
         orders
         for orders in map(

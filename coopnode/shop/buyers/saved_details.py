@@ -16,8 +16,10 @@ from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
 from coopnode.shop.orders import addresses
 from coopnode.shop.schemas import PostalAddress
 
-MAX_ADDRESSES, MAX_SHARED_ADDRESSES = 10, 200
-MAX_SHARED_LISTS, MAX_LIST_CHARS = 200, 20_000
+MAX_ADDRESSES = 10
+MAX_SHARED_ADDRESSES = 200
+MAX_SHARED_LISTS = 200
+MAX_LIST_CHARS = 20_000
 
 
 class AccountLists(NamedTuple):
@@ -52,7 +54,8 @@ def save_address(
     tx: Transaction, account_id: int, address: PostalAddress, address_id: int = 0, *, is_default: bool = False
 ) -> None:
     """Replace the address with *address_id*, or add it if there is no such address. Raises InvalidInputError."""
-    address, saved = check_address(address), list_addresses(tx, account_id)
+    address = check_address(address)
+    saved = list_addresses(tx, account_id)
     if address_id not in saved:
         limit = MAX_ADDRESSES if tx.table(BuyerUserTable).is_personal(account_id) else MAX_SHARED_ADDRESSES
         if len(saved) >= limit:

@@ -32,7 +32,8 @@ MAX_VALID_LINKS = 2
 FRESH_MS = 15 * 60_000
 """How long after signing in a buyer may change passkeys or delete the account."""
 MAX_NEXT_PATH_CHARS = 8_000
-_LINK_ID_BYTES, _SESSION_TOKEN_BYTES = 16, 32
+_LINK_ID_BYTES = 16
+_SESSION_TOKEN_BYTES = 32
 _ID_BYTES = 6
 """IDs are random, so that they are not reused and differ from admin users' IDs in passkey user handles."""
 
@@ -58,7 +59,8 @@ def request_link(tx: Transaction, context: NodeContext, email: str, language: st
 
     An address without an account shares the limits and blocks of all other email to strangers.
     """
-    address, now_ms = parse_email(email, is_required=True).lower(), context.env.now_ms()
+    address = parse_email(email, is_required=True).lower()
+    now_ms = context.env.now_ms()
     link_id = context.env.random_bytes(_LINK_ID_BYTES)
     if tx.table(BuyerUserTable).find(address) is None:
         is_allowed = email_quotas.try_reserve(tx, context, EmailPurpose.SIGN_IN, address)
@@ -92,7 +94,8 @@ def require_link(tx: Transaction, context: NodeContext, token: str) -> SignInLin
 
 def consume_link(tx: Transaction, context: NodeContext, token: str) -> tuple[BuyerUserRow, str]:
     """Use up a link, and return its user, who may be new, and the page to continue on. Raises NotFoundError."""
-    link, now_ms = require_link(tx, context, token), context.env.now_ms()
+    link = require_link(tx, context, token)
+    now_ms = context.env.now_ms()
     tx.table(BuyerUserTable).revoke_links(link.email)
     user = tx.table(BuyerUserTable).find(link.email)
     if user is None:
@@ -104,7 +107,8 @@ def consume_link(tx: Transaction, context: NodeContext, token: str) -> tuple[Buy
 
 def start_session(tx: Transaction, context: NodeContext, user: BuyerUserRow) -> str:
     """Start a session for a user who has just authenticated, and return its token."""
-    token, now_ms = context.env.random_bytes(_SESSION_TOKEN_BYTES).hex(), context.env.now_ms()
+    token = context.env.random_bytes(_SESSION_TOKEN_BYTES).hex()
+    now_ms = context.env.now_ms()
     tx.table(BuyerUserTable).save(replace(user, last_sign_in_ms=now_ms))
     tx.table(BuyerUserTable).add_session(_hash_token(token), user.user_id, now_ms)
     return token
@@ -115,7 +119,8 @@ def find_session(tx: Transaction, context: NodeContext, token: str) -> BuyerSess
     row = tx.table(BuyerUserTable).get_session(_hash_token(token)) if token else None
     if row is None:
         return None
-    user, age_ms = tx.table(BuyerUserTable).get(row[0]), context.env.now_ms() - row[1]
+    user = tx.table(BuyerUserTable).get(row[0])
+    age_ms = context.env.now_ms() - row[1]
     if user is None or age_ms > SESSION_MAX_AGE_MS:
         return None
     business = hooks.find_business.run_until_result(tx, context, token, user)

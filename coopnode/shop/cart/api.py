@@ -51,7 +51,8 @@ from coopnode.shop.schemas import (
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the cart API routes."""
-    node, checkout = services.node, services.get(create_checkout_service)
+    node = services.node
+    checkout = services.get(create_checkout_service)
 
     async def estimate_cart(request: web.Request) -> web.Response:
         """Return the estimated cost of a cart."""
@@ -108,7 +109,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def post_order_event(request: web.Request) -> web.Response:
         """Add a buyer's event, such as a cancellation, to one of a checkout's orders."""
-        access_token, body = request.match_info["access_token"], await parse_json_body(request, OrderEventRequest)
+        access_token = request.match_info["access_token"]
+        body = await parse_json_body(request, OrderEventRequest)
 
         def add_event(tx: Transaction) -> None:
             return cart_checkout.submit_buyer_event(

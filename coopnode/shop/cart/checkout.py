@@ -169,7 +169,8 @@ def check_out(
     token was already used, or if InvalidInputError or NodeError is raised. *verified_email* is the lowercase address of
     a buyer who is signed in, which needs no confirmation. *company_seed* signs an approved `BusinessCheckout`.
     """
-    checkout_id, mailbox = hash_access_token(access_token), MessageBox(tx, context)
+    checkout_id = hash_access_token(access_token)
+    mailbox = MessageBox(tx, context)
     if tx.table(OrderTable).list_by_cart(checkout_id) or (
         company_seed is None and guest_hooks.find_business_checkout.run_until_result(tx, checkout_id)
     ):
@@ -259,10 +260,8 @@ def build_checkout_views(
     mailbox = MessageBox(tx, context)
     views = []
     for row in list_checkout_orders(tx, access_token, guests_only=guests_only):
-        order, limit = (
-            order_operations.load_order(mailbox, row.thread_id),
-            tx.table(OrderTable).get_price_limit(row.thread_id),
-        )
+        order = order_operations.load_order(mailbox, row.thread_id)
+        limit = tx.table(OrderTable).get_price_limit(row.thread_id)
         has_lapsed = buyer_automation.has_limit_lapsed(order, limit, context.env.now_ms())
         is_waiting_for_stops = limit is not None and buyer_automation.is_waiting_for_stops(order, limit)
         views.append(
@@ -377,7 +376,8 @@ def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:
     Unaccepted orders are canceled; sellers of accepted ones are asked to erase theirs. Pending messages are still
     delivered, without name and address.
     """
-    tx, erasure_request = mailbox.tx, _("Please delete my name and address as soon as the law allows.")
+    tx = mailbox.tx
+    erasure_request = _("Please delete my name and address as soon as the law allows.")
     for row in orders:
         if row.side != GUEST_SIDE:
             raise InvalidInputError("These orders belong to a member and cannot be deleted here.")

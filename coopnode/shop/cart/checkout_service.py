@@ -51,7 +51,8 @@ class CheckoutService:
 
     def __init__(self, node: NodeRuntime) -> None:
         self._node = node
-        self._code_limiter, self._code_lock = ClientRateLimiter(MAX_CODES_PER_MINUTE), asyncio.Lock()
+        self._code_limiter = ClientRateLimiter(MAX_CODES_PER_MINUTE)
+        self._code_lock = asyncio.Lock()
         exceeded = Message("Too many orders were placed in the last hour. Try again later. Your cart has been kept.")
         disabled = Message("This site does not accept guest orders. Try another member's site.")
         self._guest_quota = GuestQuota(node, exceeded, disabled=disabled)
@@ -90,11 +91,13 @@ class CheckoutService:
 
     async def add_discount_code(self, request: web.Request, cart: ShoppingCart, code: str) -> ShoppingCart:
         """Return the cart with a code for each seller that has it. Raises NodeError for the field `discount_code`."""
-        node, client = self._node, get_client_key(request)
+        node = self._node
+        client = get_client_key(request)
         if client and self._code_limiter.acquire(client, node.context.env.monotonic_ms()).wait_ms:
             error = NodeError("Too many requests. Wait a moment and try again.", status=429, code="too_many_requests")
             raise error.for_field("discount_code")
-        sellers, keys = list(dict.fromkeys(item.seller for item in cart.items))[: checkout.MAX_SELLERS_PER_CHECKOUT], {}
+        sellers = list(dict.fromkeys(item.seller for item in cart.items))[: checkout.MAX_SELLERS_PER_CHECKOUT]
+        keys = {}
 
         def has_code(tx: Transaction, seller: bytes, key: bytes | None) -> bool:
             terms = SellerTerms(tx, node.context, seller)

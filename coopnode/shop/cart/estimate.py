@@ -162,7 +162,8 @@ def _apply_discount_code(terms: SellerTerms, estimate: SellerEstimate, key: byte
     is_shipped = any(
         method["kind"] == ShippingKind.SHIP for method in estimate.shipping_methods[estimate.method_index :][:1]
     )
-    taxed_lines, code = list(estimate.taxed_lines), ""
+    taxed_lines = list(estimate.taxed_lines)
+    code = ""
     for index, lines in enumerate(estimate.taxed_lines):
         try:
             code, taxed_lines[index] = codes.apply_code(terms, key, lines, estimate.currency)
@@ -183,7 +184,8 @@ def sum_by_currency(estimates: Iterable[SellerEstimate]) -> dict[str, int]:
 
 def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> SellerCartSchema:
     """Return the cost estimate for one seller's part of a cart, as the API and the cart page show it."""
-    currency, total = estimate.currency, estimate.total
+    currency = estimate.currency
+    total = estimate.total
     return SellerCartSchema(
         member=estimate.seller.hex(),
         member_name=catalog.get_member_name(estimate.seller),
@@ -218,7 +220,9 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
 
 
 def _build_line(row: EstimateLine, currency: str) -> CartLineSchema:
-    line, item, listing = row.quoted or {}, row.item, row.listing or {}
+    line = row.quoted or {}
+    item = row.item
+    listing = row.listing or {}
     quantity = decode_decimal(line.get("quantity", 0))
     return CartLineSchema(
         sku=item.sku,
@@ -283,13 +287,15 @@ def _estimate_seller(
         by_method = [taxed[method["kind"] == ShippingKind.SHIP] for method in quoted.shipping_methods]
         methods = tuple(draft.shipping_methods[index] for index, draft in enumerate(by_method))
         quoted = replace(by_method[number] if by_method else quoted, shipping_methods=methods)
-        lines, unavailable = {(line["sku"], is_deposit(line)): line for line in quoted.lines}, dict(quoted.unavailable)
+        lines = {(line["sku"], is_deposit(line)): line for line in quoted.lines}
+        unavailable = dict(quoted.unavailable)
         unavailable |= {item.sku: quotes.UNKNOWN_SKU for item in currency_items if listings[item.sku] is None}
         if is_closed:
             unavailable = {item.sku: quotes.SELLER_AWAY for item in currency_items}
         rows = []
         for item in currency_items:
-            goods, deposit = lines.get((item.sku, False)), lines.get((item.sku, True))
+            goods = lines.get((item.sku, False))
+            deposit = lines.get((item.sku, True))
             rows.append(EstimateLine(item, listings[item.sku], goods, unavailable.get(item.sku, ""), deposit))
         is_unshipped = any(method["kind"] == ShippingKind.NONE for method in quoted.shipping_methods)
         tax_fields = seller_terms.tax_table.list_required_fields(destination.get("country", ""))

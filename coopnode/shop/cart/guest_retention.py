@@ -41,13 +41,15 @@ _SIGN_IN_REQUEST_RETENTION_MS = DAY_MS // 24
 
 def get_cutoffs_ms(context: NodeContext) -> tuple[int, int]:
     """Return the times before which a guest's data must have ended, or last changed, to be due for deletion."""
-    now_ms, days = context.env.now_ms(), context.config.guest_retention_days
+    now_ms = context.env.now_ms()
+    days = context.config.guest_retention_days
     return now_ms - days * DAY_MS, now_ms - max(days, INACTIVE_DAYS) * DAY_MS
 
 
 def purge_expired_guests(mailbox: MessageBox) -> None:
     """Delete inactive accounts, and the guest orders that are past the configured retention period."""
-    users, now_ms = mailbox.tx.table(BuyerUserTable), mailbox.context.env.now_ms()
+    users = mailbox.tx.table(BuyerUserTable)
+    now_ms = mailbox.context.env.now_ms()
     users.delete_expired(now_ms - _SIGN_IN_REQUEST_RETENTION_MS, now_ms - SESSION_MAX_AGE_MS)
     mailbox.tx.table(LargeCartTable).delete_before(now_ms - CART_MAX_AGE_S * 1_000)
     account_ids = set(users.list_inactive_accounts(now_ms - ACCOUNT_INACTIVE_DAYS * DAY_MS))

@@ -35,10 +35,8 @@ def get_token(cookie: str) -> str:
 
 def load_large_cart(tx: Transaction, cookie: str) -> ShoppingCart:
     """Return the cart for a cookie with a token. It is empty if the items have expired."""
-    stored, rest = (
-        decode_cart(tx.table(LargeCartTable).get(get_token(cookie)) or ""),
-        decode_cart(cookie.partition(".")[2]),
-    )
+    stored = decode_cart(tx.table(LargeCartTable).get(get_token(cookie)) or "")
+    rest = decode_cart(cookie.partition(".")[2])
     return replace(stored, **{name: getattr(rest, name) for name in _DESTINATION_FIELDS})
 
 

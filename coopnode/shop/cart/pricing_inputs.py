@@ -84,7 +84,8 @@ class SellerTerms:
     def get_stock(self, sku: str) -> dict[str, Any]:
         """Return the stock record for the default location, or {}."""
         if sku not in self._stock:
-            key, remote = records.make_stock_key(sku), remote_catalogs.read_listing(self._tx, self.member_id, sku)
+            key = records.make_stock_key(sku)
+            remote = remote_catalogs.read_listing(self._tx, self.member_id, sku)
             record = (
                 self.read_record(STOCK, key) if remote is None else try_decode_record(STOCK, key, remote.stock.value)
             )
@@ -203,7 +204,8 @@ class SellerTerms:
         """
         if len(member_id) != MEMBER_ID_BYTES:
             return DiscountBuyer(member_id, lambda _: False, 0)
-        roster, now_ms = self._context.require_membership().roster, self.now_ms
+        roster = self._context.require_membership().roster
+        now_ms = self.now_ms
         if member_id == self.member_id or not roster.is_member(member_id):
             return None
         reciprocal_bp = discounts.get_storewide_discount_bp(

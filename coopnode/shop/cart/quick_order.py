@@ -38,8 +38,11 @@ MAX_CHOICES = 20
 """Offers shown for one ambiguous line. The seller column narrows them down."""
 MAX_TOTAL_CHOICES = 2_000
 """Offers loaded for one order, which bounds the work and the size of the page."""
-_MAX_FILE_ROWS, _MAX_FILE_CHARS, _MAX_COLUMNS = 100_000, 8_000_000, 200
-_MAX_CELL_CHARS, _MAX_LINE_CHARS = 200, 2_000
+_MAX_FILE_ROWS = 100_000
+_MAX_FILE_CHARS = 8_000_000
+_MAX_COLUMNS = 200
+_MAX_CELL_CHARS = 200
+_MAX_LINE_CHARS = 2_000
 _CODE_COLUMNS = {
     "sku": code_tables.SKU_NAMES,
     "part_number": code_tables.PART_NUMBER_NAMES,
@@ -129,7 +132,10 @@ def _is_header(cells: Iterable[str]) -> bool:
 
 
 def _parse_rows(rows: Collection[tuple[int, Sequence[str]]]) -> list[QuickOrderLine]:
-    code_indexes, quantity_index, seller_index, first = [0], 1, 2, 0
+    code_indexes = [0]
+    quantity_index = 1
+    seller_index = 2
+    first = 0
     for position, (_, cells) in enumerate(islice(rows, MAX_HEADER_ROW)):
         if _is_header(cells) and not any(cell.strip().isdigit() for cell in cells):
             columns = {
@@ -138,7 +144,9 @@ def _parse_rows(rows: Collection[tuple[int, Sequence[str]]]) -> list[QuickOrderL
             if "quantity" not in columns:
                 raise InvalidInputError("The header row has no column named 'quantity'. Add or rename one.")
             code_indexes = [columns[name] for name in _CODE_COLUMNS if name in columns]
-            quantity_index, seller_index, first = columns["quantity"], columns.get("seller", -1), position + 1
+            quantity_index = columns["quantity"]
+            seller_index = columns.get("seller", -1)
+            first = position + 1
             break
     lines = []
     for number, cells in islice(rows, first, None):
@@ -147,7 +155,8 @@ def _parse_rows(rows: Collection[tuple[int, Sequence[str]]]) -> list[QuickOrderL
             for index, cell in enumerate(cells)
             if cell
         }
-        code, quantity = next(filter(None, map(values.get, code_indexes)), ""), values.get(quantity_index, "")
+        code = next(filter(None, map(values.get, code_indexes)), "")
+        quantity = values.get(quantity_index, "")
         # An order form lists all products, and only those with a quantity are wanted.
         if quantity not in ("", "0") or (code and not quantity and not first):
             lines.append(QuickOrderLine(number, code, quantity or "1", values.get(seller_index, "")))
@@ -184,7 +193,9 @@ class QuickOrderMatcher:
     """
 
     def __init__(self, tx: Transaction, context: NodeContext, catalog: CatalogReader, search: SearchService) -> None:
-        self._tx, self._catalog, self._search = tx, catalog, search
+        self._tx = tx
+        self._catalog = catalog
+        self._search = search
         customer_id = catalog.customer_id
         self._contracts = {} if customer_id is None else get_accounts(tx).list_contracts(context, customer_id)
         self._sellers = frozenset(catalog.list_member_ids()) - {customer_id}
@@ -192,7 +203,8 @@ class QuickOrderMatcher:
 
     def match_lines(self, lines: Iterable[QuickOrderLine]) -> QuickOrderMatches:
         """Sort lines into items, choices and rejections. Raises CorruptIndexError."""
-        matches, rows = QuickOrderMatches(), []
+        matches = QuickOrderMatches()
+        rows = []
         for line in lines:
             try:
                 rows.append(self._check_line(line))

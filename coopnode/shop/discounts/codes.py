@@ -187,7 +187,8 @@ def update_use(mailbox: MessageBox, thread_id: bytes, order: OrderState, can_hol
     """
     if not any("discount_code" in event.body for event in order.history):
         return True
-    tx, status = mailbox.tx, get_shown_status(order)
+    tx = mailbox.tx
+    status = get_shown_status(order)
     is_placed = status is OrderStatus.ORDERED or (order.number and status is not OrderStatus.CANCELED)
     # The quote decides, since a buyer can change their request while it is on its way.
     code = (order.quote or {}).get("discount_code", "") if is_placed else ""

@@ -45,7 +45,8 @@ def set_discount(tx: Transaction, context: NodeContext, request: schemas.SetDisc
     criterion = request.criterion if audience == CRITERION else None
     record = omit_empty({**record, "criterion": criterion, **_parse_conditions(request)})
     _validate_discount(context, record)
-    key, existing = _make_key(request.name), _load_own_discounts(tx, context)
+    key = _make_key(request.name)
+    existing = _load_own_discounts(tx, context)
     if key not in existing and len(existing) >= MAX_DISCOUNT_RULES:
         raise InvalidInputError(
             "You already have the maximum of {limit} discounts. Remove one first.", limit=MAX_DISCOUNT_RULES
@@ -63,8 +64,10 @@ def remove_discount(tx: Transaction, context: NodeContext, request: schemas.Remo
 
 def list_discounts(tx: Transaction, context: NodeContext, request: schemas.ListDiscounts) -> schemas.DiscountList:
     """Return this member's discounts and the other members' discounts that apply to them."""
-    catalog, now_ms = CatalogReader(tx, context), context.env.now_ms()
-    membership, available = context.membership, []
+    catalog = CatalogReader(tx, context)
+    now_ms = context.env.now_ms()
+    membership = context.membership
+    available = []
     for member_id in () if membership is None else membership.roster.current:
         terms = SellerTerms(tx, context, member_id)
         rules = [] if terms.is_own else terms.list_published_discounts()
@@ -81,7 +84,8 @@ def list_discounts(tx: Transaction, context: NodeContext, request: schemas.ListD
 
 def _parse_amount(request: schemas.SetDiscount, default_currency: str) -> DiscountRule:
     """Parse the percentage or fixed unit price. Raises InvalidInputError."""
-    percent, price = request.percent.strip().rstrip("%"), request.price.strip()
+    percent = request.percent.strip().rstrip("%")
+    price = request.price.strip()
     if bool(percent) == bool(price):
         raise InvalidInputError("Enter either a percentage or a fixed unit price.")
     currency = request.currency.strip().upper() or default_currency
@@ -94,7 +98,8 @@ def _parse_amount(request: schemas.SetDiscount, default_currency: str) -> Discou
 
 def _parse_conditions(request: schemas.SetDiscount) -> DiscountRule:
     """Parse the discount's scope and end date. Raises InvalidInputError."""
-    min_quantity, last_day = request.min_quantity.strip(), request.until.strip()
+    min_quantity = request.min_quantity.strip()
+    last_day = request.until.strip()
     if min_quantity and not _QUANTITY_PATTERN.fullmatch(min_quantity):
         raise InvalidInputError("Enter the minimum quantity as a whole number, such as 10.").for_field("min_quantity")
     return {
@@ -130,7 +135,8 @@ def _make_key(name: str) -> bytes:
 
 def _validate_discount(context: NodeContext, rule: DiscountRule) -> None:
     """Reject a discount that is well-formed but could never apply."""
-    roster, audience = context.require_membership().roster, rule.get("audience")
+    roster = context.require_membership().roster
+    audience = rule.get("audience")
     if audience == CRITERION and rule.get("criterion") not in parameters.get_criteria(roster.policy):
         raise InvalidInputError("Unknown criterion. Run `coopnode policy` to see the voted criteria.")
     if audience == MUTUAL and "discount_bp" not in rule:

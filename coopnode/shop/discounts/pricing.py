@@ -79,7 +79,8 @@ class CustomerPrices:
         discount can leave a fraction of a minor unit. Prices are rounded up, and the product page shows the exact
         ones from `exact_price_minor` and `exact_price_tiers`. `part_number` is the customer's own.
         """
-        list_price, seller_rules = listing["price"], self._get_rules(listing["member"])
+        list_price = listing["price"]
+        seller_rules = self._get_rules(listing["member"])
         if list_price is None or seller_rules is None:
             return listing
         rules, buyer, contract = seller_rules
@@ -101,7 +102,8 @@ class CustomerPrices:
         if not any(price.rule_name for _, price in prices):
             return listing
         base_price = prices[0][1]
-        exact_minor, tiers = base_price.unit_price_minor, _build_price_tiers(prices)
+        exact_minor = base_price.unit_price_minor
+        tiers = _build_price_tiers(prices)
         discounted = listing | {
             "price": format_listing_price(record | {"price_minor": ceil(exact_minor)}),
             "exact_price_minor": exact_minor,
@@ -116,7 +118,8 @@ class CustomerPrices:
     def _get_rules(self, member: str) -> _SellerRules | None:
         if member not in self._cache:
             terms = self._get_terms(member)
-            rules, contract = terms.list_discounts(self.customer_id), terms.get_contract(self.customer_id)
+            rules = terms.list_discounts(self.customer_id)
+            contract = terms.get_contract(self.customer_id)
             buyer = terms.get_discount_buyer(self.customer_id) if rules or contract.names else None
             self._cache[member] = None if buyer is None else (rules, buyer, contract)
         return self._cache[member]

@@ -31,7 +31,8 @@ def build_rounds_table(tally: TallySchema, options: Sequence[str]) -> Json:
 
     Exhausted ranked ballots are in the last row.
     """
-    columns, cells = [], []
+    columns = []
+    cells = []
     for kind, affected, _chosen, counts in tally.rounds or ():
         if kind == SUPPORT_ROUND:
             support = [[count(total) for total in part] for part in (counts[: len(options)], counts[len(options) :])]

@@ -26,7 +26,9 @@ from coopnode.shop.site.filters import render_message
 from coopnode.shop.site.rendering import get_visitor, has_permission, render_page
 from coopnode.shop.treasury.payouts import get_spending_cover
 
-POLLS_PER_PAGE, MEMBERS_PER_PAGE, BLOCKS_PER_PAGE = 20, 200, 25
+POLLS_PER_PAGE = 20
+MEMBERS_PER_PAGE = 200
+BLOCKS_PER_PAGE = 25
 LATEST_PROPOSALS = 3
 CHARTED_POLICY = "fee_bp"
 """The policy parameter whose history is charted prominently: the fee that every member pays."""

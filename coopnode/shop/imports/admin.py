@@ -112,7 +112,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         )
 
     async def process_file(request: web.Request, file: Path, form: Form) -> web.StreamResponse:
-        data_dir, options = node.context.data_dir, parse_options(form)
+        data_dir = node.context.data_dir
+        options = parse_options(form)
 
         def confirm(outcome: ImportOutcome) -> bool:
             return form.get("confirmed") == _hash_questions(outcome)

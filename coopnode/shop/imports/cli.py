@@ -158,7 +158,8 @@ def _print_questions(outcome: ImportOutcome) -> None:
 
 def _print_outcome(outcome: ImportOutcome, options: ImportOptions) -> None:
     """Print what was done and ignored. Raises NodeError if the import was stopped."""
-    report, preview = outcome.report, outcome.preview
+    report = outcome.report
+    preview = outcome.preview
     if output.wants_json():
         rows = {"listing_count" if name == "imported" else name: value for name, value in asdict(report).items()}
         changes = {name: value for name, value in asdict(preview or ImportPreview()).items() if name != "plan_id"}
@@ -288,7 +289,8 @@ def _apply_change(mapping: dict[str, str], change: str) -> None:
     from coopnode.shop.imports.column_mapping import FIELD_LABELS, IGNORED, REPEATABLE_FIELDS, UNDECIDED
 
     name, equals, field = change.rpartition("=")
-    column, field = " ".join(name.split()).casefold(), "_".join(field.casefold().split())
+    column = " ".join(name.split()).casefold()
+    field = "_".join(field.casefold().split())
     if not equals or column not in mapping:
         raise InvalidInputError(
             "'{change}' does not name a column: use COLUMN=FIELD, such as VK=price.", change=change[:60]

@@ -187,7 +187,8 @@ def get_native_mapping(table: TableSource) -> ColumnMapping:
 
 def propose_mapping(table: TableSource, ignored: Collection[str] = ()) -> ColumnMapping | None:
     """Return the mapping to preview a table with, or None if it needs none or the seller has to choose."""
-    own, is_native = get_native_mapping(table), native_csv.matches_format(table.names)
+    own = get_native_mapping(table)
+    is_native = native_csv.matches_format(table.names)
     is_clear = "quantity" in own or find_amount_column(table.header, dict(enumerate(own.values()))) is None
     if is_native and is_clear and all(field or column in ignored for column, field in own.items()):
         return None

@@ -60,7 +60,8 @@ def normalize_name(name: str) -> str:
 def describe_price_column(name: str, default_currency: str = "") -> PriceColumn:
     """Return what the name of a price column says. "$" means `default_currency` if that is a dollar."""
     words = normalize_name(name)
-    is_net, is_gross = bool(_NET.search(words)), bool(_GROSS.search(words))
+    is_net = bool(_NET.search(words))
+    is_gross = bool(_GROSS.search(words))
     code = _CURRENCY.search(words)
     symbols = re.findall(
         r"(?:\b[A-Z]{1,2})?\$|[^\w\s]|\b(?:zł|Kč|Rs|kr|руб|грн)\b|(?<=[(\[])[A-Z]{3}(?=[)\]])", name[:200]

@@ -42,7 +42,8 @@ class CsvTable(table_sources.TableSource):
             reader = csv.reader(iter_lines(file, self.path), delimiter=self.delimiter)
             number = 0
             while True:
-                number, line = number + 1, reader.line_num + 1
+                number = number + 1
+                line = reader.line_num + 1
                 try:
                     cells = next(reader)
                 except StopIteration:
@@ -101,7 +102,8 @@ def open_csv(path: Path, head: bytes, is_known_header: table_sources.HeaderPredi
 
 def count_lines(path: Path) -> int:
     """Estimate the number of rows below the header. Quoted line breaks count as rows."""
-    lines, last = 0, b""
+    lines = 0
+    last = b""
     with path.open("rb") as file:
         while block := file.read(_BLOCK_BYTES):
             lines += block.count(b"\n") or block.count(b"\r")

@@ -135,7 +135,8 @@ class ImportDiff:
                 self._products.add(pair.key, 1)
                 return
             kind = "changed"
-            before, after = unpack(pair.published), unpack(pair.drafted)
+            before = unpack(pair.published)
+            after = unpack(pair.drafted)
             self._check_price(pair.key, before, after)
             self._check_size(pair.key, before, after)
         self._counts[kind] += 1
@@ -281,7 +282,8 @@ class ImportDiff:
                 self._first_findings[finding] = _describe_example(sku, old_text, new_text)
 
     def _check_size(self, sku: bytes, before: ListingRecord, after: ListingRecord) -> None:
-        old, new = _get_size(before), _get_size(after)
+        old = _get_size(before)
+        new = _get_size(after)
         if old and new and old != new and "price_minor" in after:
             self._require_decision(_Finding.OTHER_SIZE, sku, _format_size(before), _format_size(after))
 

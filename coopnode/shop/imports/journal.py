@@ -44,7 +44,8 @@ from coopnode.shop.imports.rpc_schemas import ImportPreview, ImportReport, LastI
 
 JOURNAL_KEY = "import_journal"
 """Key in `meta`: the `ImportJournal`."""
-GARBAGE_STEP_BYTES, GARBAGE_STEP_CHUNKS = 8 * MIB, 200
+GARBAGE_STEP_BYTES = 8 * MIB
+GARBAGE_STEP_CHUNKS = 200
 _FIELD_GROUPS = (PRICE_FIELDS | {"deposit_minor"}, {"unit", "pack_milli"}, {"images", "image_urls", "image_alts"})
 """Listing fields that only make sense together, and are merged as one."""
 
@@ -113,14 +114,18 @@ def commit_batches(
 ) -> None:
     """Hand stored changes to `apply_next_batches`. Without a *summary*, the previous import stays undoable."""
     journal = load_journal(tx) if summary is None else ImportJournal(summary, blob_ids)
-    journal.remaining, journal.is_undoing, journal.known_file, journal.stored_plan = blob_ids, False, known_file, None
+    journal.remaining = blob_ids
+    journal.is_undoing = False
+    journal.known_file = known_file
+    journal.stored_plan = None
     journal.source = source
     save_journal(tx, journal)
 
 
 def apply_next_batches(tx: Transaction, context: NodeContext) -> None:
     """Apply about `BATCH_RECORDS` committed changes. After the last ones, publish them all."""
-    journal, applied_count = load_journal(tx), 0
+    journal = load_journal(tx)
+    applied_count = 0
     undo_since_ms = journal.last.imported_at_ms if journal.is_undoing and journal.last else None
     while journal.remaining and applied_count < BATCH_RECORDS:
         if (encoded := tx.imports.get_blob(blob_id := journal.remaining.pop(0))) is not None:
@@ -209,8 +214,11 @@ def _reconcile_products(
     undo_since_ms: int | None,
 ) -> int:
     """Adjust a block's *edits* to the products as they are now, and index them. Returns as `_apply_block` does."""
-    now_ms, is_undo, kept_count = context.env.now_ms(), undo_since_ms is not None, 0
-    states, products = load_products(tx, context, block.keys, now_ms, is_sorted=True), list[ProductChange]()
+    now_ms = context.env.now_ms()
+    is_undo = undo_since_ms is not None
+    kept_count = 0
+    states = load_products(tx, context, block.keys, now_ms, is_sorted=True)
+    products = list[ProductChange]()
     for position, (key, previous) in enumerate(zip(block.keys, block.previous, strict=True)):
         current = states.get(key)
         if not is_undo and key not in block.states and current == (previous and ProductState(previous)):
@@ -244,7 +252,10 @@ def _reconcile_stock(
     source: bytes,
 ) -> int:
     """Like `_reconcile_products`. Stock that ends up as planned was indexed with the listings."""
-    now_ms, is_undo, kept_count, unplanned = context.env.now_ms(), undo_since_ms is not None, 0, {}
+    now_ms = context.env.now_ms()
+    is_undo = undo_since_ms is not None
+    kept_count = 0
+    unplanned = {}
     values = load_own_records(tx, StreamId(context.member_id, STREAM_PUBLIC), STOCK, block.keys, is_sorted=True)
     if source:
         hooks.deduct_unreported_sales.run(tx, source, edits)
@@ -276,7 +287,9 @@ def _merge_product(
         return current
     if target is None:  # deleting it would lose the seller's edits
         return ProductState(current.listing, current.periods, current.visibility or Visibility.WITHDRAWN)
-    old, new, listing = unpack(base.listing), unpack(target.listing), unpack(current.listing)
+    old = unpack(base.listing)
+    new = unpack(target.listing)
+    listing = unpack(current.listing)
     edited = {name for name in {*old, *listing} if old.get(name) != listing.get(name)}
     edited = edited.union(*(group for group in _FIELD_GROUPS if not edited.isdisjoint(group)))
     merged = {name: value for name, value in new.items() if name not in edited}

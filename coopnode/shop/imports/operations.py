@@ -109,10 +109,14 @@ def preview_import(tx: Transaction, context: NodeContext, request: PreviewImport
     """
     ignored = set(reimport_protection.find_unchanged_records(tx, context, request.format_name))
     planner = ImportPlanner(tx, context, is_complete=request.is_complete, ignored=ignored)
-    plan_id, batch_count, record_count = context.env.random_bytes(8).hex(), 0, 0
+    plan_id = context.env.random_bytes(8).hex()
+    batch_count = 0
+    record_count = 0
     with _report_disk_error(), _get_plan_path(context, plan_id).open("wb") as file:
         for block in planner.iter_blocks():
-            batch_count, record_count, encoded = batch_count + 1, record_count + len(block.keys), block.encode()
+            batch_count = batch_count + 1
+            record_count = record_count + len(block.keys)
+            encoded = block.encode()
             file.write(len(encoded).to_bytes(_SIZE_BYTES, "big") + encoded)
         preview = msgspec.structs.replace(planner.build_preview(), plan_id=plan_id, published_records=record_count)
         version = journal.get_inventory_version(tx, context)
@@ -134,8 +138,11 @@ def commit_import(tx: Transaction, context: NodeContext, request: CommitImport) 
     path = _require_plan(tx, context, request.plan_id)
     while (blob_ids := _store_batches(tx, path, request.plan_id)) is None:
         pass
-    plan, now_ms = _read_summary(path), context.env.now_ms()
-    preview, summary, known_file = plan.preview, None, None
+    plan = _read_summary(path)
+    now_ms = context.env.now_ms()
+    preview = plan.preview
+    summary = None
+    known_file = None
     if not request.source and (preview.new or preview.changed or preview.withdrawn):
         summary = LastImport(request.file_name, now_ms, preview.new, preview.changed, preview.withdrawn)
     is_exact = not (request.report.invalid or preview.unknown_skus)
@@ -171,7 +178,8 @@ def undo_import(tx: Transaction, context: NodeContext, request: UndoImport) -> I
     if request.imported_at_ms not in (None, state.last.imported_at_ms):
         raise NodeError("Another file has been imported since. Nothing was undone.")
     state.last.is_undone = state.is_undoing = True
-    state.remaining, state.known_file = state.undo_batches, None
+    state.remaining = state.undo_batches
+    state.known_file = None
     journal.save_journal(tx, state)
     return _apply_next(tx, context)
 
@@ -231,7 +239,8 @@ def _require_plan(tx: Transaction, context: NodeContext, plan_id: str) -> Path:
 
 def _store_batches(tx: Transaction, path: Path, plan_id: str) -> list[int] | None:
     """Copy the next batches of a plan into the database. Once all are there, return their blob IDs."""
-    state, batch_count = journal.load_journal(tx), _read_summary(path).batch_count
+    state = journal.load_journal(tx)
+    batch_count = _read_summary(path).batch_count
     if (stored := state.stored_plan) is None or stored.plan_id != plan_id:
         stored = state.stored_plan = journal.StoredPlan(plan_id)
     with path.open("rb") as file:

@@ -46,7 +46,9 @@ def apply_patch(
         return ProductState(current.listing, current.periods, current.visibility or Visibility.WITHDRAWN)
     elif patch.fields == current.listing and not (patch.dated_prices or current.periods or current.visibility):
         return current
-    regular, fields, complete_fields = unpack(current.listing), unpack(patch.fields), patch.complete_fields
+    regular = unpack(current.listing)
+    fields = unpack(patch.fields)
+    complete_fields = patch.complete_fields
     is_offered = patch.has_title and bool("price_minor" in fields or patch.dated_prices or complete_fields)
     periods = current.periods
     if periods and patch.dated_prices is None and "price_minor" in fields:

@@ -60,11 +60,10 @@ class ListingPatch(msgspec.Struct, array_like=True, gc=False):
     is_withdrawal: bool = False
 
 
-_encode_patch, _decode_patch = (
-    msgspec.msgpack.Encoder(order="deterministic").encode,
-    msgspec.msgpack.Decoder(ListingPatch).decode,
-)
-EMPTY_PATCH, WITHDRAWAL = _encode_patch(ListingPatch()), _encode_patch(ListingPatch(is_withdrawal=True))
+_encode_patch = msgspec.msgpack.Encoder(order="deterministic").encode
+_decode_patch = msgspec.msgpack.Decoder(ListingPatch).decode
+EMPTY_PATCH = _encode_patch(ListingPatch())
+WITHDRAWAL = _encode_patch(ListingPatch(is_withdrawal=True))
 
 
 def is_patch(value: bytes) -> bool:
@@ -102,7 +101,8 @@ class _RowEncoder:
     """Validates and encodes the rows of one file."""
 
     def __init__(self, updated_at_ms: int, context: ReadContext | None) -> None:
-        self._updated_at_ms, self._context = updated_at_ms, context
+        self._updated_at_ms = updated_at_ms
+        self._context = context
         self._rows_by_sku = CompactIndex()
         """Normalized SKU -> its first row and a checksum of its spelling there, so that one lookup finds both."""
         self._similar_checksum = 0

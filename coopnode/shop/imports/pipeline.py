@@ -78,7 +78,8 @@ def batch_records(records: Iterable[EncodedRecord]) -> Iterator[list[EncodedReco
         size += len(record[1]) + len(record[2])
         if len(batch) >= BATCH_RECORDS or size >= BATCH_BYTES:
             yield batch
-            batch, size = [], 0
+            batch = []
+            size = 0
     if batch:
         yield batch
 

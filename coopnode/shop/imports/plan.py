@@ -73,7 +73,9 @@ class ChangeBlock(EditBlock):
 
     def get_product_change(self, position: int) -> ProductChange:
         """Return one change of a block of listings."""
-        key, before, after = self.keys[position], self.previous[position], self.values[position]
+        key = self.keys[position]
+        before = self.previous[position]
+        after = self.values[position]
         plain = ProductState(before) if before else None, ProductState(after) if after else None
         return key, *self.states.get(key, plain)
 
@@ -90,8 +92,10 @@ class ImportPlanner:
         ignored: Container[tuple[str, bytes]] = (),
     ) -> None:
         """With *is_complete*, products that the draft lacks are withdrawn. *ignored* records stay as they are."""
-        self._tx, self._context = tx, context
-        self._is_complete, self._ignored = is_complete, ignored
+        self._tx = tx
+        self._context = context
+        self._is_complete = is_complete
+        self._ignored = ignored
         self._stream = StreamId(context.member_id, STREAM_PUBLIC)
         self._now_ms = context.env.now_ms()
         self._get_zone = cache(self._find_zone)
@@ -103,7 +107,8 @@ class ImportPlanner:
         self._parts_per_batch = max(1, PART_COUNT * BATCH_RECORDS // record_count)
         self._matched_count = self._scheduled_count = 0
         self._has_titles = False
-        self._unknown_index, self._new_skus = CompactIndex(), CompactIndex()
+        self._unknown_index = CompactIndex()
+        self._new_skus = CompactIndex()
         self._unknown_skus: set[bytes] = set()
         self.refresh_due_ms = self._now_ms + STOCK_REFRESH_MS
         """When importing the same file again would republish a quantity."""
@@ -138,7 +143,8 @@ class ImportPlanner:
     def report_similar_skus(self, diff: ImportDiff) -> None:
         """Report the products that the draft has only under another spelling. Call it after comparing the draft."""
         if self._matched_count < self._product_count and len(self._new_skus):
-            inventory, new = self._tx.inventory, self._new_skus.list_keys()
+            inventory = self._tx.inventory
+            new = self._new_skus.list_keys()
             max_seeks = self._product_count // _ROWS_PER_SEEK
             similar = (
                 seek_similar_skus(new, inventory.find_next_sku, max_seeks) if new and max_seeks > _MIN_SEEKS else None
@@ -229,7 +235,9 @@ class ImportPlanner:
 
     def _plan_levels(self, rows: _Records, changed: Container[bytes]) -> dict[bytes, tuple[int, int]]:
         """Return `ChangeBlock.levels` for stock by listing key. *changed* has the keys of the planned listings."""
-        entries, absent, levels = self._tx.inventory.find_entries(rows), IndexEntry(), {}
+        entries = self._tx.inventory.find_entries(rows)
+        absent = IndexEntry()
+        levels = {}
         for key, value in rows.items():
             exists, _, before = entries.get(key, absent)
             if exists and value and before == absent.level and key in self._skus_at_named_locations:
@@ -240,7 +248,8 @@ class ImportPlanner:
         return levels
 
     def _plan_stock(self, rows: _Records) -> list[StockChange]:
-        current, diff = load_own_records(self._tx, self._stream, STOCK, list(rows), is_sorted=True), self._diff
+        current = load_own_records(self._tx, self._stream, STOCK, list(rows), is_sorted=True)
+        diff = self._diff
         changes = {key: (key, current.get(key), value) for key, value in rows.items()}
         skus = {
             key: sku

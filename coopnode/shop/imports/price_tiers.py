@@ -41,7 +41,8 @@ def build_pricing(
     bounds = sorted(tiers)[: _MAX_TIERS + 1]
     amounts = [tiers[bound] for bound in bounds]
     if tax_included is False and tax_bp and (gross := _recover_gross_prices(amounts, tax_bp)):
-        amounts, tax_included = gross, True
+        amounts = gross
+        tax_included = True
     scale = _find_scale(amounts, currency)
     pricing: ListingRecord = {"price_minor": int(amounts[0] * scale), "currency": currency}
     if base.numerator * scale != 1:

@@ -98,7 +98,10 @@ class ProductRowParser:
     """Parses the rows of one table. `names` maps each field to its column name as written."""
 
     def __init__(self, rules: RowRules, names: Mapping[str, str], context: ReadContext, decimal: str | None) -> None:
-        self._rules, self._names, self._decimal, self._context = rules, names, decimal, context
+        self._rules = rules
+        self._names = names
+        self._decimal = decimal
+        self._context = context
         self._withdrawals = [(name, re.compile(text, re.IGNORECASE), why) for name, text, why in rules.withdrawals]
         self._price_column = PriceColumn(rules.tax_included)
         if not rules.is_export:
@@ -172,7 +175,8 @@ class ProductRowParser:
         return sku
 
     def _parse_listing(self, row: TableRow, sku: str) -> ImportedListing:
-        cells, parsers = row.cells, self._parsers
+        cells = row.cells
+        parsers = self._parsers
         listing: ListingRecord = {}
         if "title" in cells:
             listing["title"] = fields.parse_title(cells["title"])
@@ -233,7 +237,8 @@ class ProductRowParser:
 
     def _build_parsers(self) -> dict[str, tuple[str, Callable[[str], Any]]]:
         """Return (listing field, parser) for each field that depends on no other."""
-        separators, is_export = self._rules.list_separators, self._rules.is_export
+        separators = self._rules.list_separators
+        is_export = self._rules.is_export
         allow_fraction = not is_export and self._names.get("tax_percent") != "tax_percent"
         parse_label = partial(truncate_utf8, max_bytes=100) if is_export else str
         repeating: dict[str, Callable[[str], Any]] = {
@@ -270,9 +275,11 @@ class ProductRowParser:
             listing["attributes"] = attributes
 
     def _add_size(self, row: TableRow, listing: ListingRecord) -> None:
-        unit, pack = row.cells.get("unit", ""), row.cells.get("pack", "")
+        unit = row.cells.get("unit", "")
+        pack = row.cells.get("pack", "")
         if self._price_column.measure:  # the price is for this amount, whatever the size of a pack
-            unit, pack = self._price_column.measure, ""
+            unit = self._price_column.measure
+            pack = ""
         if unit:
             try:
                 listing |= self._parse_cell("unit", self._parse_size, unit)
@@ -307,7 +314,8 @@ class ProductRowParser:
 
     def _parse_level(self, row: TableRow, name: str, location: str) -> ImportedStockLevel | None:
         """Return the quantity, or only the availability if the quantity does not limit sales."""
-        quantity, available = row.get(name), self._parse_flag(row, "available")
+        quantity = row.get(name)
+        available = self._parse_flag(row, "available")
         if self._parse_flag(row, "tracked") is False:
             return ImportedStockLevel(location, available=available is not False)
         if not quantity:

@@ -73,12 +73,14 @@ def open_import_file(
     context = ReadContext(currency, country)
     if mapping is not None and isinstance(source, TableSource):
         context = _apply_notes(source, context)
-        name, rows = native_csv.FORMAT.name, native_csv.read_mapped(source, mapping, context)
+        name = native_csv.FORMAT.name
+        rows = native_csv.read_mapped(source, mapping, context)
     else:
         import_format = _detect_format(source) if format_name == "auto" else _require_format(format_name, source)
         if import_format is native_csv.FORMAT and isinstance(source, TableSource):
             context = _apply_notes(source, context)
-        name, rows = import_format.name, import_format.read(source, context)
+        name = import_format.name
+        rows = import_format.read(source, context)
     return ImportFile(name, source, rows, context, mapping)
 
 

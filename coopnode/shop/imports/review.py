@@ -63,7 +63,9 @@ class FileReading:
             lookup_mapping=pipeline.load_column_mappings(data_dir, file),
             propose=partial(column_mapping.propose_mapping, ignored=self._ignored),
         )
-        self._data_dir, self._report, self._context = data_dir, report, self._file.context
+        self._data_dir = data_dir
+        self._report = report
+        self._context = self._file.context
         self._table = self._file.source if isinstance(self._file.source, TableSource) else None
         self._samples: list[models.ImportedListing] = []
         self._answers: dict[str, bool] = {}
@@ -94,7 +96,8 @@ class FileReading:
                     for name in PRICE_FIELDS:
                         row.listing.pop(name, None)  # type: ignore[misc]
                     row.complete_fields |= PRICE_FIELDS - {"tax_included"}
-                    zero_count, checksum = zero_count + 1, checksum + crc32(row.sku.encode(errors="replace"))
+                    zero_count = zero_count + 1
+                    checksum = checksum + crc32(row.sku.encode(errors="replace"))
                     self._context.doubts["zero"] = models.with_key(
                         Message(
                             "Products with a price of 0 would be listed without a price: {count:,}, such as '{sku}'.",
@@ -124,7 +127,8 @@ class FileReading:
 
     def ask(self) -> list[Message]:
         """Complete the report, and return what the seller must confirm about the file."""
-        context, report = self._context, self._report
+        context = self._context
+        report = self._report
         report.unread_columns = list(filter(None, context.unread))[:MAX_UNREAD_COLUMNS]
         unread = [column for name, column in context.unread.items() if name and name.casefold() not in self._ignored]
         questions = [] if self._is_plain else list(ask_about_columns(self._file.source, unread, context.currency))
@@ -226,7 +230,8 @@ class FileReading:
 
 
 def _has_extreme_discount(row: models.ImportedListing, today: date) -> bool:
-    listing, regular = row.listing, row.replaced_price or row.listing
+    listing = row.listing
+    regular = row.replaced_price or row.listing
     base = listing.get("base_quantity", 1)
     prices = [(listing["price_minor"], base), *((minor, base) for _, minor in listing.get("price_tiers", ()))]
     for dated in row.dated_prices or ():
@@ -244,7 +249,8 @@ def _describe_offer(row: models.ImportedListing) -> Iterator[Message]:
     listing = row.listing
     if "price_minor" in listing:
         price = _format_price(listing, listing["price_minor"])
-        amount, unit = money.format_milli(listing.get("pack_milli", 1_000)), listing.get("unit", "C62")
+        amount = money.format_milli(listing.get("pack_milli", 1_000))
+        unit = listing.get("unit", "C62")
         symbol = units.get_unit_symbol(unit) or (Message("pc.") if unit in ("C62", "H87") else unit)
         yield Message("{price} for {amount} {unit}", price=price, amount=amount, unit=symbol)
         if regular := row.replaced_price:
@@ -289,7 +295,8 @@ def _identify_columns(table: TableSource, names: list[str]) -> dict[str, str]:
 def _find_examples(table: TableSource, names: list[str]) -> dict[str, str]:
     """Return the first value of each of the columns that has one."""
     positions = {name: index for index, name in enumerate(table.header)}
-    pending, examples = {positions[name]: name for name in names}, {}
+    pending = {positions[name]: name for name in names}
+    examples = {}
     rows = table.iter_raw_rows()
     while pending and (row := next(rows, None)):
         if isinstance(row, RawRow) and row.number > table.header_row:

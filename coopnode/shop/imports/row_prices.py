@@ -41,8 +41,12 @@ class RowPriceParser:
         is_export: bool,
         may_round: bool,
     ) -> None:
-        self._column, self._names, self._decimal, self._is_export = column, names, decimal, is_export
-        self._currency, self._context = column.currency or context.currency, context
+        self._column = column
+        self._names = names
+        self._decimal = decimal
+        self._is_export = is_export
+        self._currency = column.currency or context.currency
+        self._context = context
         self._parse_date = partial(fields.parse_date, month_first=True if is_us_seller(context) else None)
         self._parse_minor = lru_cache(_MAX_CACHE_ENTRIES)(
             self._round_minor if may_round else partial(parse_price, decimal=decimal)
@@ -103,7 +107,8 @@ class RowPriceParser:
         if sale is not None and price is not None and not (start or end):
             if sale < price:
                 self.replaced_price = listing | round_price(price, currency, *tax)
-            price, sale = min(price, sale), None
+            price = min(price, sale)
+            sale = None
         if price is not None:
             listing |= round_price(price, currency, *tax)
             self._add_tiers(row, listing, currency)

@@ -128,7 +128,8 @@ def _preview(
     is_remote: bool,
 ) -> None:
     """Send the file's rows to the node, and add what they would change to `outcome`."""
-    report, row_count = outcome.report, 0
+    report = outcome.report
+    row_count = 0
     # An invalid row may be one of the products that seem to be missing.
     can_skip = options.keep_going and not options.is_complete
     with ThreadPoolExecutor(1) as sender:

@@ -17,7 +17,8 @@ MAX_PLAIN_KEYS = 20_000
 """So many keys are kept in a dict, which is several times faster."""
 _SHARD_COUNT = 2_048
 """Keeps each sorted array short enough to insert into."""
-_DASHES_AND_SPACES, _INVISIBLE = "\u2010\u2011\u2012\u2013\u2014\u2212\xa0\u2009\u202f", "\xad\u200b\u2060\ufeff"
+_DASHES_AND_SPACES = "\u2010\u2011\u2012\u2013\u2014\u2212\xa0\u2009\u202f"
+_INVISIBLE = "\xad\u200b\u2060\ufeff"
 _PLAIN_SEPARATORS = str.maketrans(_DASHES_AND_SPACES, "-" * len(_DASHES_AND_SPACES), _INVISIBLE)
 _NO_SEPARATORS = str.maketrans("", "", "-_ ./" + _DASHES_AND_SPACES + _INVISIBLE)
 _SEPARATOR = re.compile(rb"[-_ ./](?:(?!\d)|(?<!\d.))")
@@ -49,7 +50,8 @@ def seek_similar_skus(
     if 4 * len({key[:-2] for key in keys}) > max_seeks:  # Each cluster of SKUs takes about four.
         return None
     prefixes = {text[:end] for key in keys for text in [fold(key.decode()) + "0"] for end in range(len(text) + 1)}
-    candidates, start = list[bytes](), ""
+    candidates = list[bytes]()
+    start = ""
     for _ in range(max_seeks):
         if (sku := find_next(start)) is None:
             return candidates

@@ -162,7 +162,8 @@ class FieldTable:
 def _separate_variants(rows: Iterable[PreparedRow]) -> Iterator[PreparedRow]:
     """Give adjacent variants that share a SKU one each, by appending their token or else their name."""
     for title, run in groupby(rows, lambda row: isinstance(row, TableRow) and row.get("title")):
-        group, by_sku = list(run), dict[str, list[TableRow]]()
+        group = list(run)
+        by_sku = dict[str, list[TableRow]]()
         for row in group if title and len(group) > 1 else ():
             if isinstance(row, TableRow) and row.get("sku"):
                 by_sku.setdefault(row.get("sku"), []).append(row)

@@ -123,7 +123,9 @@ class TableSource(ABC):
 
     def iter_rows(self) -> Iterator[TableRow | BadRow]:
         """Yield the non-empty rows below the header. Each call starts from the beginning."""
-        header_row, columns = self.header_row, self.columns[::-1]  # Of two for the same field, the first wins.
+        # Of two for the same field, the first wins.
+        header_row = self.header_row
+        columns = self.columns[::-1]
         for row in self.iter_raw_rows():
             if isinstance(row, BadRow):
                 yield row
@@ -140,13 +142,15 @@ class TableSource(ABC):
 
     def _pad_cells(self, row: RawRow) -> list[str]:
         """Add the empty cells that a row may leave out."""
-        cells, width = row.cells, len(self.columns)
+        cells = row.cells
+        width = len(self.columns)
         is_heading = len(cells) == 1 and row.line == row.last_line and width > 2 and not set(cells[0]) & set(",;\t|")
         may_end = is_heading or len(cells) >= (self.parsed_header.min_cells or width)
         return cells + [""] * (width - len(cells)) if may_end else cells
 
     def _validate_cells(self, cells: list[str], line_breaks: int) -> Message | None:
-        expected, actual = len(self.columns), len(cells)
+        expected = len(self.columns)
+        actual = len(cells)
         if actual < expected and line_breaks:
             return Message(
                 "has {actual} columns but the header has {expected}; a closing quotation mark may be missing",

@@ -72,7 +72,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_document(request: web.Request) -> web.StreamResponse:
         """Show an order document such as an invoice, or download it in a `format`. `side` is buyer or seller."""
-        order, side = request.match_info["order"], request.query.get("side", "")
+        order = request.match_info["order"]
+        side = request.query.get("side", "")
         if request.match_info["kind"] in ("invoice", "credit-note"):
             admin.require(request, Permission.INVOICES_READ)
         order_path = f"/admin/orders/{order}" + (f"?side={side}" if side in set(OrderSide) else "")

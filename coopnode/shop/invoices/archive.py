@@ -81,7 +81,8 @@ def list_retained(mailbox: MessageBox, order: OrderState) -> dict[bytes, int]:
 
     The period starts at the end of the year of issue.
     """
-    now_ms, years = mailbox.context.env.now_ms(), settings.load_invoice_settings(mailbox.tx).retention_years
+    now_ms = mailbox.context.env.now_ms()
+    years = settings.load_invoice_settings(mailbox.tx).retention_years
     retained = {}
     for issued in (*order.invoices, *order.credit_notes):
         year = datetime.fromtimestamp(min(issued.issued_ms, now_ms) / 1_000, mailbox.context.config.zone).year
@@ -97,7 +98,8 @@ def _load_private_part(mailbox: MessageBox, issued: OrderInvoice) -> dict[str, A
     own, stored = map(mailbox.tx.messages.get, (issued.message_id, collective.get("document", issued.message_id)))
     if own is None or stored is None:
         return {}
-    event, message = messages.decode_direct_message(own.data), messages.decode_direct_message(stored.data)
+    event = messages.decode_direct_message(own.data)
+    message = messages.decode_direct_message(stored.data)
     has_same_parties = (message.author, message.recipients) == (event.author, event.recipients)
     if not has_same_parties or message.body.get("number") != issued.number:
         return {}

@@ -22,7 +22,8 @@ _SEPA_CODES = (
 _SEPA_COUNTRIES = frozenset(_SEPA_CODES.split())
 _IBAN = re.compile(r"[A-Z]{2}[0-9]{2}[A-Z0-9]{11,30}")
 _MAX_EPC_AMOUNT_MINOR = 99_999_999_999
-_MAX_NAME_CHARS, _MAX_REFERENCE_CHARS = 70, 140
+_MAX_NAME_CHARS = 70
+_MAX_REFERENCE_CHARS = 140
 
 
 def parse_iban(text: str) -> str:

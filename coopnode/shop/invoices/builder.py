@@ -89,7 +89,8 @@ def build_document(
 
 def build_invoice(order: OrderState, thread_id: bytes, issued: OrderInvoice, parties: DocumentParties) -> Invoice:
     """Build the invoice or credit note that was last added to *order*, with texts in the current locale."""
-    body, kind = issued.body, DocumentKind.CREDIT_NOTE if issued.credited_invoice else DocumentKind.INVOICE
+    body = issued.body
+    kind = DocumentKind.CREDIT_NOTE if issued.credited_invoice else DocumentKind.INVOICE
     base = _start_document(order, thread_id, kind, issued.number, parties)
     base = _add_amounts(order, base, [*dict(issued.lines), *issued.reduced_lines], issued.total, issued.prepaid_minor)
     count = len(issued.lines)
@@ -151,7 +152,8 @@ def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocume
 
 
 def _build_packing_slip(order: OrderState, shipment: OrderShipment, base: OrderDocument) -> OrderDocument:
-    sent_ms, lines = _find_shipment_event(order, shipment).message.sent_at_ms, []
+    sent_ms = _find_shipment_event(order, shipment).message.sent_at_ms
+    lines = []
     for index, quantity in shipment.lines:
         line = order.lines[index]
         shipped = sum(dict(earlier.lines).get(index, 0) for earlier in order.shipments[: shipment.number])
@@ -187,7 +189,8 @@ def _describe_reduction(order: OrderState, line: DocumentLine) -> DocumentLine:
 
 def _add_exemption(breakdown: TaxBreakdown, order: OrderState, issued: OrderInvoice) -> TaxBreakdown:
     """Add why no tax is charged: as the lines state it, or else as the seller's settings do."""
-    category, issuer = breakdown.tax.category, issued.body.get("seller", {})
+    category = breakdown.tax.category
+    issuer = issued.body.get("seller", {})
     if category in tax_ids.EXEMPTION_REASONS:
         breakdown = replace(breakdown, exemption_code=tax_ids.EXEMPTION_REASONS[category].code)
     if category not in (TaxCategory.EXEMPT, TaxCategory.OUT_OF_SCOPE):

@@ -100,7 +100,8 @@ def _render_purchase_order(number: str) -> str:
 
 
 def _render_party(name: str, party: DocumentParty) -> str:
-    (scheme, endpoint), (first, second, third) = party.electronic_address, party.address_lines
+    (scheme, endpoint) = party.electronic_address
+    (first, second, third) = party.address_lines
     contact = _value("TelephoneUniversalCommunication/CompleteNumber", party.phone) + _value(
         "EmailURIUniversalCommunication/URIID", party.email
     )
@@ -127,7 +128,8 @@ def _render_party(name: str, party: DocumentParty) -> str:
 
 
 def _render_settlement(invoice: Invoice) -> str:
-    currency, account = invoice.currency, invoice.account
+    currency = invoice.currency
+    account = invoice.account
     bank = (
         ""
         if account is None
@@ -163,7 +165,8 @@ def _render_settlement(invoice: Invoice) -> str:
 
 
 def _render_totals(invoice: Invoice) -> str:
-    totals, currency = invoice.totals, invoice.currency
+    totals = invoice.totals
+    currency = invoice.currency
     return _group(
         "SpecifiedTradeSettlementHeaderMonetarySummation",
         _amount("LineTotalAmount", totals.lines_minor, currency),

@@ -34,7 +34,8 @@ def queue_billing_email(
         return
     if event.kind is OrderEventKind.INVOICE and "document" in event.body.get("collective", ()):
         return  # sent with its first order
-    message, language = event.message, issuing.get_language(mailbox, order)
+    message = event.message
+    language = issuing.get_language(mailbox, order)
     name = CatalogReader(mailbox.tx, mailbox.context).get_member_name(message.member_id)
     with i18n.use_locale(language):
         text = descriptions.format_notification(event.kind, OrderSide.BUYER, number=order.number, name=name)

@@ -68,7 +68,8 @@ def draft_invoice(
     *fields* override the event's defaults, and *billing* the buyer's details. Raises InvalidInputError, or
     ProtocolError if the order would reject the event.
     """
-    settings, now_ms = load_confirmed_settings(mailbox.tx), mailbox.context.env.now_ms()
+    settings = load_confirmed_settings(mailbox.tx)
+    now_ms = mailbox.context.env.now_ms()
     issuer = get_issuer(mailbox.tx, mailbox.context, settings)
     body = {**_get_default_fields(mailbox, order, kind, settings, issuer, now_ms), **fields, "event": kind.value}
     try:
@@ -118,7 +119,8 @@ def draft_first_invoice(
     billing: schemas.BillingDetails | None = None,
 ) -> tuple[InvoiceDraft, dict[int, Quantity]]:
     """Like `draft_invoice`, but leave out and return the lines that need an invoice of their own (BR-O-11)."""
-    draft, rest = draft_invoice(mailbox, thread_id, order, kind, fields, billing), {}
+    draft = draft_invoice(mailbox, thread_id, order, kind, fields, billing)
+    rest = {}
     if kind is OrderEventKind.INVOICE and len(draft.invoice.taxes) > 1 and "number" not in fields:
         lines = {line.number - 1: line.quantity for line in draft.invoice.lines if line.sku}
         rest = {
@@ -335,7 +337,8 @@ def _get_parties(
     sources = (issued for issued in reversed(order.invoices) if credited or not issued.body.get("receipt"))
     previous = next((issued for issued in sources if credited in ("", issued.number)), None)
     source = (previous and archive.find_invoice(mailbox, previous)) or parties.load_parties(mailbox, order)
-    buyer, deliver_to = source.buyer, source.deliver_to
+    buyer = source.buyer
+    deliver_to = source.deliver_to
     if previous and previous.total.subtotals[0].tax.category is TaxCategory.OUT_OF_SCOPE:  # it omits VAT IDs
         buyer = replace(buyer, vat_id=loading.get_buyer_vat_id(mailbox, order))
     # The buyer's node may have checked nothing. What the seller cannot correct must not block the invoice.

@@ -84,7 +84,9 @@ def get_kind_label(kind: str) -> str:
 
 def build_layout(document: OrderDocument) -> DocumentLayout:
     """Return the texts of a document."""
-    seller, recipient, is_slip = document.seller, document.deliver_to, document.kind is DocumentKind.PACKING_SLIP
+    seller = document.seller
+    recipient = document.deliver_to
+    is_slip = document.kind is DocumentKind.PACKING_SLIP
     buyer = _format_party(recipient if is_slip and recipient else document.buyer, seller)
     deliver_to = [] if recipient is None else _format_party(recipient, seller)
     # If any price excludes tax, show all prices net so that the amounts add up.
@@ -161,7 +163,9 @@ def _iter_priced_rows(document: OrderDocument, is_net: bool) -> Iterator[ItemRow
 
 
 def _format_priced_line(line: DocumentLine, document: OrderDocument, is_net: bool) -> ItemRow:
-    amounts, currency, quantity = line.amounts, document.currency, _format_quantity(line.quantity, line.unit)
+    amounts = line.amounts
+    currency = document.currency
+    quantity = _format_quantity(line.quantity, line.unit)
     if amounts is None:
         return ItemRow(line.title, (quantity, "", "", _("unavailable")), line.sku)
     if document.kind is DocumentKind.CONFIRMATION and line.quantity != line.ordered:
@@ -184,7 +188,8 @@ def _format_priced_line(line: DocumentLine, document: OrderDocument, is_net: boo
 
 
 def _iter_totals(document: OrderDocument, is_net: bool) -> Iterator[TotalRow]:
-    totals, currency = document.totals, document.currency
+    totals = document.totals
+    currency = document.currency
     if is_net:
         yield TotalRow(_("Subtotal excl. tax"), format_money(totals.net_minor, currency))
         for part in document.taxes:

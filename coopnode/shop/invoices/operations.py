@@ -87,7 +87,8 @@ def issue_invoice(tx: Transaction, context: NodeContext, request: schemas.IssueI
 
 def _resolve_taxes(order: OrderState, request: schemas.IssueInvoice) -> list[Json]:
     """Return the `taxes` field of an invoice event. A product's deposit gets the product's tax."""
-    untaxed, taxes = issuing.list_untaxed_lines(order), []
+    untaxed = issuing.list_untaxed_lines(order)
+    taxes = []
     for stated in request.taxes:
         numbers = [number for number in untaxed if order.lines[number].quoted["sku"] == stated.sku]
         if not numbers:
@@ -186,7 +187,8 @@ def _find_document(
             kind=kind_name[:40],
             choices=", ".join(DocumentKind),
         )
-    order, kind = order_operations.load_order(mailbox, thread_id), DocumentKind(kind_name)
+    order = order_operations.load_order(mailbox, thread_id)
+    kind = DocumentKind(kind_name)
     documents = builder.list_documents(order)
     numbers = [listed for listed_kind, listed in documents if listed_kind is kind and number in ("", listed)]
     if not numbers:

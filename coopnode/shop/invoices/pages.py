@@ -40,7 +40,8 @@ async def render_document(
 
     `order_path` links back to the order. With `is_seller`, the page offers to void an invoice.
     """
-    kind, number = request.match_info["kind"], request.match_info.get("number", "")
+    kind = request.match_info["kind"]
+    number = request.match_info.get("number", "")
 
     locale = i18n.get_locale()
 
@@ -52,7 +53,8 @@ async def render_document(
             )
 
     def build_context(tx: Transaction, _: object) -> Json:
-        mailbox, thread_id = MessageBox(tx, node.context), find_thread_id(tx)
+        mailbox = MessageBox(tx, node.context)
+        thread_id = find_thread_id(tx)
         document = invoice_operations.load_document(mailbox, thread_id, kind, number)
         order = loading.reduce_thread(mailbox.load_thread(thread_id))
         is_settled = document.kind is DocumentKind.INVOICE and order is not None and order.balance_due_minor <= 0

@@ -46,7 +46,8 @@ def load_parties(mailbox: MessageBox, order: OrderState) -> DocumentParties:
     Without a billing address, a member is billed at the address in their profile, and otherwise the customer is billed
     at the shipping address. The recipient of the goods never becomes the buyer.
     """
-    customer, is_guest = loading.load_customer_details(mailbox, order), bool(order.buyer[-1])
+    customer = loading.load_customer_details(mailbox, order)
+    is_guest = bool(order.buyer[-1])
     default = DocumentParty(customer.name) if is_guest else _load_member(mailbox, order.buyer)
     shipping = None if customer.shipping_address is None else parse_party(asdict(customer.shipping_address))
     if customer.billing_address is not None:

@@ -35,7 +35,10 @@ from coopnode.shop.invoices import bank_details, cii_invoice, pdf_archive_format
 from coopnode.shop.invoices.layout import DocumentLayout, LabeledText, PaymentBlock, build_layout
 from coopnode.shop.invoices.models import Invoice, OrderDocument
 
-LEFT, TOP, BOTTOM, WIDTH = 25 * mm, 18 * mm, 28 * mm, 165 * mm
+LEFT = 25 * mm
+TOP = 18 * mm
+BOTTOM = 28 * mm
+WIDTH = 165 * mm
 INK, MUTED, RULE, TINT = map(colors.HexColor, ("#1b2430", "#5b6673", "#d5dae0", "#f2f5f7"))
 _COLUMN_WIDTHS = {3: (32 * mm, 36 * mm), 5: (21 * mm, 31 * mm, 17 * mm, 27 * mm)}
 """Of the columns after the first, by the number of columns."""
@@ -60,7 +63,8 @@ def render_pdf(document: OrderDocument) -> bytes:
 
 def render_layout(layout: DocumentLayout, author: str, issued_ms: int, qr: Any, cii: bytes | None = None) -> bytes:
     """Render a layout as PDF/A-3. *qr* is a payment code from `bank_details`, or None."""
-    output, created = io.BytesIO(), i18n.to_datetime(issued_ms) or datetime.fromtimestamp(0, UTC)
+    output = io.BytesIO()
+    created = i18n.to_datetime(issued_ms) or datetime.fromtimestamp(0, UTC)
 
     def decorate_page(canvas: Canvas, _template: BaseDocTemplate) -> None:
         if canvas.getPageNumber() == 1:
@@ -119,7 +123,8 @@ def _item_table(layout: DocumentLayout) -> Table:
 
 
 def _total_table(layout: DocumentLayout) -> Table:
-    rows, style = [], []
+    rows = []
+    style = []
     for number, row in enumerate(layout.totals):
         font, size = (BOLD, 10.5) if row.is_emphasized else (REGULAR, 9)
         rows.append(
@@ -223,7 +228,8 @@ def load_font(name: str) -> TTFont:
 
 def mark_up(text: str, font_name: str) -> str:
     """Return plain text as paragraph markup, with fallback fonts for the characters that *font_name* lacks."""
-    primary, runs = load_font(font_name), []
+    primary = load_font(font_name)
+    runs = []
 
     def choose_font(char: str) -> TTFont | None:
         if char.isspace() or _has_glyph(primary, char):

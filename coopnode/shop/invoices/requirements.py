@@ -44,7 +44,9 @@ def allows_receipt(invoice: Invoice) -> bool:
 
 def find_gaps(invoice: Invoice, *, has_instructions: bool) -> InvoiceGaps:
     """Return what is missing or wrong. *has_instructions* says that the seller has described how to pay in words."""
-    categories, seller, buyer = {breakdown.tax.category for breakdown in invoice.taxes}, invoice.seller, invoice.buyer
+    categories = {breakdown.tax.category for breakdown in invoice.taxes}
+    seller = invoice.seller
+    buyer = invoice.buyer
     settings = _list_missing_seller_fields(seller, needs_tax_id=categories != {TaxCategory.OUT_OF_SCOPE})
     if categories & _NEEDS_SELLER_VAT_ID and not seller.vat_id:  # BR-IC-02, BR-G-02
         settings.append("vat_id")

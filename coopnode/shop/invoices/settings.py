@@ -76,7 +76,8 @@ def publish_tax_policies(tx: Transaction, context: NodeContext) -> None:
     """Publish the default rate and the tax options, so that a cart on any site shows the tax that will be quoted."""
     settings = load_invoice_settings(tx)
     choices = settings.tax_free_eu_sales, settings.tax_free_exports, settings.reverse_charge_tag
-    rate, options = settings.default_tax_rate, VatOptions(tax_ids.get_vat_country(settings.vat_id), *choices)
+    rate = settings.default_tax_rate
+    options = VatOptions(tax_ids.get_vat_country(settings.vat_id), *choices)
     policies = {
         DEFAULT_TAX_KIND: {"tax_bp": encode_decimal(parse_tax_rate(rate))} if rate else {},
         VAT_POLICY_KIND: msgspec.to_builtins(options) if any(choices) else {},

@@ -60,7 +60,8 @@ _REGISTER_SCHEMES = {
 }
 _REGISTER_OF_VAT_ID = {"DK": "0184", "NO": "0192", "SE": "0007"}
 """Countries without such a scheme whose VAT IDs start with the company's number in a register."""
-_GLN, _GLN_DIGITS = "0088", 13
+_GLN = "0088"
+_GLN_DIGITS = 13
 _PEPPOL = re.compile(r"(?:iso6523-actorid-upis::)?([0-9]{4}):([A-Za-z0-9][A-Za-z0-9.:_~-]{0,49})")
 # The VATEX codes that can cover all of a seller's sales, as opposed to single transactions.
 _EXEMPTION_CODE = re.compile(
@@ -74,7 +75,8 @@ def parse_vat_id(text: str) -> str:
     from stdnum.exceptions import InvalidChecksum, ValidationError
     from stdnum.util import get_cc_module
 
-    vat_id, text = re.sub(r"^GR", "EL", re.sub(r"[\s.-]", "", text).upper()), truncate_input(text)
+    vat_id = re.sub(r"^GR", "EL", re.sub(r"[\s.-]", "", text).upper())
+    text = truncate_input(text)
     country = _PREFIX_COUNTRIES.get(vat_id[:2], vat_id[:2])
     if not _ANY_VAT_ID.fullmatch(vat_id) or country not in addresses.list_country_codes():
         raise InvalidInputError(
@@ -161,7 +163,8 @@ def parse_peppol_id(text: str) -> str:
     """Normalize and validate a Peppol ID, such as 0088:7300010000001. Raises InvalidInputError."""
     from stdnum import ean
 
-    match, text = _PEPPOL.fullmatch("".join(text.split())), truncate_input(text)
+    match = _PEPPOL.fullmatch("".join(text.split()))
+    text = truncate_input(text)
     if match is None or match[1] not in _PEPPOL_SCHEMES:
         raise InvalidInputError(
             "'{text}' is not a valid Peppol ID: expected a four-digit scheme, a colon and an ID, such as 9930:DE1….",

@@ -44,7 +44,8 @@ ACCEPTED, CHANGED, REJECTED = "AP", "CA", "RE"
 LINE_ACCEPTED, LINE_CHANGED, LINE_REJECTED = "5", "3", "7"
 """UNCL 1229 line status codes."""
 OUTSTANDING_REASON = "To follow in a later shipment."
-VAT, FISCAL = "VAT", "FC"
+VAT = "VAT"
+FISCAL = "FC"
 DISCOUNT_CODE, DELIVERY_CODE = "95", "DL"
 """Reason codes for allowances (UNCL 5189) and charges (UNCL 7161)."""
 GTIN_SCHEME = "0160"
@@ -102,7 +103,8 @@ def _render_header(invoice: Invoice, name: str) -> str:
 
 
 def _render_payment_means(invoice: Invoice) -> str:
-    code, account = _value("PaymentMeansCode", peppol.get_payment_means_code(invoice)), invoice.account
+    code = _value("PaymentMeansCode", peppol.get_payment_means_code(invoice))
+    account = invoice.account
     if account is None:
         return _group("PaymentMeans", code)
     return _group(

@@ -46,7 +46,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def save_text(request: web.Request, form: Form) -> web.StreamResponse:
         """Publish a legal text, or remove it if it is empty."""
-        kind, language, errors = form.get("kind", ""), form.get("language", ""), FormErrors()
+        kind = form.get("kind", "")
+        language = form.get("language", "")
+        errors = FormErrors()
         with errors.catch("text"):
             await admin.execute(request, parse_form(SetLegalText, form))
         if errors:

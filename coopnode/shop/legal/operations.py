@@ -39,7 +39,8 @@ def list_legal_texts(tx: Transaction, context: NodeContext, _request: schemas.Li
 
 def set_legal_text(tx: Transaction, context: NodeContext, request: schemas.SetLegalText) -> PublishResult:
     """Publish or remove a legal text. Raises InvalidInputError."""
-    kind, text = _parse_kind(request.kind), "\n".join(request.text.strip("\ufeff").strip().splitlines())
+    kind = _parse_kind(request.kind)
+    text = "\n".join(request.text.strip("\ufeff").strip().splitlines())
     if len(text.encode()) > MAX_TEXT_BYTES:
         raise InvalidInputError("The text is too long: the limit is {limit:,} bytes.", limit=MAX_TEXT_BYTES)
     if placeholder := _PLACEHOLDER.search(text):
@@ -58,7 +59,8 @@ def get_legal_template(
     tx: Transaction, context: NodeContext, request: schemas.GetLegalTemplate
 ) -> schemas.LegalTemplate:
     """Return a template, filled in from the invoice settings and the profile. Raises NotFoundError."""
-    kind, language = _parse_kind(request.kind), request.language.lower()
+    kind = _parse_kind(request.kind)
+    language = request.language.lower()
     if language not in i18n.LANGUAGES:
         raise NotFoundError("Templates exist only in these languages: {choices}.", choices=", ".join(i18n.LANGUAGES))
     template = (resources.files(__package__) / "templates" / language / f"{kind}.md").read_text("utf-8")

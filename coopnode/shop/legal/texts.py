@@ -87,7 +87,8 @@ def build_private_part(texts: Iterable[LegalText], request: RequestBody) -> dict
 
 def archive_quoted_texts(mailbox: MessageBox, order: OrderState) -> None:
     """Archive the texts of an order's quote that this node lacks: from the quote itself, or else from the catalog."""
-    tx, seller_id = mailbox.tx, get_party_member_id(order.seller)
+    tx = mailbox.tx
+    seller_id = get_party_member_id(order.seller)
     for kind, language, digest in (order.quote or {}).get("legal", ()):
         if tx.table(LegalTextTable).get(seller_id, kind, digest) is not None:
             continue

@@ -134,7 +134,8 @@ def list_withdrawals(mailbox: MessageBox, order: OrderState) -> list[WithdrawalV
 
 
 def _build_view(mailbox: MessageBox, order: OrderState, event: OrderEvent) -> WithdrawalView:
-    body, private = event.body, {}
+    body = event.body
+    private = {}
     with suppress(ProtocolError):  # another node may send anything
         events.validate_private_fields(candidate := loading.load_private_part(mailbox, event))
         private = candidate

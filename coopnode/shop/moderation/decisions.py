@@ -46,13 +46,15 @@ def hide_target(tx: Transaction, context: NodeContext, request: rpc_schemas.Hide
     """Hide a listing or member, or change the reason. Raises InvalidInputError or NotFoundError."""
     reason = reports.parse_text(request.reason, "reason", is_required=True)
     member_id = _resolve_seller(tx, context, request.member)
-    target, now_ms = _resolve_target(tx, context, member_id, request.sku, request.title), context.env.now_ms()
+    target = _resolve_target(tx, context, member_id, request.sku, request.title)
+    now_ms = context.env.now_ms()
     if target.member_id == context.member_id:
         raise InvalidInputError("You cannot hide your own shop or products. Delete the product instead.")
     own = {record.target.record_key: record for record in visibility.list_own_hiding_records(tx, context)}
     previous = own.pop(target.record_key, None)
     if previous is not None and not previous.ended_ms:  # The seller may have edited the listing since.
-        target, now_ms = previous.target, previous.at_ms
+        target = previous.target
+        now_ms = previous.at_ms
     expired = [key for key, record in own.items() if 0 < record.ended_ms < context.env.now_ms() - HISTORY_MS]
     if len(own) - len(expired) >= MAX_RECORDS_PER_SITE and target.sku and previous is None:
         raise InvalidInputError(
@@ -83,7 +85,8 @@ def _publish(tx: Transaction, context: NodeContext, record: HidingRecord) -> rpc
 
 def propose_hold(tx: Transaction, context: NodeContext, request: rpc_schemas.ProposeHold) -> ProposalView:
     """Submit a hold. An interim hold applies with the next block. Raises NodeError."""
-    reason, roster = reports.parse_text(request.reason, "reason", is_required=True), context.require_roster()
+    reason = reports.parse_text(request.reason, "reason", is_required=True)
+    roster = context.require_roster()
     target = _resolve_target(tx, context, resolve_member(tx, context, request.member), request.sku)
     if request.is_interim and not holds.is_steward(roster, context.member_id):
         raise NodeError("Only an elected steward can place a hold before the vote. You can propose one instead.")
@@ -145,7 +148,8 @@ def get_moderation_log(
     tx: Transaction, context: NodeContext, _request: rpc_schemas.GetModerationLog
 ) -> rpc_schemas.ModerationLog:
     """Return the holds in force and the decisions of all current members."""
-    catalog, roster = CatalogReader(tx, context), context.require_roster()
+    catalog = CatalogReader(tx, context)
+    roster = context.require_roster()
     in_force = sorted(visibility.get_holds_in_force(context).items())
     hidden = (_serialize_record(catalog, *entry) for entry in _iter_records(tx, context))
     return rpc_schemas.ModerationLog(

@@ -27,14 +27,16 @@ def build_report_notification(
     tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
 ) -> OutgoingNotification | None:
     """Build the notification about a report, without its contents. None if it is erased or consent is missing."""
-    report, notification_id = tx.table(ListingReportTable).get(notice.thread_id), f"{notice.notification_id}.report"
+    report = tx.table(ListingReportTable).get(notice.thread_id)
+    notification_id = f"{notice.notification_id}.report"
     if report is None:
         return None
     if notice.side == reports.OPERATOR_SCOPE:
         subject = _("A buyer has reported a listing on your site.")
         return _build(context, notification_id, notice.event_kind, subject, f"{url}/admin/moderation")
     with i18n.use_locale(report.language):
-        subject, link = _("We have decided on your report."), reports.make_token(context, report.report_id)
+        subject = _("We have decided on your report.")
+        link = reports.make_token(context, report.report_id)
         body = {"text": f"{subject}\n\n{url}/report/{link}", "event": notice.event_kind}
         notification = OutgoingNotification(notification_id, body, subject)
         return guest_email.address_to_guest(tx, context, notification, report.report_id, report.email, url)
@@ -62,7 +64,8 @@ def _get_sent_ids(tx: Transaction, channel: DeliveryChannel) -> set[str]:
 
 
 def _iter_statements(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
-    log, own_id = decisions.get_moderation_log(tx, context, GetModerationLog()), context.member_id.hex()
+    log = decisions.get_moderation_log(tx, context, GetModerationLog())
+    own_id = context.member_id.hex()
     for hold in log.holds:
         if hold.member == own_id:
             yield from isolate(hold.proposal, _iter_hold_statement(context, hold, url))

@@ -37,7 +37,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     quota = GuestQuota(node, exceeded, quota=REPORTS_PER_HOUR)
 
     async def find_listing(fields: Form) -> ListingView:
-        member_id, sku = parse_member_id(fields.get("member", "")), fields.get("sku", "")
+        member_id = parse_member_id(fields.get("member", ""))
+        sku = fields.get("sku", "")
         for service in node.services:
             if listing := await service.find_external_listing(member_id, sku):
                 return listing

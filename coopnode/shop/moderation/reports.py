@@ -32,7 +32,8 @@ from coopnode.shop.notifications.tables.notifications import DeliveryChannel, No
 
 OPERATOR_SCOPE, REPORTER_SCOPE = "report", "reporter"
 """Who a notification about a report is for."""
-RECEIVED, DECIDED = "report_received", "report_decided"
+RECEIVED = "report_received"
+DECIDED = "report_decided"
 MAX_NAME_BYTES = 200
 _ID_BYTES = 16
 
@@ -86,7 +87,8 @@ def submit_report(tx: Transaction, context: NodeContext, draft: ReportDraft) -> 
     """Store a draft from `check_draft`, notify the operator, and return the token of the reporter's link."""
     from coopnode.shop.buyers.guests import email_consent
 
-    report_id, now_ms = context.env.random_bytes(_ID_BYTES), context.env.now_ms()
+    report_id = context.env.random_bytes(_ID_BYTES)
+    now_ms = context.env.now_ms()
     if not is_reported(tx, draft.member_id, draft.sku):  # One notification per listing, however many report it.
         from coopnode.shop.buyers.guests import email_limits
         from coopnode.shop.orders import notifications
@@ -165,7 +167,8 @@ def close_hidden_reports(tx: Transaction, context: NodeContext, member_id: bytes
 
 def dismiss_report(tx: Transaction, context: NodeContext, request: rpc_schemas.DismissReport) -> rpc_schemas.ReportView:
     """Close a report without hiding anything. Raises NodeError."""
-    reason, prefix = parse_text(request.reason, "reason", is_required=True), request.report.strip().lower()
+    reason = parse_text(request.reason, "reason", is_required=True)
+    prefix = request.report.strip().lower()
     rows = [
         row for row in tx.table(ListingReportTable).list_open() if prefix and row.report_id.hex().startswith(prefix)
     ]
@@ -194,7 +197,8 @@ def _decide(
 
 def list_reports(tx: Transaction, context: NodeContext, request: rpc_schemas.ListReports) -> rpc_schemas.ReportList:
     """Return one page of the operator's queue."""
-    catalog, (total, open_count) = CatalogReader(tx, context), tx.table(ListingReportTable).count()
+    catalog = CatalogReader(tx, context)
+    (total, open_count) = tx.table(ListingReportTable).count()
     rows = tx.table(ListingReportTable).list_page(max(request.limit, 0), max(request.offset, 0))
     views = [serialize_report(catalog, row) for row in rows if request.include_decided or row.decided_ms is None]
     return rpc_schemas.ReportList(total if request.include_decided else open_count, open_count, views)

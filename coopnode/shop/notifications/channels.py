@@ -97,7 +97,8 @@ class NotificationDeliveryError(TranslatableError):
 
 def publish_webhook(tx: Transaction, context: NodeContext, notification: OutgoingNotification) -> None:
     """Queue a notification for the endpoints that subscribe to notifications."""
-    event_id, data = f"msg_{_hash_notification_id(context, notification)}", to_json(notification.body)
+    event_id = f"msg_{_hash_notification_id(context, notification)}"
+    data = to_json(notification.body)
     tx.table(WebhookTable).publish(WebhookEvent(event_id, NOTIFICATION_EVENT, context.env.now_ms(), data=data))
 
 
@@ -122,10 +123,12 @@ class EmailChannel:
         """Send a notification. Raises NotificationDeliveryError."""
         import aiosmtplib
 
-        config, server = self._context.config, self._server
+        config = self._context.config
+        server = self._server
         if not config.smtp_server:
             raise NotificationDeliveryError(Message("No mail server is set up."))
-        sock, message = None, await asyncio.to_thread(self.build_email, notification)
+        sock = None
+        message = await asyncio.to_thread(self.build_email, notification)
         try:
             if config.hosting_url and not server.is_local:  # only the host can set a local server
                 sock = await _connect_to_public_address(server)

@@ -64,7 +64,8 @@ def prepare_email(tx: Transaction, context: NodeContext, job: JobRow, url: str) 
 
 def apply_quotas(tx: Transaction, context: NodeContext, job: JobRow, email: OutgoingNotification) -> JobResult | None:
     """Count an email to an unconfirmed address. Returns the job's result if it may not be sent now."""
-    recipient, now_ms = email.recipient, context.env.now_ms()
+    recipient = email.recipient
+    now_ms = context.env.now_ms()
     if recipient is None or recipient.purpose is None:
         return None
     if tx.table(EmailSubscriptionTable).is_blocked(email_quotas.hash_address(context, recipient.address), now_ms):

@@ -37,10 +37,12 @@ CALLED, SCHEDULED = RECONVENE_KINDS = ("reconvene_called", "reconvene_scheduled"
 
 def list_events(tx: Transaction, context: NodeContext) -> dict[str, tuple[bytes, str]]:
     """Return the ID of the proposal or member and the kind of each recent event, by notification ID."""
-    state, own_id = context.require_roster(), context.member_id
+    state = context.require_roster()
+    own_id = context.member_id
     if own_id not in state.members:
         return {}
-    since_ms, withdrawn = max(state.members[own_id].since_ms, state.time_ms - MAX_AGE_MS), list_withdrawals(tx)
+    since_ms = max(state.members[own_id].since_ms, state.time_ms - MAX_AGE_MS)
+    withdrawn = list_withdrawals(tx)
     proposals = (
         *tx.gossip_items.list_statements(statements.PROPOSAL.encode()),
         *(poll.proposal for poll in state.polls.values() if not poll.has_closed),
@@ -64,7 +66,8 @@ def list_events(tx: Transaction, context: NodeContext) -> dict[str, tuple[bytes,
 
 def describe_event(tx: Transaction, context: NodeContext, subject: bytes, kind: str) -> str | Message:
     """Return the text for a result of `list_events`, in the current locale."""
-    state, get_name = context.require_roster(), context.get_trading_names(tx).get_name
+    state = context.require_roster()
+    get_name = context.get_trading_names(tx).get_name
     if kind == DECIDED:
         blocks = reversed(GovernanceView(tx, context).chain.blocks)
         changes = (
@@ -100,10 +103,12 @@ def describe_event(tx: Transaction, context: NodeContext, subject: bytes, kind: 
 
 def iter_poll_notices(context: NodeContext, poll_id: bytes) -> Iterator[tuple[bytes, str, str, str]]:
     """Yield (poll ID, kind, a key that is unique within the poll, text) for each notice that applies now."""
-    poll, member_id = context.require_roster().polls.get(poll_id), context.member_id
+    poll = context.require_roster().polls.get(poll_id)
+    member_id = context.member_id
     if poll is None or context.env.now_ms() >= poll.closes_at_ms:
         return
-    title, amendment = poll.proposal.fields["title"], poll.revisions.amendment
+    title = poll.proposal.fields["title"]
+    amendment = poll.revisions.amendment
     if amendment is not None and amendment.member_id != member_id:
         opens = format_moment(poll.opens_at_ms, poll.proposal.fields.get("time_zone"))
         text = _("“{title}” has been amended. Voting on the new wording opens on {time}.", title=title, time=opens)
@@ -123,7 +128,8 @@ def iter_poll_notices(context: NodeContext, poll_id: bytes) -> Iterator[tuple[by
 
 def iter_proxy_notices(tx: Transaction, context: NodeContext) -> Iterator[tuple[bytes, str, str, str]]:
     """Yield the same for each recent vote that this member's proxy cast."""
-    state, member_id = context.require_roster(), context.member_id
+    state = context.require_roster()
+    member_id = context.member_id
     if member_id not in state.proxies:
         return
     for poll_id, (_block, count) in GovernanceView(tx, context).chain.last_tallies.items():

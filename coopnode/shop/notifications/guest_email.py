@@ -42,7 +42,8 @@ def address_to_guest(
         return None
     subscription = email_consent.identify_subscription(context, subscription_id, address)
     unsubscribe_url = url + email_consent.make_link_path(context, EmailLinkPurpose.UNSUBSCRIBE, subscription)
-    subject, paragraphs = notification.subject, [notification.body["text"], _("Unsubscribe:")]
+    subject = notification.subject
+    paragraphs = [notification.body["text"], _("Unsubscribe:")]
     if is_request:
         if is_confirmation:
             introduction = [notification.body["text"], _("To view your order and get updates, confirm your address:")]

@@ -52,7 +52,8 @@ def build_confirmation(
     tx: Transaction, context: NodeContext, rows: Sequence[OrderRow], *, is_verified: bool
 ) -> OrderEmail:
     """Describe a guest's orders in the current locale. The shipping address is included only if *is_verified*."""
-    mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
+    mailbox = MessageBox(tx, context)
+    catalog = CatalogReader(tx, context)
     orders = [
         order_views.build_order_view(
             mailbox, row.thread_id, order_operations.load_order(mailbox, row.thread_id), OrderSide.BUYER, catalog
@@ -135,7 +136,8 @@ def _describe_contents(order: OrderView) -> Iterator[str]:
 
 
 def _describe_payment(order: OrderView) -> Iterator[str]:
-    payment, method = order.payment, order.payment.method
+    payment = order.payment
+    method = order.payment.method
     if order.status in _FAILED_STATUSES:
         return
     if method is not None:

@@ -55,7 +55,8 @@ def build_notification(
     elif notice.side == GUEST_SIDE:
         notification = _build_guest_email(tx, context, notice, order_row, url)
     else:
-        summary, order_id = _summarize(notice, order_row, CatalogReader(tx, context)), notice.thread_id.hex()
+        summary = _summarize(notice, order_row, CatalogReader(tx, context))
+        order_id = notice.thread_id.hex()
         details = {"kind": "order", "order": order_id, "number": order_row.number, "side": notice.side}
         page_url = f"{url}/admin/orders/{order_id}?side={notice.side}"
         notification = build_link_notification(context, notice, summary, page_url, details)
@@ -77,7 +78,8 @@ def _build_guest_email(
 ) -> OutgoingNotification | None:
     """Build an order confirmation or update. Returns None for a guest who may not be emailed."""
     customer, language = order_loading.load_guest_contact(MessageBox(tx, context), notice.thread_id)
-    checkout_id, is_verified = order_row.cart_id or b"", notice.event_kind != CONSENT_REQUEST_EVENT
+    checkout_id = order_row.cart_id or b""
+    is_verified = notice.event_kind != CONSENT_REQUEST_EVENT
     rows = tx.table(OrderTable).list_by_cart(checkout_id) if notice.event_kind in _FIRST_EMAIL_EVENTS else [order_row]
     is_confirmation = bool(rows) and notice.event_kind in (*_FIRST_EMAIL_EVENTS, OrderEventKind.ACCEPT)
     with i18n.use_locale(i18n.find_supported_locale([language.partition("-")[0].lower()]) or i18n.ENGLISH):
@@ -90,7 +92,8 @@ def _build_guest_email(
             content = order_confirmation.OrderEmail(summary, f"{summary}\n\n{status}")
         else:
             return None
-        text, access_token = content.text, order_notifications.get_access_token(tx, context, checkout_id)
+        text = content.text
+        access_token = order_notifications.get_access_token(tx, context, checkout_id)
         if is_verified and access_token:
             text += f"\n\n{_('Track your order here (do not share this link):')} {url}/order/{access_token}"
         kind, _space, event_id = notice.event_kind.partition(" ")
@@ -105,7 +108,8 @@ def _build_guest_email(
 
 
 def _summarize(notice: NotificationRow, order_row: OrderRow, catalog: CatalogReader) -> str:
-    side, name = order_notifications.get_order_side(notice.side), catalog.get_member_name(order_row.member_id)
+    side = order_notifications.get_order_side(notice.side)
+    name = catalog.get_member_name(order_row.member_id)
     kind = notice.event_kind.partition(" ")[0]
     return order_descriptions.format_notification(kind, side, number=order_row.number, name=name)
 

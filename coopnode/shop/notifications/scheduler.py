@@ -34,7 +34,9 @@ from coopnode.shop.webhooks.tables.webhooks import NOTIFICATION_EVENT, WebhookTa
 
 SENT_META_KEYS = {DeliveryChannel.WEBHOOK: "sent_webhook_reminders", DeliveryChannel.EMAIL: "sent_email_reminders"}
 """Keys in `meta` that hold the IDs of reminders already sent for open polls."""
-VOTES_POLL_INTERVAL_S, SECURITY_POLL_INTERVAL_S, CERTIFICATE_POLL_INTERVAL_S = 60.0, 5.0, 5.0
+VOTES_POLL_INTERVAL_S = 60.0
+SECURITY_POLL_INTERVAL_S = 5.0
+CERTIFICATE_POLL_INTERVAL_S = 5.0
 
 
 class NotificationSource(Struct, frozen=True):
@@ -92,10 +94,12 @@ def _iter_reminder(context: NodeContext, poll: ProposalSchema, url: str) -> Iter
     assert poll.opens_ms is not None, "the poll is open"
     assert poll.closes_ms is not None
     soon_ms = poll.closes_ms - DAY_MS
-    kind, notification_id = "poll_opened", f"{poll.id}.opened"
+    kind = "poll_opened"
+    notification_id = f"{poll.id}.opened"
     if soon_ms > poll.opens_ms and context.env.now_ms() >= soon_ms:
         # The ID includes the closing time, so an extended poll gets another reminder.
-        kind, notification_id = "poll_closing", f"{poll.id}.{poll.closes_ms}"
+        kind = "poll_closing"
+        notification_id = f"{poll.id}.{poll.closes_ms}"
     text = _(
         "voting on “{title}” is open until {deadline}.", title=poll.title, deadline=format_datetime(poll.closes_ms)
     )
@@ -201,13 +205,15 @@ async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float |
         channels.append(DeliveryChannel.EMAIL)
         with contain_errors():
             await node.write(_retry_emails)
-    clock, due_s = asyncio.get_running_loop().time, dict.fromkeys(sources, 0.0)
+    clock = asyncio.get_running_loop().time
+    due_s = dict.fromkeys(sources, 0.0)
     seen_version = None
     while True:
         context = node.context
         version = context.membership and context.membership.roster.slot, context.ingest.change_count
         if version != seen_version:  # the subject of a proposal hears of it at once
-            seen_version, due_s[VOTE_SOURCE] = version, 0.0
+            seen_version = version
+            due_s[VOTE_SOURCE] = 0.0
         for source in [source for source in sources if due_s[source] <= clock()]:
             due_s[source] = clock() + (poll_interval_s or source.poll_interval_s)
             for channel in channels:
@@ -223,7 +229,8 @@ def _retry_emails(tx: Transaction) -> None:
 
 
 async def _queue_due(node: NodeRuntime, channel: DeliveryChannel, source: NotificationSource) -> None:
-    context, origin = node.context, f"{source.name} ({channel.name.lower()})"
+    context = node.context
+    origin = f"{source.name} ({channel.name.lower()})"
     url = context.config.public_url.rstrip("/") or node.url
 
     def iter_due(tx: Transaction) -> Iterator[OutgoingNotification]:

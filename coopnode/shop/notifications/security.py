@@ -61,7 +61,8 @@ def get_certificate_warnings(
     certificates: NodeCertificates, tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel
 ) -> list[OutgoingNotification]:
     """Return today's warning if there is a problem and the warning has not been sent."""
-    status, notification_id = certificates.status, f"{context.env.now_ms() // DAY_MS}.certificate"
+    status = certificates.status
+    notification_id = f"{context.env.now_ms() // DAY_MS}.certificate"
     if status.problem is None or _was_sent(tx, notification_id, channel):
         return []
     subject = _("HTTPS for {host} needs your attention", host=status.host)

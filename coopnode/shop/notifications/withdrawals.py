@@ -57,7 +57,8 @@ def build_receipt(
     tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
 ) -> OutgoingNotification | None:
     """Build the acknowledgment in the language of the order. Returns None if the guest's data has been erased."""
-    mailbox, message_id = MessageBox(tx, context), notice.event_kind.removeprefix(withdrawals.RECEIPT_EVENT_PREFIX)
+    mailbox = MessageBox(tx, context)
+    message_id = notice.event_kind.removeprefix(withdrawals.RECEIPT_EVENT_PREFIX)
     order = loading.reduce_thread(mailbox.load_thread(notice.thread_id))
     if order is None:
         return None

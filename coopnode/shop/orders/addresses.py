@@ -62,7 +62,8 @@ def _load_rules(country: str) -> AddressRules:
     data: dict[str, str] = {}
     with suppress(ValueError):  # a territory without rules of its own
         data = i18naddress.load_validation_data(country)[country]
-    required, regions = data.get("require", ""), []
+    required = data.get("require", "")
+    regions = []
     if "S" in required and "sub_isoids" in data:
         names = data.get("sub_lnames") or data.get("sub_names") or data["sub_keys"]
         columns = (text.split("~") for text in (data["sub_keys"], data["sub_isoids"], names, data.get("sub_zips", "")))
@@ -96,7 +97,8 @@ def parse_postcode(country: str, text: str) -> str:
         ).for_field("country")
     if not text:
         return ""
-    rules, entered = get_address_rules(country), " ".join(text.upper().split())
+    rules = get_address_rules(country)
+    entered = " ".join(text.upper().split())
     bare = re.sub("^[A-Z]{1,3} ?- ?", "", entered)
     compact = re.sub("[ -]", "", bare)
     separator = re.search("[ -]", rules.postcode_example)

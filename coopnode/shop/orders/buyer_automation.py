@@ -85,7 +85,8 @@ def request_quote(
         request_fields = dict(request_fields)
         private = {"vat_id": request_fields.pop("vat_id"), **private}
     customer = customers.prepare_customer(mailbox, private, is_guest=seat != MEMBER_SEAT)
-    private, address = msgspec.to_builtins(customer), customer.shipping_address
+    private = msgspec.to_builtins(customer)
+    address = customer.shipping_address
     terms = SellerTerms(mailbox.tx, mailbox.context, seller)
     has_own_shipping = bool({GROUP_BUY, group_buys.FOR_GROUP_BUY, "offer"} & request_fields.keys())
     if price_limit is not None and price_limit.collector_id is None and not has_own_shipping:
@@ -128,7 +129,8 @@ def request_quote(
             "An order with other items was already placed under this reference. Start a new order.", status=409
         )
     if company_seed is not None:
-        home_id, coop_id = mailbox.context.member_id, mailbox.context.require_membership().origin_id
+        home_id = mailbox.context.member_id
+        coop_id = mailbox.context.require_membership().origin_id
         body["company"] = sign_company_proof(company_seed, coop_id, seller, home_id, thread_id)
     save_authorization(mailbox, thread_id, checkout_id, private, price_limit or PriceLimit(-1, ""), payment_method)
     if earlier:
@@ -272,7 +274,8 @@ def place_order(
     methods = [] if order.quote is None else order.quote["shipping_methods"]
     if order.quote is None or type(method_index) is not int or not 0 <= method_index < len(methods):
         raise InvalidInputError("This shipping method is not part of the quote.")
-    authorization, method = mailbox.tx.table(OrderTable).get_price_limit(thread_id), methods[method_index]
+    authorization = mailbox.tx.table(OrderTable).get_price_limit(thread_id)
+    method = methods[method_index]
     if method["kind"] not in events.KINDS_WITHOUT_ADDRESS and not _has_shipping_address(authorization):
         raise InvalidInputError(
             "The shop has no shipping address for you. Choose pickup, or place a new order with an address."

@@ -36,7 +36,8 @@ def detect_rollback(mailbox: MessageBox, message: DirectMessage) -> None:
         version = StreamVersion(*validation.check_row(message.body[_FIELD], _SHAPE))
     except ProtocolError:
         return  # The field is only a hint, and the order is valid without it.
-    tx, publisher = mailbox.tx, mailbox.context.publisher
+    tx = mailbox.tx
+    publisher = mailbox.context.publisher
     if publisher.has_version(tx, version):
         return
     if version.rev // 1_000 > tx.meta.get_int(RESTORED_AT_KEY):  # The last recovery has dealt with earlier ones.

@@ -164,7 +164,8 @@ def is_within_radius(mailbox: MessageBox, order: OrderState, address: PostalAddr
     terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
     name = (order.shipping_method or {}).get("name")
     method = next((method for method in terms.list_shipping_methods() if method.name == name), None)
-    address, profile = address or loading.load_customer_details(mailbox, order).shipping_address, terms.get_profile()
+    address = address or loading.load_customer_details(mailbox, order).shipping_address
+    profile = terms.get_profile()
     if method is None or not method.within_m or address is None or "place" not in profile:
         return True
     home = profile["place"]["lat_e7"], profile["place"]["lon_e7"]

@@ -43,7 +43,8 @@ SHIPPING_SKU, DISCOUNT_SKU = "shipping", "discount"
 
 def export_orders(tx: Transaction, context: NodeContext, request: schemas.ExportOrders) -> schemas.OrderCsvBatch:
     """Export one batch of orders as CSV, oldest first."""
-    mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
+    mailbox = MessageBox(tx, context)
+    catalog = CatalogReader(tx, context)
     filters = convert(request, schemas.ListOrders, from_attributes=True)
     order_filter = build_order_filter(tx, catalog, filters, context.env.now_ms())
     limit = max(0, min(request.limit, MAX_ORDER_ROWS))
@@ -73,7 +74,8 @@ def _iter_csv_rows(
     names = map(escape_csv_formula, (order_row.customer or member, member))
     order_cells = (order_row.number, date, order_row.display_status, *names)
 
-    is_sold, total = order.status not in _UNSOLD_STATUSES, order.total
+    is_sold = order.status not in _UNSOLD_STATUSES
+    total = order.total
     for line, priced in zip(order.lines, total.lines, strict=True):
         unit_price_minor = round_to_places(Fraction(priced.unit_price_minor) / priced.base_quantity, PRICE_PLACES)
         yield (
@@ -88,14 +90,16 @@ def _iter_csv_rows(
             *(str(line.fulfilled), str(line.received), str(line.returned)),
         )
     for share in total.allowances:
-        amount, reason = format_amount(-share.amount_minor, order.currency), escape_csv_formula(share.reason)
+        amount = format_amount(-share.amount_minor, order.currency)
+        reason = escape_csv_formula(share.reason)
         tax_cells = _format_tax(share.tax, tax_included=True)
         yield *order_cells, DISCOUNT_SKU, reason, "1", amount, amount, order.currency, *tax_cells, "", "", ""
     method = order.shipping_method
     if method is not None and order.has_shipping_fee and is_sold:
         parts = [(share.amount_minor, share.tax) for share in total.shipping] or [(0, TaxRate(TaxCategory.UNKNOWN))]
         for fee_minor, tax in parts:
-            fee, name = format_amount(fee_minor, order.currency), escape_csv_formula(method["name"])
+            fee = format_amount(fee_minor, order.currency)
+            name = escape_csv_formula(method["name"])
             tax_cells = _format_tax(tax, is_tax_included(method))
             yield *order_cells, SHIPPING_SKU, name, "1", fee, fee, order.currency, *tax_cells, "", "", ""
 
@@ -111,11 +115,13 @@ def _format_tax(tax: TaxRate, tax_included: bool) -> tuple[str, str]:
 
 def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPickList) -> schemas.PickList:
     """Return the quantity of each product still to be shipped, with the orders that need it, oldest first."""
-    mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
+    mailbox = MessageBox(tx, context)
+    catalog = CatalogReader(tx, context)
     order_filter = OrderFilter(OrderSide.SELLER, statuses=(OrderStatus.ACCEPTED.value,))
     rows = tx.table(OrderTable).search(order_filter, MAX_ORDER_ROWS, sort="date")
     items: dict[str, schemas.PickListItem] = {}
-    order_count, dates = 0, set()
+    order_count = 0
+    dates = set()
     for row in rows:
         order = reduce_thread(mailbox.load_thread(row.thread_id))
         if order is None or "stops" in (order.request or {}):
@@ -125,7 +131,8 @@ def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPic
         if request.date not in ("", day):
             continue
         order_count += 1
-        buyer, is_unpaid = row.customer or catalog.get_member_name(row.member_id), is_awaiting_payment(order)
+        buyer = row.customer or catalog.get_member_name(row.member_id)
+        is_unpaid = is_awaiting_payment(order)
         for line in order.lines:
             if line.unfulfilled > 0 and not is_deposit(line.quoted):
                 sku = line.quoted["sku"]

@@ -154,7 +154,8 @@ def format_payment_method(method: PaymentOptionSchema) -> str:
 
 def render_transfer_qr(payment: OrderPaymentSchema) -> Markup:
     """Return the QR code for transferring the amount due, or nothing if it is not a SEPA transfer."""
-    account, amount = payment.account, payment.amount_due
+    account = payment.account
+    amount = payment.amount_due
     if account is None or amount is None:
         return Markup()
     svg = bank_details.render_transfer_qr(

@@ -80,13 +80,16 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
 
     If the node is not ready to act, a periodic task retries later.
     """
-    tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
+    tx = mailbox.tx
+    context = mailbox.context
+    now_ms = mailbox.context.env.now_ms()
     thread = mailbox.load_thread(thread_id)
     order = reduce_thread(thread)
     if order is None:
         tx.table(OrderTable).defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
         return
-    seller, buyer = get_party_member_id(order.seller), get_party_member_id(order.buyer)
+    seller = get_party_member_id(order.seller)
+    buyer = get_party_member_id(order.buyer)
     roles = (OrderSide.SELLER, seller, buyer), (OrderSide.BUYER, buyer, seller)
     sides = [(side, counterparty) for side, member_id, counterparty in roles if member_id == context.member_id]
     for side, member_id in sides:
@@ -126,7 +129,8 @@ def _enable_modules(tx: Transaction, order: OrderState, side: OrderSide) -> None
 
 def _set_timer(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """Have the order handled again when its fee accrues or, on the seller's node, when it expires."""
-    deadlines_ms, now_ms = sales.list_deadlines_ms(order), mailbox.context.env.now_ms()
+    deadlines_ms = sales.list_deadlines_ms(order)
+    now_ms = mailbox.context.env.now_ms()
     is_seller = get_party_member_id(order.seller) == mailbox.context.member_id
     if is_seller and (deadline := expiry.get_expiry(mailbox.tx, mailbox.context, order)) is not None:
         deadlines_ms.append(deadline.at_ms)

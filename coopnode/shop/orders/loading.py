@@ -37,7 +37,8 @@ def reduce_thread(thread: MessageThread) -> OrderState | None:
     """Compute an order's state by replaying its messages. Returns None while the first message is missing."""
     if thread.first_message is None:
         return None
-    buyer, seller = thread.first_message.author, thread.first_message.recipients[0]
+    buyer = thread.first_message.author
+    seller = thread.first_message.recipients[0]
     messages = messages_module.merge_messages(thread.by_author.get(seller, ()), thread.by_author.get(buyer, ()))
     if not messages:
         return None

@@ -113,7 +113,8 @@ def _is_only_answered_twice(mailbox: MessageBox, source: MessageBox, thread_id: 
 
     Two running copies fetch the same messages from a relay. The answers that reached the buyer stand.
     """
-    tx, buyer_id = mailbox.tx, get_party_member_id(theirs.buyer)
+    tx = mailbox.tx
+    buyer_id = get_party_member_id(theirs.buyer)
     if buyer_id == mailbox.context.member_id:
         return False
     their_thread = source.load_thread(thread_id)

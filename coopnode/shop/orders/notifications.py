@@ -47,7 +47,8 @@ def queue_order_notifications(
     Return the new count. *recipient* is "seller", "buyer" or "guest". Guests are notified only if they opted in.
     """
     side = get_order_side(recipient)
-    notices, now_ms = mailbox.tx.table(NotificationTable), mailbox.context.env.now_ms()
+    notices = mailbox.tx.table(NotificationTable)
+    now_ms = mailbox.context.env.now_ms()
     counterparty_events = [event for event in order.history if event.side is not side]
     is_opted_in = (
         recipient == GUEST_SIDE
@@ -79,7 +80,8 @@ def queue_order_notifications(
             if event.kind in invoice_emails.BILLING_EVENTS and recipient == GUEST_SIDE:
                 kind += f" {event.message.message_id.hex()}"  # says which documents to attach
             elif event.kind in invoice_emails.BILLING_EVENTS and DeliveryChannel.EMAIL in channels:
-                address, channels = load_confirmed_settings(mailbox.tx).email or None, channels - _EMAIL_ONLY
+                address = load_confirmed_settings(mailbox.tx).email or None
+                channels = channels - _EMAIL_ONLY
                 invoice_emails.queue_billing_email(
                     mailbox, order, event, address, f"/admin/orders/{thread_id.hex()}?side=buyer"
                 )

@@ -19,7 +19,8 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.invoices.tables import IssuedInvoiceTable
 from coopnode.shop.orders.tables.orders import OrderTable
 
-ORDER_SERIES, INVOICE_SERIES = "order", "invoice"
+ORDER_SERIES = "order"
+INVOICE_SERIES = "invoice"
 _NUMBER_PATTERN = re.compile(r"([0-9]{2})-([0-9]{5,12})$")
 
 
@@ -38,10 +39,13 @@ def allocate_number(tx: Transaction, series: str, now_ms: int, zone: tzinfo) -> 
 
 def _find_next(tx: Transaction, series: str, now_ms: int, zone: tzinfo) -> tuple[str, str, int]:
     """Return a series' next number, the key of its current counter, and that counter's next value."""
-    year, generation = datetime.fromtimestamp(now_ms / 1_000, zone).year, tx.meta.get_int(NUMBER_SERIES_KEY)
-    key, prefix = _counter_key(series, year), f"{year if series == ORDER_SERIES else year % 100:02}"
+    year = datetime.fromtimestamp(now_ms / 1_000, zone).year
+    generation = tx.meta.get_int(NUMBER_SERIES_KEY)
+    key = _counter_key(series, year)
+    prefix = f"{year if series == ORDER_SERIES else year % 100:02}"
     if generation:
-        key, prefix = f"{key} {generation}", f"{prefix}-{generation}"
+        key = f"{key} {generation}"
+        prefix = f"{prefix}-{generation}"
     count = tx.meta.get_int(key) + 1
     return f"{prefix}-{count:05}", key, count
 

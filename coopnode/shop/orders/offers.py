@@ -104,7 +104,8 @@ def check_quantity(quantity: Quantity, *, allow_zero: bool = False) -> None:
 
 def _build_listing(terms: SellerTerms, item: OfferItem) -> ListingRecord:
     """Return the listing as if the offered price were its only one."""
-    quantity, listing = Decimal(item.quantity), terms.get_listing(item.sku)
+    quantity = Decimal(item.quantity)
+    listing = terms.get_listing(item.sku)
     check_quantity(quantity)
     if listing is not None:
         if get_quantity_step(listing) % 1 == 0 and quantity % 1:
@@ -190,8 +191,10 @@ def apply_offer(
     get_available: quotes.AvailabilityLookup,
 ) -> quotes.QuoteDraft:
     """Return the quote with an offer's prices and shipping. *draft* prices any goods that an amendment adds."""
-    requested, offered = dict((order.request or {})["items"]), dict(offer.items)
-    lines, unavailable = [], [row for row in draft.unavailable if row[0] not in offered]
+    requested = dict((order.request or {})["items"])
+    offered = dict(offer.items)
+    lines = []
+    unavailable = [row for row in draft.unavailable if row[0] not in offered]
     for line in offer.lines:
         sku = line["sku"]
         if not (quantity := requested.get(sku)):

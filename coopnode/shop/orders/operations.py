@@ -84,11 +84,13 @@ PAYMENT_FILTERS: dict[str, tuple[str, ...]] = {
 
 def list_orders(tx: Transaction, context: NodeContext, request: schemas.ListOrders) -> schemas.OrderList:
     """Return one page of sales or purchases."""
-    catalog, now_ms = CatalogReader(tx, context), context.env.now_ms()
+    catalog = CatalogReader(tx, context)
+    now_ms = context.env.now_ms()
     order_filter = build_order_filter(tx, catalog, request, now_ms)
     if request.sort not in SORT_ORDERS:
         raise InvalidInputError("Unknown sort order. Choose one of: {choices}.", choices=", ".join(SORT_ORDERS))
-    limit, offset = max(0, min(request.limit, MAX_ORDER_ROWS)), max(0, request.offset)
+    limit = max(0, min(request.limit, MAX_ORDER_ROWS))
+    offset = max(0, request.offset)
     rows = tx.table(OrderTable).search(order_filter, limit, offset, sort=request.sort)
     unread = tx.table(NotificationTable).get_unseen(request.side, [row.thread_id for row in rows])
     return schemas.OrderList(
@@ -163,7 +165,8 @@ def buy_items(tx: Transaction, context: NodeContext, request: schemas.BuyItems) 
     seller_id = member_names.resolve_current_member(tx, context, request.member)
     require_orderable(tx, context, seller_id, (sku for sku, _quantity in request.items))
     context.require_member()
-    mailbox, limit = MessageBox(tx, context), request.price_limit
+    mailbox = MessageBox(tx, context)
+    limit = request.price_limit
     customer = msgspec.to_builtins(request.customer) or {}
     _validate_fields(request.data, events.EVENT_SCHEMAS[OrderEventKind.REQUEST_QUOTE][1])
     _validate_fields(customer, events.PRIVATE_FIELDS)
@@ -190,7 +193,9 @@ def submit_order_action(tx: Transaction, context: NodeContext, request: schemas.
             action=request.action[:40],
             choices=", ".join(sorted(MANUAL_EVENTS)),
         )
-    mailbox, side, kind = MessageBox(tx, context), get_order_side(row.side), OrderEventKind(request.action)
+    mailbox = MessageBox(tx, context)
+    side = get_order_side(row.side)
+    kind = OrderEventKind(request.action)
     if request.expected_version is not None and kind is not OrderEventKind.COMMENT:
         check_version(load_order(mailbox, row.thread_id), request.expected_version)
     if kind is OrderEventKind.SHIPMENT and side is OrderSide.SELLER and not request.ship_unpaid:
@@ -212,7 +217,8 @@ def erase_customer_data(
     tx: Transaction, context: NodeContext, request: schemas.EraseCustomerData
 ) -> schemas.CustomerErasure:
     """Erase an order's customer data from this node. Invoices and credit notes follow when their retention ends."""
-    row, mailbox = find_order(tx, request.order, ""), MessageBox(tx, context)
+    row = find_order(tx, request.order, "")
+    mailbox = MessageBox(tx, context)
     order = handlers.reduce_thread(mailbox.load_thread(row.thread_id))
     is_unfulfilled = row.side == OrderSide.SELLER and row.status in (OrderStatus.ORDERED, OrderStatus.ACCEPTED)
     if is_unfulfilled and not request.force:
@@ -233,7 +239,8 @@ def mark_order_read(tx: Transaction, _: NodeContext, request: schemas.MarkOrderR
 def list_outbox(tx: Transaction, context: NodeContext, _: schemas.ListOutbox) -> schemas.OutboxView:
     """Return unacknowledged messages with their delivery status, and the members that hold messages for this node."""
     catalog = CatalogReader(tx, context)
-    pending, contact = tx.messages.list_unacknowledged(), get_contact(tx, context.member_id)
+    pending = tx.messages.list_unacknowledged()
+    contact = get_contact(tx, context.member_id)
     relays = [] if contact is None else contact.fields["relays"]
     return schemas.OutboxView(
         len(pending),
@@ -389,7 +396,8 @@ def _detach_text(body: dict[str, Any]) -> dict[str, str] | None:
     """Replace an event's text or reason with a placeholder, and return the private part that holds it."""
     for name in ("text", "reason"):
         if name in body:
-            text, body[name] = body[name], events.DETACHED_TEXT
+            text = body[name]
+            body[name] = events.DETACHED_TEXT
             return {"text": text}
     return None
 

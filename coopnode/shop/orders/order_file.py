@@ -52,7 +52,8 @@ def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data
             "This file is not a valid order record from this co-op: {detail}.", detail=error.detail
         ) from error
     order = proof.order
-    seller, buyer = get_party_member_id(order.seller), get_party_member_id(order.buyer)
+    seller = get_party_member_id(order.seller)
+    buyer = get_party_member_id(order.buyer)
     return {
         "id": proof.thread_id.hex(),
         "status": order.status.value,

@@ -68,7 +68,8 @@ BUYER_EVENT_KINDS = frozenset(
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the order page routes."""
     node = services.node
-    auth, buyer_auth = AdminAuth(node), BuyerAuth(node)
+    auth = AdminAuth(node)
+    buyer_auth = BuyerAuth(node)
 
     async def show_orders(request: web.Request) -> web.Response:
         """Show the status of a checkout's orders, or at `/pay` only how to pay them."""
@@ -121,14 +122,16 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def post_order_event(request: web.Request) -> web.Response:
         """Add a buyer's event, such as a cancellation, to one of a checkout's orders."""
         csrf.check_origin(request, node.context.config.public_url)
-        access_token, form = request.match_info["access_token"], (await read_posted_form(request)).to_dict()
+        access_token = request.match_info["access_token"]
+        form = (await read_posted_form(request)).to_dict()
         if (redirect := await check_access(request, access_token, Permission.PURCHASING_WRITE)) is not None:
             return redirect
 
         session = await buyer_auth.find_session(request)
 
         def add_event(tx: Transaction) -> None:
-            (kind, fields), thread_id = _parse_buyer_event(form), form.get("order", "")
+            (kind, fields) = _parse_buyer_event(form)
+            thread_id = form.get("order", "")
             user_id = None if session is None else session.user.user_id
             checkout.submit_buyer_event(tx, node.context, access_token, thread_id, kind, fields, user_id=user_id)
 
@@ -151,7 +154,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def download_transfers(request: web.Request) -> web.Response:
         """Download a pain.001 file for all bank transfers of a checkout."""
         csrf.check_origin(request, node.context.config.public_url)
-        access_token, form = request.match_info["access_token"], await read_form(request)
+        access_token = request.match_info["access_token"]
+        form = await read_form(request)
         if (redirect := await check_access(request, access_token)) is not None:
             return redirect
         account = TransferFileRequest(**{name: form.get(name, "") for name in TransferFileRequest.__struct_fields__})
@@ -173,7 +177,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def download_order_record(request: web.Request) -> web.Response:
         """Download an order's signed record, which can be verified on its own."""
-        access_token, order = request.match_info["access_token"], request.match_info["order"]
+        access_token = request.match_info["access_token"]
+        order = request.match_info["order"]
         if (redirect := await check_access(request, access_token)) is not None:
             return redirect
         # Read on the writer thread, so its block is already committed.
@@ -203,12 +208,14 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         return await render_verification(request, order, "")
 
     async def render_verification(request: web.Request, order: Json | None, error_message: str) -> web.Response:
-        values, status = {"order": order, "errors": FormErrors.of(error_message)}, 400 if error_message else 200
+        values = {"order": order, "errors": FormErrors.of(error_message)}
+        status = 400 if error_message else 200
         return mark_no_store(await render_page(node, request, "shop/verify_order.html", values, status=status))
 
     async def show_document(request: web.Request) -> web.StreamResponse:
         """Show one of an order's documents, or download it with `format=ubl`."""
-        access_token, order = request.match_info["access_token"], request.match_info["order"]
+        access_token = request.match_info["access_token"]
+        order = request.match_info["order"]
         if (redirect := await check_access(request, access_token)) is not None:
             return redirect
 
@@ -280,7 +287,8 @@ def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[st
     name = form.get("action", "")
     if name not in BUYER_EVENT_KINDS:
         raise InvalidInputError("The form was invalid and nothing was changed. Reload the page and try again.")
-    kind, text = OrderEventKind(name), form.get("text", "").replace("\r\n", "\n").strip()
+    kind = OrderEventKind(name)
+    text = form.get("text", "").replace("\r\n", "\n").strip()
     if kind is OrderEventKind.PLACE_ORDER:
         number, _unused, minor = form.get("shipping_method", "").partition(":")
         return kind, {

@@ -140,7 +140,8 @@ def _fit_quantity(
     listing: ListingDetails, requested: Quantity, available: Quantity | None
 ) -> tuple[Quantity, list[str]]:
     """Return the quantity that can be sold, which may be 0, and the reasons why it is not the requested one."""
-    step, min_quantity = get_quantity_step(listing), listing.get("min_quantity", 0)
+    step = get_quantity_step(listing)
+    min_quantity = listing.get("min_quantity", 0)
     quantity = ceil(Fraction(max(requested, min_quantity)) / Fraction(step)) * step
     reasons = [] if quantity == requested else [MINIMUM_QUANTITY if requested < min_quantity else QUANTITY_STEP]
     if available is None or quantity <= available:
@@ -161,10 +162,12 @@ def _get_referral(request: RequestBody, buyer: DiscountBuyer | None) -> Commissi
 
 def build_lines(sku: str, listing: ListingRecord, quantity: Quantity) -> list[QuoteLine]:
     """Return the quote line for a quantity of a listing at its tier price, followed by its deposit if it has one."""
-    min_quantity, unit_price_minor = 1, listing["price_minor"]
+    min_quantity = 1
+    unit_price_minor = listing["price_minor"]
     for tier_quantity, price_minor in listing.get("price_tiers", ()):
         if quantity >= tier_quantity:
-            min_quantity, unit_price_minor = tier_quantity, price_minor
+            min_quantity = tier_quantity
+            unit_price_minor = price_minor
     line: QuoteLine = {
         "sku": sku,
         "title": listing["title"],

@@ -73,7 +73,8 @@ def reserve_for_quote(
     who does not order can reserve a SKU only once per RESERVATION_COOLDOWN_MS. Quotes also count toward the share
     that unpaid orders may hold.
     """
-    requester, now_ms = _get_requester(order), terms.now_ms
+    requester = _get_requester(order)
+    now_ms = terms.now_ms
     expires_at_ms = now_ms + RESERVATION_TTL_MS
     requested = _sum_quantities_milli(lines)
     for sku, quantity_milli in requested.items():
@@ -147,8 +148,10 @@ def reconcile_recovered_order(mailbox: MessageBox, thread_id: bytes, order: Orde
     *first_seq* is the local sequence number of the first of them. The stock reflects those that precede the last
     merged head of that copy. The rest are applied now, because its later heads may be lost or shut out.
     """
-    tx, thread = mailbox.tx, mailbox.load_thread(thread_id)
-    restored_ms, merged_ms = tx.meta.get_int(RESTORED_AT_KEY), catalog_merge.get_stock_merged_until_ms(tx)
+    tx = mailbox.tx
+    thread = mailbox.load_thread(thread_id)
+    restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
+    merged_ms = catalog_merge.get_stock_merged_until_ms(tx)
     newer = {message_id for message_id, at_ms in tx.messages.get_times_ms(thread_id).items() if at_ms >= restored_ms}
     recovered = tx.messages.get_times_ms(thread_id, first_seq)
 
@@ -193,19 +196,23 @@ def sync_order_stock(
     """
     if is_group_buy_share(order):  # its SKUs and its goods are the supplier's
         return
-    tx, context = mailbox.tx, mailbox.context
+    tx = mailbox.tx
+    context = mailbox.context
     terms = SellerTerms(tx, context, context.member_id)
-    sold, expires_at_ms = _get_sold_quantities(order), _get_reservation_expiry(mailbox, terms, thread_id, order)
+    sold = _get_sold_quantities(order)
+    expires_at_ms = _get_reservation_expiry(mailbox, terms, thread_id, order)
     deducted = _load_deducted(tx, thread_id)
     levels: dict[bytes, Json] = {}
     movements: list[StockMovement] = []
     for sku in sorted({*sold, *deducted, *unmerged}):
-        key, sku_movements = records.make_stock_key(sku), list(unmerged.get(sku, ()))
+        key = records.make_stock_key(sku)
+        sku_movements = list(unmerged.get(sku, ()))
         if change_milli := deducted.get(sku, 0) - sold.get(sku, 0):
             sku_movements.append(StockMovement(key, change_milli, thread_id))
         if not sku_movements:
             continue
-        stock, now_ms = terms.get_stock(sku), context.env.now_ms()
+        stock = terms.get_stock(sku)
+        now_ms = context.env.now_ms()
         if "quantity_milli" in stock:
             left_milli = stock["quantity_milli"] + sum(movement.change_milli for movement in sku_movements)
             if left_milli < 0 and sku in unmerged:

@@ -28,7 +28,8 @@ def list_saved_replies(tx: Transaction, _context: NodeContext, _: ListSavedRepli
 
 def set_saved_reply(tx: Transaction, context: NodeContext, request: SetSavedReply) -> SavedReplyList:
     """Add or replace a saved reply. Raises InvalidInputError."""
-    name, text = " ".join(request.name.split()), request.text.strip()
+    name = " ".join(request.name.split())
+    text = request.text.strip()
     if not name or len(name) > MAX_REPLY_NAME_CHARS:
         raise InvalidInputError("Enter a name of at most {limit} characters.", limit=MAX_REPLY_NAME_CHARS)
     if not text or len(text.encode()) > MAX_TEXT_BYTES:

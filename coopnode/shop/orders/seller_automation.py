@@ -57,7 +57,8 @@ MAX_QUOTES_PER_ORDER = 50
 
 def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """Take any automatic seller-side action that the order's state requires."""
-    context, sale = mailbox.context, LocalOrder(mailbox, thread_id, order, OrderSide.SELLER)
+    context = mailbox.context
+    sale = LocalOrder(mailbox, thread_id, order, OrderSide.SELLER)
     advance_counters(mailbox.tx, order)
     if provider := providers.find_order_provider(order):
         provider.watch_order(mailbox, thread_id, order)
@@ -153,7 +154,9 @@ def _explain_review(mailbox: MessageBox, order: OrderState, text: str) -> None:
 
 def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_fields: QuoteBody | None = None) -> None:
     """Quote an order's request under the current terms or its offer, or reject it if that is not possible."""
-    tx, context, offer = mailbox.tx, mailbox.context, None
+    tx = mailbox.tx
+    context = mailbox.context
+    offer = None
     if offers.is_negotiated(order):
         offer = offers.find_offer(tx, order)
         if offer is None or not offers.is_open(tx, thread_id, order, context.env.now_ms()):
@@ -162,7 +165,8 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
         order = replace(order, request={**(order.request or {}), "items": offer.encoded_items})
         extra_fields = offers.build_quote_fields(offer) | (extra_fields or {})
     assert order.request is not None, "an order always starts with a request"
-    terms, now_ms = SellerTerms(tx, context, context.member_id), context.env.now_ms()
+    terms = SellerTerms(tx, context, context.member_id)
+    now_ms = context.env.now_ms()
     if "stops" in order.request or is_group_buy_share(order):  # never at the price of a listing with the same SKU
         sale = LocalOrder(mailbox, thread_id, order, OrderSide.SELLER)
         draft = hooks.quote_sale.run_until_result(tx, sale) or QuoteDraft("", (), (), ())
@@ -258,7 +262,8 @@ def require_recovered(mailbox: MessageBox, thread_id: bytes | None = None) -> No
 
 def _can_honor_quote(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:
     """Return whether the goods and payment method are available and, if the quote has expired, its terms still hold."""
-    tx, context = mailbox.tx, mailbox.context
+    tx = mailbox.tx
+    context = mailbox.context
     assert order.quote is not None, "an order can be placed only after a quote"
     if not payment_methods.is_still_offered(tx, context, order):
         return False

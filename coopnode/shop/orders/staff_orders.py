@@ -59,7 +59,8 @@ from coopnode.shop.taxes.decision import get_vat_territory
 
 def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) -> OrderView:
     """Place and accept an order. Raises NodeError, and then orders nothing, unless it can be supplied as entered."""
-    mailbox, key = MessageBox(tx, context), request.idempotency_key or context.env.random_bytes(16).hex()
+    mailbox = MessageBox(tx, context)
+    key = request.idempotency_key or context.env.random_bytes(16).hex()
     secret = keystore.derive_secret(context.keys, f"staff order {key}")[:32]
     repeatable = checkout.find_repeatable_checkout(tx, context, context.member_id, secret)
     if repeatable.order is not None:
@@ -98,7 +99,8 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
 def _build_draft(tx: Transaction, context: NodeContext, request: CreateOrder) -> checkout.SellerOrderDraft:
     if not request.items:
         raise InvalidInputError("Select at least one item.")
-    terms, code = SellerTerms(tx, context, context.member_id), normalize_code(request.discount_code)
+    terms = SellerTerms(tx, context, context.member_id)
+    code = normalize_code(request.discount_code)
     for item in request.items:
         if terms.get_listing(item.sku) is None:
             raise InvalidInputError("You have no product with the SKU '{sku}'.", sku=truncate_input(item.sku))
@@ -143,7 +145,8 @@ def _place_order(mailbox: MessageBox, thread_id: bytes, request: CreateOrder) ->
 
 def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCustomer) -> OrderView:
     """Replace some of a sale's customer details. Raises InvalidInputError."""
-    mailbox, thread_id = MessageBox(tx, context), operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    mailbox = MessageBox(tx, context)
+    thread_id = operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     order = operations.load_order(mailbox, thread_id)
     if request.customer.vat_id or request.customer.peppol:
         raise InvalidInputError("Enter a VAT ID or Peppol ID with the billing details of the invoice.")
@@ -172,7 +175,8 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
 
 def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> OrderView:
     """End a sale as if it had expired, whatever the buyer has reported. Raises InvalidInputError."""
-    mailbox, thread_id = MessageBox(tx, context), operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    mailbox = MessageBox(tx, context)
+    thread_id = operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     order = operations.load_order(mailbox, thread_id)
     if not order.number or order.paid_minor > order.refunded_minor or not order.total.total_minor:
         raise InvalidInputError("Only an open order on which nothing has been paid can be closed this way.")
@@ -189,7 +193,8 @@ def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> O
 
 def _check_destination(terms: SellerTerms, order: OrderState, before: CustomerDetails, after: CustomerDetails) -> None:
     """Raise InvalidInputError if the order's tax or shipping method does not suit a new shipping address."""
-    old, new = before.shipping_address, after.shipping_address
+    old = before.shipping_address
+    new = after.shipping_address
     if old is None or new is None or old == new:
         return
     taxed_by = ["country", *terms.tax_table.list_required_fields(old.country)]
@@ -204,7 +209,8 @@ def _check_destination(terms: SellerTerms, order: OrderState, before: CustomerDe
 def list_customers(tx: Transaction, context: NodeContext, request: ListCustomers) -> CustomerPage:
     """Return one page of this member's customers, as far as their data has not been erased."""
     rows, total = tx.table(OrderTable).list_customers(request.q.strip(), request.limit, request.offset)
-    catalog, summaries = CatalogReader(tx, context), []
+    catalog = CatalogReader(tx, context)
+    summaries = []
     for row in rows:
         is_member = bool(re.fullmatch("[0-9a-f]{40}", row.contact))
         name = catalog.get_member_name(bytes.fromhex(row.contact)) if is_member else row.name

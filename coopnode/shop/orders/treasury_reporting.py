@@ -34,7 +34,8 @@ LAST_PUBLISHED_KEY = "accounts_published_at_ms"
 
 def record_order_sales(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """Record the sales and returns that an order has produced so far."""
-    now_ms, fee_at = mailbox.context.env.now_ms(), partial(get_lowest_fee_bp, mailbox.tx, mailbox.context)
+    now_ms = mailbox.context.env.now_ms()
+    fee_at = partial(get_lowest_fee_bp, mailbox.tx, mailbox.context)
     if order.number:
         order_sales = sales.derive_order_sales(thread_id, order, fee_at, now_ms)
         save_sales(mailbox, thread_id, [*order_sales, *sales.derive_referral_sales(thread_id, order, now_ms)])
@@ -48,7 +49,8 @@ def check_message_date(mailbox: MessageBox, message: DirectMessage) -> None:
 
 def save_sales(mailbox: MessageBox, thread_id: bytes, thread_sales: Iterable[RecognizedSale]) -> None:
     """Store the sales derived from one order's or commission's messages, from this member's point of view."""
-    membership, table = mailbox.context.require_membership(), mailbox.tx.table(TreasurySaleTable)
+    membership = mailbox.context.require_membership()
+    table = mailbox.tx.table(TreasurySaleTable)
     if membership.genesis.predecessors:
         stored_ids = table.list_sale_ids(thread_id)  # These stay if a reinstatement changes the seller's `since_ms`.
         thread_sales = [
@@ -72,7 +74,9 @@ def publish_accounts(mailbox: MessageBox) -> None:
     Totals that confirm the other member's published ones go out at once: they reveal nothing new, and the trade is
     shown as disputed until then.
     """
-    tx, now_ms, own_id = mailbox.tx, mailbox.context.env.now_ms(), mailbox.context.member_id
+    tx = mailbox.tx
+    now_ms = mailbox.context.env.now_ms()
+    own_id = mailbox.context.member_id
     is_due = abs(now_ms - tx.meta.get_int(LAST_PUBLISHED_KEY)) >= PUBLISH_INTERVAL_MS
     rows = []
     for month, currency, counterparty in tx.table(TreasurySaleTable).list_unpublished_accounts():
@@ -123,7 +127,8 @@ def _do_agree(first: sales_reports.AccountEntry, second: sales_reports.AccountEn
 
 def get_lowest_fee_bp(tx: Transaction, context: NodeContext, at_ms: int) -> int:
     """Return the co-op's lowest sales fee, in basis points, during the 24 hours before *at_ms*."""
-    membership, window_start_ms = context.require_membership(), at_ms - DAY_MS
+    membership = context.require_membership()
+    window_start_ms = at_ms - DAY_MS
     state = scheduled_effects.anticipate_fee(membership.roster, at_ms)
     current = state.policy_entries.get(parameters.FEE)
     if current is None or current.since_ms <= window_start_ms:

@@ -81,11 +81,16 @@ def build_order_view(
     mailbox: MessageBox, thread_id: bytes, order: OrderState, side: OrderSide, catalog: CatalogReader
 ) -> schemas.OrderView:
     """Return an order in full, as its buyer or seller sees it."""
-    seller_id, currency, total = get_party_member_id(order.seller), order.currency, order.total
+    seller_id = get_party_member_id(order.seller)
+    currency = order.currency
+    total = order.total
     counterparty = seller_id if side is OrderSide.BUYER else get_party_member_id(order.buyer)
-    request, placement = order.request or {}, order.placement or {}
-    quote, collector_id = _build_quote(order, mailbox.context.env.now_ms()), placement.get("collector")
-    method, pending = order.shipping_method, order.pending_amendment
+    request = order.request or {}
+    placement = order.placement or {}
+    quote = _build_quote(order, mailbox.context.env.now_ms())
+    collector_id = placement.get("collector")
+    method = order.shipping_method
+    pending = order.pending_amendment
     delivery_date, delivery_hours = delivery_days.get_delivery_day(order)
     provider = providers.find_order_provider(order) if side is OrderSide.SELLER else None
     deadline = expiry.get_expiry(mailbox.tx, mailbox.context, order) if side is OrderSide.SELLER else None
@@ -279,7 +284,8 @@ def _build_tax_rates(total: OrderTotal, currency: str) -> list[schemas.TaxRateTo
 
 
 def _build_line(number: int, line: OrderLine, order: OrderState) -> schemas.OrderLineView:
-    quoted, quantity = line.quoted, order.get_billable_quantity(line)
+    quoted = line.quoted
+    quantity = order.get_billable_quantity(line)
     return schemas.OrderLineView(
         line=number,
         sku=quoted["sku"],

@@ -15,7 +15,8 @@ from coopnode.node.cli.option_types import CURRENCY
 from coopnode.shop.payments import rpc_schemas
 
 KINDS = ("pickup", "invoice", "transfer", "link", "stripe")
-API_KEY_VARIABLE, WEBHOOK_SECRET_VARIABLE = "COOPNODE_STRIPE_API_KEY", "COOPNODE_STRIPE_WEBHOOK_SECRET"
+API_KEY_VARIABLE = "COOPNODE_STRIPE_API_KEY"
+WEBHOOK_SECRET_VARIABLE = "COOPNODE_STRIPE_WEBHOOK_SECRET"
 
 
 @click.group("payment")

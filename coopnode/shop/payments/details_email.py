@@ -27,7 +27,9 @@ def queue_details(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> N
     """Queue the email if a sale's quote promises it, once for each account or payment page and reference."""
     if not (order.quote or {}).get("emails_payment_details"):
         return
-    tx, context, site = mailbox.tx, mailbox.context, get_party_member_id(order.buyer)
+    tx = mailbox.tx
+    context = mailbox.context
+    site = get_party_member_id(order.buyer)
     payment = views.build_payment_view(order, context.env.now_ms())
     if not (payment.account or payment.url) or not (address := loading.load_customer_details(mailbox, order).email):
         return

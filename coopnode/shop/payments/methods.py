@@ -237,7 +237,9 @@ def build_quote_fields(
     """Return the payment methods and reference to add to a quote; none if it goes on the monthly statement."""
     if quote.get("on_statement") and not order.buyer[-1]:
         return {}
-    tx, context, account = mailbox.tx, mailbox.context, find_order_terms(mailbox, order)
+    tx = mailbox.tx
+    context = mailbox.context
+    account = find_order_terms(mailbox, order)
     methods = list_staff_methods(tx) if is_entered_by_seller(order) else load_payment_methods(tx) or DEFAULT_METHODS
     if agreed:
         methods = [method for method in list_offer_methods(tx) if method.name == agreed["name"]] or methods

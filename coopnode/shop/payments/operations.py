@@ -24,7 +24,8 @@ MAX_LISTED_PROBLEMS = 20
 
 def add_payment_method(tx: Transaction, context: NodeContext, request: schemas.AddPaymentMethod) -> PublishResult:
     """Add a payment method, or replace the one with the same name in its place."""
-    method, mailbox = methods.validate_payment_method(tx, context, request.method), MessageBox(tx, context)
+    method = methods.validate_payment_method(tx, context, request.method)
+    mailbox = MessageBox(tx, context)
     if provider := PROVIDERS.find(method.kind):
         provider.save_credentials(mailbox, request.api_key, request.webhook_secret)
     by_name = {existing.name.casefold(): existing for existing in (*methods.load_payment_methods(tx), method)}
@@ -50,7 +51,8 @@ def list_payment_methods(
     tx: Transaction, context: NodeContext, _: schemas.ListPaymentMethods
 ) -> schemas.PaymentMethodList:
     """Return this member's payment methods, and the orders that have a problem with Stripe."""
-    configured, public_url = methods.load_payment_methods(tx), context.config.public_url.rstrip("/")
+    configured = methods.load_payment_methods(tx)
+    public_url = context.config.public_url.rstrip("/")
     providers = PROVIDERS.load_all()
     webhook_path = next((provider.get_webhook_path(tx) for provider in providers), "")
     problems = [
@@ -71,7 +73,8 @@ def list_payment_methods(
 
 def refund_card_payment(tx: Transaction, context: NodeContext, request: schemas.RefundCardPayment) -> PriceSchema:
     """Queue a refund through Stripe and return its amount."""
-    mailbox, thread_id = MessageBox(tx, context), find_order(tx, request.order, OrderSide.SELLER).thread_id
+    mailbox = MessageBox(tx, context)
+    thread_id = find_order(tx, request.order, OrderSide.SELLER).thread_id
     order = recording.load_sale(mailbox, thread_id)
     check_version(order, request.expected_version)
     provider = find_order_provider(order)

@@ -50,7 +50,8 @@ def get_payment_kind(order: OrderState) -> PaymentKind | None:
 
 def get_payment_status(order: OrderState) -> PaymentStatusName:
     """Return how far an order is paid. Never "overdue", which depends on the time; see `mark_overdue`."""
-    balance_minor, has_paid = order.balance_due_minor, order.paid_minor > order.refunded_minor
+    balance_minor = order.balance_due_minor
+    has_paid = order.paid_minor > order.refunded_minor
     if balance_minor < 0:
         return "refund_due"
     if balance_minor > 0 and not order.is_centrally_billed:
@@ -89,7 +90,8 @@ def get_due_ms(order: OrderState) -> int | None:
 
 def list_open_invoices(order: OrderState) -> list[tuple[OrderInvoice, int]]:
     """Return the invoices that are not fully paid or credited, with the amount left. The oldest is paid first."""
-    remaining_minor, invoices = order.paid_minor - order.refunded_minor, []
+    remaining_minor = order.paid_minor - order.refunded_minor
+    invoices = []
     for invoice in order.invoices:
         amount_minor = get_uncredited_minor(order, invoice)
         remaining_minor -= amount_minor

@@ -36,10 +36,13 @@ def build_transfer_file(
     day = pain.to_utc_date(max(0, parse_date_ms(execution_date)) if execution_date else now_ms)
     if day < pain.to_utc_date(now_ms):
         raise InvalidInputError("The date cannot be in the past.")
-    transfers, views, digest = [], [], hashlib.sha256(debtor.iban.encode())
+    transfers = []
+    views = []
+    digest = hashlib.sha256(debtor.iban.encode())
     for thread_id in dict.fromkeys(thread_ids):
         order = load_order(mailbox, thread_id)
-        payment, number = build_payment_view(order, now_ms), order.number or thread_id.hex()[:8]
+        payment = build_payment_view(order, now_ms)
+        number = order.number or thread_id.hex()[:8]
         if payment.account is None or payment.amount_due is None:
             continue
         amount_minor = payment.amount_due.minor - max(0, order.reported_paid_minor - order.paid_minor)

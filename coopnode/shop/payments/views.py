@@ -22,8 +22,10 @@ LINK_DELAY_MS = 30_000
 
 def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSchema:
     """Return an order's payment status with instructions for paying the rest."""
-    amount_minor, due_ms = status.get_amount_due_minor(order), status.get_due_ms(order)
-    method, account = order.payment_method or {}, get_payee_account(order)
+    amount_minor = status.get_amount_due_minor(order)
+    due_ms = status.get_due_ms(order)
+    method = order.payment_method or {}
+    account = get_payee_account(order)
     link_status, url = _get_link(order, now_ms)
     if not any(_names_account(event) for event in _list_since_revocation(order)):
         account = None

@@ -127,7 +127,8 @@ class ImageProxy:
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the image routes."""
-    node, images = services.node, services.get(ImageProxy)
+    node = services.node
+    images = services.get(ImageProxy)
 
     async def get_original(request: web.Request) -> web.Response:
         """Return an image of this member or one of its tenants by SHA-256. Used by other nodes."""
@@ -139,7 +140,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     def is_on_hold(tx: Transaction, member_id: bytes, digest: bytes) -> bool:
         """Return whether a member is not shown, or the encoded record of a held listing contains the hash."""
-        context, visibility = node.context, load_visibility(tx, node.context)
+        context = node.context
+        visibility = load_visibility(tx, node.context)
 
         def read_listing(key: bytes) -> bytes | None:
             if member_id == context.member_id:
@@ -162,7 +164,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def get_logo(request: web.Request) -> web.Response:
         """Return a member's logo, or an image on the member's node that is the co-op's logo or is proposed as such."""
-        member_id, digest = parse_member_id(request.match_info["member"]), request.match_info["hash"]
+        member_id = parse_member_id(request.match_info["member"])
+        digest = request.match_info["hash"]
 
         def is_logo(tx: Transaction) -> bool:
             reader = node.open_catalog(tx)

@@ -15,7 +15,8 @@ from msgspec import Struct
 
 from coopnode.node.catalog.geocoding import DEGREE_E7
 
-WIDTH, HEIGHT = 768, 360
+WIDTH = 768
+HEIGHT = 360
 TILE_PX = 256
 MAX_ZOOM = 15
 _MARKER_AREA_PX = 260

@@ -51,7 +51,8 @@ def render_product_grid(
         eager_count: How many images are visible without scrolling, and are therefore loaded at once.
         return_path: The page's own path and query, percent-encoded. With it, cards get a button for the cart.
     """
-    label, cards = _escape(_("Add to cart")), []
+    label = _escape(_("Add to cart"))
+    cards = []
     for index, item in enumerate(items):
         card = _render_card(
             item, _render_image(item if images else None, "medium", index >= eager_count), rank, single_seller
@@ -123,7 +124,8 @@ def _render_card(item: ProductCard, image: str, rank: int, single_seller: bool) 
 
 def _render_add_button(item: ProductCard, index: int, label: str) -> str:
     """Render the button, unless the buyer has to choose a variant or the card shows another offer's price."""
-    price, lowest_minor = item["price"], item["lowest_price_minor"]
+    price = item["price"]
+    lowest_minor = item["lowest_price_minor"]
     if not price or item.get("variant_count", 1) > 1 or is_sold_out(item):
         return ""
     if item["offer_count"] > 1 and lowest_minor is not None and lowest_minor < price["minor"]:
@@ -145,7 +147,8 @@ def _render_badge(badge: Json) -> str:
 
 
 def _render_price(item: ProductCard) -> str:
-    price, lowest_minor = item["price"], item["lowest_price_minor"]
+    price = item["price"]
+    lowest_minor = item["lowest_price_minor"]
     if not price:
         return f'<span class="price none">{_escape(_("Price on request"))}</span>'
     if (
@@ -162,7 +165,8 @@ def _render_price(item: ProductCard) -> str:
         deposit = _("plus {price} refundable deposit", price=format_money(deposit_minor, price["currency"]))
         text += f' <span class="small muted">{_escape(deposit)}</span>'
     if crossed_out := filters.get_crossed_out_price(item):
-        label, regular = _escape(_("Regular price")), _escape(filters.format_price(crossed_out))
+        label = _escape(_("Regular price"))
+        regular = _escape(filters.format_price(crossed_out))
         text += f' <span class="small muted"><span class="visually-hidden">{label} </span><s>{regular}</s></span>'
     if unit_price := filters.format_unit_price(item):
         text += f' <span class="unit-price">{_escape(unit_price)}</span>'

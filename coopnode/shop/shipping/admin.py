@@ -38,7 +38,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load(request: web.Request, form: Form) -> PageValues:
         """List the shipping methods, with a form to add one or to edit the one given as `name`."""
         listed = await admin.execute(request, rpc_schemas.ListShippingMethods())
-        methods, profile = listed.shipping_methods, await admin.execute(request, GetProfile())
+        methods = listed.shipping_methods
+        profile = await admin.execute(request, GetProfile())
         selected = next((method for method in methods if method.name == request.query.get("name")), None)
         values = form or (
             _to_form_values(selected) if selected else {"currency": admin.node.context.config.currency, "is_new": "1"}

@@ -69,7 +69,8 @@ def get_quoted_days(quote: QuoteBody | None, method_index: int) -> DeliveryDaysS
 def get_delivery_day(order: OrderState) -> tuple[str, str]:
     """Return the agreed day as YYYY-MM-DD and its hours; both are empty if there is none."""
     placement = order.placement or {}
-    days, day = get_quoted_days(order.quote, placement.get("shipping_method", -1)), placement.get("delivery_date")
+    days = get_quoted_days(order.quote, placement.get("shipping_method", -1))
+    day = placement.get("delivery_date")
     return (str(day), days.hours) if days is not None and day in days.dates else ("", "")
 
 
@@ -114,7 +115,8 @@ def has_place(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
     """Return whether a placed order needs no day, has its place, or could get it now."""
     if get_quoted_days(order.quote, (order.placement or {})["shipping_method"]) is None:
         return True
-    tx, booking = mailbox.tx, _get_booking(order)
+    tx = mailbox.tx
+    booking = _get_booking(order)
     if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:
         return booking is not None
     terms = SellerTerms(tx, mailbox.context, mailbox.context.member_id)
@@ -127,11 +129,14 @@ def is_within_limit(mailbox: MessageBox, thread_id: bytes, order: OrderState) ->
 
     Where the share is less than one place, a day's first order gets it, within the share of all offered days together.
     """
-    tx, booking = mailbox.tx, _get_booking(order)
+    tx = mailbox.tx
+    booking = _get_booking(order)
     if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:
         return True
-    (method, day), terms = booking, SellerTerms(tx, mailbox.context, mailbox.context.member_id)
-    schedule, percent = load_schedules(terms).get(method), limits.get_share_percent(tx, thread_id)
+    (method, day) = booking
+    terms = SellerTerms(tx, mailbox.context, mailbox.context.member_id)
+    schedule = load_schedules(terms).get(method)
+    percent = limits.get_share_percent(tx, thread_id)
     if schedule is None or not schedule.capacity:
         return True
     days = replace(schedule, full=()).list_open_days(terms.now_ms)
@@ -158,7 +163,8 @@ def sync_booking(tx: Transaction, thread_id: bytes, order: OrderState, status: O
 def publish_full_days(mailbox: MessageBox, order: OrderState) -> None:
     """After a change to an order with fixed days, publish which days are fully booked."""
     if "delivery_dates" in (order.quote or {}):
-        tx, context = mailbox.tx, mailbox.context
+        tx = mailbox.tx
+        context = mailbox.context
         terms = SellerTerms(tx, context, context.member_id)
         published = load_schedules(terms)
         for name, schedule in _load_current_schedules(tx, terms).items():

@@ -156,7 +156,8 @@ def list_delivery_days(
     tx: Transaction, context: NodeContext, request: schemas.ListDeliveryDays
 ) -> schemas.DeliveryDaysList:
     """Return the schedules with the orders booked on each coming day."""
-    terms, views = SellerTerms(tx, context, context.member_id), []
+    terms = SellerTerms(tx, context, context.member_id)
+    views = []
     for method, schedule in sorted(delivery_days.load_schedules(terms).items()):
         counts = tx.table(DeliveryBookingTable).count_by_day(method, str(schedule.get_today(terms.now_ms)))
         days = sorted({*schedule.list_open_days(terms.now_ms)[:4], *map(date.fromisoformat, counts)})

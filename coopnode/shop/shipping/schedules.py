@@ -11,7 +11,10 @@ from coopnode.common.i18n import find_zone
 
 BOOKING_HORIZON_DAYS = 42
 """How many days can be booked, counted from the first whose cut-off is today."""
-MAX_CUTOFF_DAYS, MAX_HOURS_BYTES, MAX_CLOSED_PERIODS, MINUTES_PER_DAY = 28, 40, 50, 24 * 60
+MAX_CUTOFF_DAYS = 28
+MAX_HOURS_BYTES = 40
+MAX_CLOSED_PERIODS = 50
+MINUTES_PER_DAY = 24 * 60
 
 
 class DeliverySchedule(Struct, frozen=True, omit_defaults=True):

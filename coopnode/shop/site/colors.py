@@ -11,10 +11,12 @@ from collections.abc import Sequence
 MIN_CONTRAST = 4.6
 """Slightly above 4.5 to allow for rounding in browsers."""
 STEPS = 40
-_WHITE, _BLACK = (255, 255, 255), (0, 0, 0)
+_WHITE = (255, 255, 255)
+_BLACK = (0, 0, 0)
 LIGHT_BACKGROUND, DARK_BACKGROUND = (246, 244, 239), (32, 38, 36)
 """The backgrounds with the least contrast, `--subtle`; keep in sync with static/style.css."""
-DEFAULT_ACCENT, DEFAULT_BANNER = "12654a", "143d30"
+DEFAULT_ACCENT = "12654a"
+DEFAULT_BANNER = "143d30"
 Rgb = Sequence[int]
 
 

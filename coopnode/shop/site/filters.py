@@ -45,7 +45,9 @@ count = i18n.format_integer
 _UNSAFE_CHARS = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ufeff\ufff9-\ufffb\ud800-\udfff]")
 _LINE_ENDS = re.compile("\r\n?|[\u0085\u2028\u2029]")
 _to_markup = lru_cache(maxsize=1_024)(Markup)
-MINUTE, HOUR, DAY = 60, 3_600, 86_400
+MINUTE = 60
+HOUR = 3_600
+DAY = 86_400
 
 
 def sanitize_text(text: str) -> str:
@@ -120,7 +122,8 @@ def get_crossed_out_price(listing: ListingView) -> PriceView | None:
     """Return the price without the customer's own discount or before a sale, or None if there is no such price."""
     if "list_price" in listing:
         return listing["list_price"]
-    price, regular_minor = listing["price"], listing.get("regular_price_minor", 0)
+    price = listing["price"]
+    regular_minor = listing.get("regular_price_minor", 0)
     return price | {"minor": regular_minor} if price and regular_minor > price["minor"] else None
 
 
@@ -132,7 +135,8 @@ def get_gross_price_minor(listing: ListingView, quantity: int = 1) -> int:
 
 def format_unit_price(listing: ListingView) -> str:
     """Format the price per kilogram, liter, meter or piece, or "" if it is unknown or equals the price."""
-    content, price = unit_prices.get_listing_amount(listing), listing["price"]
+    content = unit_prices.get_listing_amount(listing)
+    price = listing["price"]
     base_quantity = listing.get("base_quantity", 1)
     if content is None or not price or content[1] * base_quantity == 1_000_000 or _is_single_pair(listing):
         return ""
@@ -372,7 +376,8 @@ def format_time_until(time_ms: int, now_ms: int) -> str:
 
 def layout_stacked_bar(parts: list[int], total: int) -> list[tuple[int, int]]:
     """Return the (start, width) of each segment of a stacked bar chart, in thousandths of `total`."""
-    segments, start = [], 0
+    segments = []
+    start = 0
     for part in parts:
         width = 1000 * part // max(total, 1)
         segments.append((start, width))

@@ -64,7 +64,8 @@ def get_vat_territory(country: str, postcode: str) -> str:
 
 def decide_tax(situation: TaxSituation, line: QuoteLine, listing: ListingDetails) -> QuoteLine:
     """Return the tax fields for a line that has its listing's own. They are empty if the seller has to be asked."""
-    seller, own = situation.seller, select_fields(line, "tax_bp", "tax_category", "exemption_reason")
+    seller = situation.seller
+    own = select_fields(line, "tax_bp", "tax_category", "exemption_reason")
     if situation.exemption_reason:  # such as Article 151
         return {"tax_category": "E", "exemption_reason": situation.exemption_reason}
     if "tax_category" in line:  # exempt (Articles 132 to 137) or no supply at all (Article 2), whoever buys it
@@ -85,7 +86,8 @@ def find_tax_country(table: TaxTable, destination: RequestBody) -> str:
 
 
 def _decide_for_goods(situation: TaxSituation, listing: ListingDetails) -> QuoteLine | None:
-    seller, destination = situation.seller, situation.destination
+    seller = situation.seller
+    destination = situation.destination
     territory = get_vat_territory(country := destination.get("country", ""), destination.get("postcode", ""))
     if seller.exports and country and not territory and situation.is_shipped and destination.get("requires_shipping"):
         return {"tax_category": "G"}  # Article 146(1)(a)
@@ -101,7 +103,8 @@ def _decide_for_services(situation: TaxSituation, listing: ListingDetails) -> Qu
         return {"tax_category": "AE"}  # Articles 44 and 196
     # A consumer's service is taxed where the seller is (Article 45), but an electronic one where they live (Article
     # 58).
-    is_digital, destination = listing.get("fulfillment", SERVICE) != SERVICE, situation.destination
+    is_digital = listing.get("fulfillment", SERVICE) != SERVICE
+    destination = situation.destination
     if is_digital and (fields := _find_destination_rate(situation, listing)) is not None:
         return fields
     territory = get_vat_territory(country := destination.get("country", ""), destination.get("postcode", ""))
@@ -115,7 +118,8 @@ def _is_foreign_business(situation: TaxSituation) -> bool:
 
 
 def _find_destination_rate(situation: TaxSituation, listing: ListingDetails) -> QuoteLine | None:
-    table, destination = situation.table, situation.destination
+    table = situation.table
+    destination = situation.destination
     territory = get_vat_territory(country := destination.get("country", ""), destination.get("postcode", ""))
     fields = table.find_tax_fields(listing, destination, needs_postcode=country in EU_COUNTRIES and not territory)
     if fields is None and territory not in ("", country):

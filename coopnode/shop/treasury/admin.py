@@ -92,7 +92,8 @@ def _create_statement_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load(request: web.Request, form: Form) -> PageValues:
         """Show the billing statement for `period` and `member`, or download all statements with `format=csv`."""
-        period, member = (form or request.query).get("period", ""), request.query.get("member", "")
+        period = (form or request.query).get("period", "")
+        member = request.query.get("member", "")
         if request.query.get("format") == CSV:
             result = await admin.execute(request, rpc_schemas.ExportStatements(period))
             return download_response(result.text, "statements.csv", "text/csv")

@@ -44,7 +44,8 @@ def request_proof(mailbox: MessageBox, trade: TradeKey) -> int:
 
     Replaces an earlier audit of the trade. Raises InvalidInputError if the trade is not disputed.
     """
-    tx, context = mailbox.tx, mailbox.context
+    tx = mailbox.tx
+    context = mailbox.context
     ledger = LedgerSnapshot(tx, context.require_membership())
     is_known = all(context.require_membership().get_identity(member_id) for member_id in trade[2:])
     if not is_known or trade not in ledger.list_disputed_trades(AccountingPeriod(trade[0], trade[0])):
@@ -97,7 +98,9 @@ def _load_exchange(mailbox: MessageBox, thread_id: bytes) -> tuple[list[DirectMe
 
 def _respond(mailbox: MessageBox, first: DirectMessage, trade: TradeKey) -> None:
     """Send the requested orders, but only to a treasurer, and only for a trade of ours that is really disputed."""
-    tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
+    tx = mailbox.tx
+    context = mailbox.context
+    now_ms = mailbox.context.env.now_ms()
     requests, responses = _load_exchange(mailbox, first.thread_id)
     if not requests or context.member_id not in trade[2:]:
         return
@@ -156,8 +159,11 @@ def _send_request(mailbox: MessageBox, audit: AuditRow, member_id: bytes, thread
 
 def _evaluate(mailbox: MessageBox, audit: AuditRow, thread_id: bytes) -> None:
     """Ask each member about the orders that only the other presented, and record the result once it is complete."""
-    tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
-    own_id, members = context.member_id, audit.trade[2:]
+    tx = mailbox.tx
+    context = mailbox.context
+    now_ms = mailbox.context.env.now_ms()
+    own_id = context.member_id
+    members = audit.trade[2:]
     exchanges = {
         member_id: _load_exchange(mailbox, _get_thread_id(mailbox, audit, member_id))
         for member_id in members

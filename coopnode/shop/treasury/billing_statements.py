@@ -61,7 +61,8 @@ def load_statements(tx: Transaction, context: NodeContext, period: AccountingPer
         ledger = LedgerSnapshot(tx, membership).add_unpublished_sales(context.member_id).apply_audits()
     journal = reports.load_journal(tx, context).valid_entries
     run = statements.build_statements(accounts, ledger.reconcile(period), journal, period.first, period.last)
-    by_member, coop_fees = dict(run.statements), Counter(run.coop_fees)
+    by_member = dict(run.statements)
+    coop_fees = Counter(run.coop_fees)
     for key, minor in reports.compute_clawback_fees(tx, context, ledger, period).items():
         by_member.setdefault(key, statements.MemberStatement()).fee_minor += minor
         coop_fees[key[1]] += minor
@@ -79,19 +80,23 @@ def build_statement_report(
     tx: Transaction, context: NodeContext, period: AccountingPeriod, member_id: bytes
 ) -> StatementReportView:
     """Return one member's billing statements, item by item, plus every member's totals."""
-    run, catalog = load_statements(tx, context, period), CatalogReader(tx, context)
-    rows, account = _build_statement_views(run, catalog), reports.load_journal(tx, context).bank_account
+    run = load_statements(tx, context, period)
+    catalog = CatalogReader(tx, context)
+    rows = _build_statement_views(run, catalog)
+    account = reports.load_journal(tx, context).bank_account
     prefix = f"{period.last if period.first == period.last else period.last // 100}-{member_id.hex()[:8].upper()}"
 
     def itemize(row: MemberStatementView) -> DetailedStatementView:
-        is_own, number = member_id == context.member_id, f"{prefix}-{row.currency}"
+        is_own = member_id == context.member_id
+        number = f"{prefix}-{row.currency}"
         items = (
             _iter_own_items(tx, context, period, row.currency) if is_own else _iter_public_items(run, member_id, row)
         )
         return DetailedStatementView(**asdict(row), number=number, sections=_build_sections(row, items, catalog))
 
     def describe(trade: StatementDiscrepancy) -> TradeDiscrepancyView:
-        sold, bought = trade.seller_report.net_minor, trade.buyer_report.net_minor
+        sold = trade.seller_report.net_minor
+        bought = trade.buyer_report.net_minor
         return build_discrepancy_view(trade, sold, bought, catalog, is_awaiting=may_be_delayed(tx, context, trade))
 
     return StatementReportView(
@@ -178,7 +183,8 @@ def _build_sections(
     statement: MemberStatementView, items: Iterator[_Item], catalog: CatalogReader
 ) -> list[StatementSectionView]:
     """Group a statement's items. They add up to its balance, with an adjustment for what does not count yet."""
-    price, rows = partial(PriceSchema.from_minor, currency=statement.currency), list(items)
+    price = partial(PriceSchema.from_minor, currency=statement.currency)
+    rows = list(items)
     rows.append(("rebates", statement.rebates.minor, None, None, ""))
     rows.append(("adjustments", statement.balance.minor - sum(row[1] for row in rows), None, None, ""))
     sections = []

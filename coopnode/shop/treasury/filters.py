@@ -12,7 +12,8 @@ from coopnode.protocol.treasury.journal import JournalEntryKind
 from coopnode.shop.treasury.rpc_schemas import TreasuryMonthView
 
 _ = i18n._
-WIDTH, HEIGHT = 1_000, 100
+WIDTH = 1_000
+HEIGHT = 100
 
 
 def format_entry_kind(kind: str) -> str:

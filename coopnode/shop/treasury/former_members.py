@@ -22,7 +22,8 @@ _INPUTS_KEY = "former_accounts_inputs"
 class _FormerAccounts(OfficeRecords):
     def load_confirmed(self, author: bytes, *, allow_undecided: bool = False) -> dict[bytes, RawRecord] | None:
         """Return the reports that most witnesses list, or None if that is undecided or copies are missing."""
-        left, members = self._roster.members[author], (self._roster.members[key] for key in self._roster.current)
+        left = self._roster.members[author]
+        members = (self._roster.members[key] for key in self._roster.current)
         peer_count = sum(peer.since_ms <= left.since_ms or peer.since_slot <= left.since_slot for peer in members)
         digests, is_decided = tally_account_digests(self._get_witness_lists(author), author, peer_count)
         rows = {digest: row for digest, row in self._get_author_records(author).items() if digest in digests}
@@ -42,14 +43,16 @@ class _FormerAccounts(OfficeRecords):
 
 def preserve_accounts(tx: Transaction, context: NodeContext) -> None:
     """Countersign former members' reports if this member is a witness, and store the confirmed ones in the totals."""
-    membership, now_ms = context.require_membership(), context.env.now_ms()
+    membership = context.require_membership()
+    now_ms = context.env.now_ms()
     terms = {key: [(row.since_ms, now_ms)] for key, row in membership.roster.members.items() if not row.is_current}
     roots = [sorted(tx.catalogs.get_collection_roots(name).items()) for name in (COUNTERSIGNED, RECORD_COPIES)]
     inputs = sha256(repr((sorted(terms), roots, now_ms // WITNESS_ROTATION_MS)).encode()).digest()
     if not context.is_member or tx.meta.get(_INPUTS_KEY) == inputs:
         return
     tx.meta.set(_INPUTS_KEY, inputs)
-    accounts, ledger = _FormerAccounts(tx, context, MEMBER_OFFICE, terms), LedgerSnapshot(tx, membership, 0)
+    accounts = _FormerAccounts(tx, context, MEMBER_OFFICE, terms)
+    ledger = LedgerSnapshot(tx, membership, 0)
     known = tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION) | tx.table(TreasuryTotalsTable).get_roots()
     for author in terms:
         rows = accounts.load_confirmed(author, allow_undecided=author not in known)

@@ -38,7 +38,8 @@ def export_journal(
     if export_format == "csv":
         writer.writerow(("date", "kind", "payee", "amount", "currency", "description", "id"))
     for entry in entries:
-        date, payee = f"{datetime.fromtimestamp(entry.at_ms / 1_000, UTC):%Y-%m-%d}", get_payee(entry)
+        date = f"{datetime.fromtimestamp(entry.at_ms / 1_000, UTC):%Y-%m-%d}"
+        payee = get_payee(entry)
         for entry_id, amount_minor, text in _iter_postings(entry):
             if export_format == "csv":
                 amount = format_amount(amount_minor, entry.currency), entry.currency

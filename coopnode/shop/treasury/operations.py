@@ -97,7 +97,8 @@ def _check_new_rebate(tx: Transaction, context: NodeContext, rebate: journal.Jou
 def reverse_journal_entry(tx: Transaction, context: NodeContext, request: ReverseJournalEntry) -> RecordedJournalEntry:
     """Void any treasurer's journal entry. Both stay visible. Treasurer only."""
     require_treasurer(tx, context)
-    prefix, reason = request.entry.strip().lower(), " ".join(request.reason.split())
+    prefix = request.entry.strip().lower()
+    reason = " ".join(request.reason.split())
     entries = reports.load_journal(tx, context).entries if len(prefix) >= _MIN_ID_CHARS else ()
     matches = [entry for entry in entries if entry.entry_id.hex().startswith(prefix)]
     if not matches and any(entry.reversal and entry.reversal.entry_id.hex().startswith(prefix) for entry in entries):
@@ -161,7 +162,8 @@ def export_statements(tx: Transaction, context: NodeContext, request: ExportStat
 def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStatementPaid) -> StatementSettlement:
     """Record the payments that settle a member's monthly billing statement. Treasurer only."""
     require_treasurer(tx, context)
-    period, member_id = parse_statement_period(request.period, context.env.now_ms()), parse_member_id(request.member)
+    period = parse_statement_period(request.period, context.env.now_ms())
+    member_id = parse_member_id(request.member)
     if period.first != period.last:
         raise InvalidInputError("A statement covers one month. Specify it like 2026-12.")
     currency = _resolve_currency(context, request.currency)
@@ -192,7 +194,8 @@ def request_proof(tx: Transaction, context: NodeContext, request: RequestProof) 
     period = parse_statement_period(request.period, context.env.now_ms())
     if period.first != period.last:
         raise InvalidInputError("A dispute concerns one month. Specify it like 2026-12.")
-    mailbox, currency = MessageBox(tx, context), _resolve_currency(context, request.currency)
+    mailbox = MessageBox(tx, context)
+    currency = _resolve_currency(context, request.currency)
     trade = period.last, currency, parse_member_id(request.seller), parse_member_id(request.buyer)
     return ProofRequestResult(audits.request_proof(mailbox, trade))
 
@@ -260,7 +263,8 @@ def parse_statement_period(text: str, now_ms: int) -> AccountingPeriod:
 
 def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJournalEntry) -> journal.JournalEntry:
     """Build the record of a payment to or from the co-op from user input. Raises InvalidInputError."""
-    now_ms, currency = context.env.now_ms(), _resolve_currency(context, request.currency)
+    now_ms = context.env.now_ms()
+    currency = _resolve_currency(context, request.currency)
     texts = {"name": request.name, "description": request.description, "url": request.url}
     record: Json = {"kind": request.kind, "at_ms": now_ms, "currency": currency}
     if request.amount.strip().startswith("-"):

@@ -96,7 +96,8 @@ def get_spending_cover(tx: Transaction, context: NodeContext, proposal: SignedSt
 
     Money that is owed to members, or that other votes have approved and is not yet spent, is not available.
     """
-    membership, effect = context.require_membership(), proposal.effect
+    membership = context.require_membership()
+    effect = proposal.effect
     if effect["kind"] != "spend" or proposal.statement_id in membership.roster.outcomes:
         return SpendingCover()
     currency = effect["currency"]

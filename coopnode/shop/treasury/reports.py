@@ -57,8 +57,10 @@ def compute_refunds(
 
     Returns count up to *last_month*, which must not be before the end of the year.
     """
-    membership, entries = context.require_membership(), load_journal(tx, context).valid_entries
-    period, policy = AccountingPeriod(year * 100 + 1, year * 100 + 12), dict(membership.roster.policy)
+    membership = context.require_membership()
+    entries = load_journal(tx, context).valid_entries
+    period = AccountingPeriod(year * 100 + 1, year * 100 + 12)
+    policy = dict(membership.roster.policy)
     paid = [row for row in entries if row.kind is JournalEntryKind.PATRONAGE_REFUND]
     if first := next((row for row in paid if period.contains(row.accounting_month)), None):
         for name in ("refund_basis", "reserve_bp"):
@@ -67,7 +69,8 @@ def compute_refunds(
                 policy[name] = [change.value for change in history if change.since_ms <= first.at_ms][-1]
     if (basis := parameters.get_choice_parameter(policy, "refund_basis")) == "none":
         return {}
-    ledger, members = LedgerSnapshot(tx, membership).apply_audits(), set(membership.roster.current)
+    ledger = LedgerSnapshot(tx, membership).apply_audits()
+    members = set(membership.roster.current)
     summary = journal.summarize_journal(entries, currency, period.first, period.last)
     unpaid = {
         member_id: totals.fee_minor - summary.fees_paid[member_id]

@@ -57,7 +57,8 @@ class LedgerSnapshot:
 
     def __init__(self, tx: Transaction, membership: CoopMembership, max_members: int | None = None) -> None:
         """Load the stored totals and apply newer sales reports from up to *max_members* members (None: all)."""
-        self._tx, self._roster = tx, membership.roster
+        self._tx = tx
+        self._roster = membership.roster
         self._audited: dict[TradeKey, AccountDiscrepancy] = {}
         self._current: dict[bytes, MemberAccount] = {}
         self._deltas: defaultdict[int, defaultdict[tuple[bytes, str], MemberTotals]] = defaultdict(
@@ -76,17 +77,16 @@ class LedgerSnapshot:
         self._roots: dict[bytes, bytes | None] = {}
         self._previous: dict[bytes, MemberAccount] = {}
         for member_id in stale[:max_members]:
-            root, stream = published_roots.get(member_id), StreamId(member_id, STREAM_MEMBERS)
+            root = published_roots.get(member_id)
+            stream = StreamId(member_id, STREAM_MEMBERS)
             self.set_account(member_id, root, tx.catalogs.iter_records(stream, ACCOUNT_COLLECTION) if root else ())
         self.pending_count = len(stale) - len(self._roots)
         """Number of members whose changes are not included."""
 
     def set_account(self, member_id: bytes, root: bytes | None, rows: Iterable[tuple[bytes, bytes]]) -> None:
         """Replace a member's stored account with the (key, value) records that *root* identifies. Once per member."""
-        self._roots[member_id], self._previous[member_id] = (
-            root,
-            self._tx.table(TreasuryTotalsTable).get_member_entries(member_id),
-        )
+        self._previous[member_id] = self._tx.table(TreasuryTotalsTable).get_member_entries(member_id)
+        self._roots[member_id] = root
         self._replace_account(member_id, _parse_account(rows))
 
     def reconcile(self, period: AccountingPeriod) -> AccountReconciliation:
@@ -170,7 +170,8 @@ class LedgerSnapshot:
         """Write the updated sales totals, and the mismatches between sellers' and buyers' reports, to the database."""
         stored = self._tx.table(TreasuryTotalsTable)
         for member_id, root in self._roots.items():
-            previous, current = self._previous[member_id], self._current[member_id]
+            previous = self._previous[member_id]
+            current = self._current[member_id]
             stored.apply_changes(member_id, root, {key: current.get(key) for key in _diff_keys(previous, current)})
         for month, deltas in self._deltas.items():
             stored.add_totals(month, deltas)
@@ -209,8 +210,10 @@ class LedgerSnapshot:
                     self._deltas[month][key].add(totals, sign)
             for own_key, counterparty_entry in counterparty_entries.items():
                 if own_key.counterparty != member_id:
-                    own, other = current.get(own_key, NO_ENTRY), counterparty_entry or NO_ENTRY
-                    sold, bought = sales_reports.is_disputed(own, other), sales_reports.is_disputed(other, own)
+                    own = current.get(own_key, NO_ENTRY)
+                    other = counterparty_entry or NO_ENTRY
+                    sold = sales_reports.is_disputed(own, other)
+                    bought = sales_reports.is_disputed(other, own)
                     self._discrepancies[month, own_key.currency, member_id, own_key.counterparty] = sold
                     self._discrepancies[month, own_key.currency, own_key.counterparty, member_id] = bought
         self._current[member_id] = current

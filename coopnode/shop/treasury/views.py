@@ -32,17 +32,22 @@ class TreasuryReport:
     """The co-op's finances for a period, from all members' records and this member's unpublished sales."""
 
     def __init__(self, tx: Transaction, context: NodeContext, period: AccountingPeriod) -> None:
-        self._tx, self._context, self._period, self._catalog = tx, context, period, CatalogReader(tx, context)
+        self._tx = tx
+        self._context = context
+        self._period = period
+        self._catalog = CatalogReader(tx, context)
         membership = context.require_membership()
         ledger = LedgerSnapshot(tx, membership).add_unpublished_sales(context.member_id)
         self._reconciliation = ledger.apply_audits().reconcile(period)
         self._clawbacks = reports.compute_clawback_fees(tx, context, ledger, period)
-        self._journal, self._payouts = reports.load_journal(tx, context), PayoutCheck(tx, context)
+        self._journal = reports.load_journal(tx, context)
+        self._payouts = PayoutCheck(tx, context)
         self._costs = list(reports.iter_node_costs(tx, membership))
 
     def to_view(self) -> rpc_schemas.TreasuryReportView:
         """Return the report, prepared for display."""
-        roster, audits = self._context.require_membership().roster, self._tx.table(TreasuryTotalsTable).get_audits()
+        roster = self._context.require_membership().roster
+        audits = self._tx.table(TreasuryTotalsTable).get_audits()
         currencies = {entry.currency for entry in self._journal.entries}
         currencies |= {code for _, code in self._reconciliation.totals} | {code for _, _, code in self._costs}
         return rpc_schemas.TreasuryReportView(
@@ -60,7 +65,8 @@ class TreasuryReport:
         )
 
     def _build_currency_view(self, currency: str) -> rpc_schemas.CurrencyReportView:
-        price, period = partial(PriceSchema.from_minor, currency=currency), self._period
+        price = partial(PriceSchema.from_minor, currency=currency)
+        period = self._period
         summary = journal.summarize_journal(self._journal.valid_entries, currency, period.first, period.last)
         by_kind = summary.totals_by_kind
         income_minor = sum(minor for kind, minor in by_kind.items() if kind in journal.INCOME_KINDS)
@@ -104,13 +110,15 @@ class TreasuryReport:
             yield TreasuryMonthView(month, *(PriceSchema.from_minor(minor, currency) for minor in amounts))
 
     def _iter_members(self, summary: journal.JournalSummary, currency: str) -> Iterator[MemberTotalsView]:
-        price, year = partial(PriceSchema.from_minor, currency=currency), self._period.first // 100
+        price = partial(PriceSchema.from_minor, currency=currency)
+        year = self._period.first // 100
         shares = self._payouts.get_refunds(year, currency)
         by_member = {
             member: totals for (member, code), totals in self._reconciliation.totals.items() if code == currency
         }
         for member_id in {*by_member, *summary.fees_paid, *self._context.require_membership().roster.current}:
-            totals, paid_minor = by_member.get(member_id, MemberTotals()), summary.fees_paid[member_id]
+            totals = by_member.get(member_id, MemberTotals())
+            paid_minor = summary.fees_paid[member_id]
             refunded_minor = self._payouts.get_refund_paid_minor(member_id, year, currency)
             fee_minor = totals.fee_minor + self._clawbacks[member_id, currency]
             if member_id in by_member or member_id in shares or fee_minor or paid_minor or refunded_minor:
@@ -149,7 +157,8 @@ def _build_dispute_view(
 
 
 def _build_entry_view(entry: journal.JournalEntry, catalog: CatalogReader) -> JournalEntryView:
-    row, get_name = entry.reversal, catalog.get_member_name
+    row = entry.reversal
+    get_name = catalog.get_member_name
     return JournalEntryView(
         id=entry.entry_id.hex(),
         kind=entry.kind.value,

@@ -39,7 +39,8 @@ SESSION_MAX_AGE_MS = 30 * DAY_MS
 """A session expires after this long in any case."""
 LAST_SEEN_INTERVAL_MS = 10 * MINUTE_MS
 """Granularity of a session's last-seen time."""
-TOKEN_BYTES, SESSION_ID_BYTES = 32, 16
+TOKEN_BYTES = 32
+SESSION_ID_BYTES = 16
 
 
 class UserSession(Struct, frozen=True):
@@ -124,7 +125,8 @@ def create_session(
     tx: Transaction, env: Environment, user_agent: str, user: UserRow | None = None, *, is_fresh: bool = False
 ) -> str:
     """Create a session for an authenticated user, by default the owner, and return its token, which is always new."""
-    user, now_ms = user or users.ensure_owner(tx), env.now_ms()
+    user = user or users.ensure_owner(tx)
+    now_ms = env.now_ms()
     tx.table(SessionTable).delete_expired(now_ms - SESSION_MAX_AGE_MS, now_ms - SESSION_IDLE_TIMEOUT_MS, now_ms)
     token = env.random_bytes(SESSION_ID_BYTES + TOKEN_BYTES).hex()
     fresh_until_ms = now_ms + FRESH_MS if is_fresh else 0

@@ -19,7 +19,8 @@ from coopnode.shop.users.tables.users import PasskeyRow, PasskeyTable
 
 CHALLENGE_TTL_MS = 15 * 60_000
 MAX_LABEL_CHARS = 60
-_TIME_BYTES, _NONCE_BYTES = 8, 16
+_TIME_BYTES = 8
+_NONCE_BYTES = 16
 MAX_RESPONSE_CHARS = 32_000
 """Bounds the JSON, CBOR and certificates in an authenticator's response."""
 
@@ -112,7 +113,8 @@ def record_use(table: PasskeyTable, passkey: PasskeyRow) -> bool:
 
 def _check_challenge(context: NodeContext, purpose: str, challenge: bytes) -> int:
     """Return when this node issued a challenge. Raises ValueError if it did not, or too long ago."""
-    body, mac = challenge[: _TIME_BYTES + _NONCE_BYTES], challenge[_TIME_BYTES + _NONCE_BYTES :]
+    body = challenge[: _TIME_BYTES + _NONCE_BYTES]
+    mac = challenge[_TIME_BYTES + _NONCE_BYTES :]
     issued_ms = int.from_bytes(body[:_TIME_BYTES])
     is_expired = context.env.now_ms() - issued_ms > CHALLENGE_TTL_MS
     if is_expired or not hmac.compare_digest(mac, _compute_mac(context, purpose, body)):

@@ -11,7 +11,8 @@ from cryptography.hazmat.primitives.kdf.argon2 import Argon2id
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError
 
-MIN_PASSWORD_CHARS, MAX_PASSWORD_CHARS = 12, 200
+MIN_PASSWORD_CHARS = 12
+MAX_PASSWORD_CHARS = 200
 MIN_STRENGTH = 3
 """On zxcvbn's scale from 0 to 4. It stands for an estimated 10^8 guesses or more."""
 _MIN_RATED_CHARS, _MAX_RATED_CHARS = 20, 72

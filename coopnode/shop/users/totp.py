@@ -71,7 +71,8 @@ def consume_code(tx: Transaction, context: NodeContext, user: UserRow, code: str
 
 def consume_recovery_code(tx: Transaction, user: UserRow, code: str) -> bool:
     """Return whether *code* is an unused recovery code, and if so, delete it."""
-    hashes, candidate = user.recovery_codes.split(), _hash_recovery_code(code)
+    hashes = user.recovery_codes.split()
+    candidate = _hash_recovery_code(code)
     if candidate not in hashes:
         return False
     hashes.remove(candidate)
@@ -82,7 +83,8 @@ def consume_recovery_code(tx: Transaction, user: UserRow, code: str) -> bool:
 def _find_step(secret: str, code: str, now_ms: int) -> int | None:
     import pyotp
 
-    generator, current = pyotp.HOTP(secret), now_ms // STEP_MS
+    generator = pyotp.HOTP(secret)
+    current = now_ms // STEP_MS
     steps = range(current + MAX_DRIFT_STEPS, current - MAX_DRIFT_STEPS - 1, -1)
     return next((step for step in steps if hmac.compare_digest(generator.at(step).encode(), _normalize(code))), None)
 

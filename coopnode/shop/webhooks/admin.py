@@ -28,7 +28,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load_webhooks(request: web.Request, form: Form) -> PageValues:
         """List the webhooks and their latest deliveries, with a form to add one or to change the one in `edit`."""
-        listed, only_failed = await admin.execute(request, rpc_schemas.ListWebhooks()), "failed" in request.query
+        listed = await admin.execute(request, rpc_schemas.ListWebhooks())
+        only_failed = "failed" in request.query
         if name := request.query.get("edit"):
             edited = next((endpoint for endpoint in listed.endpoints if endpoint.name == name), None)
             if edited is None:

@@ -36,7 +36,8 @@ def build_request(
     """Return the request for an attempt now. Raises SecretDecryptionError, or NodeError if the order is unreadable."""
     from coopnode.shop.webhooks import webhooks
 
-    now_ms, body = context.env.now_ms(), _encode_payload(tx, context, event)
+    now_ms = context.env.now_ms()
+    body = _encode_payload(tx, context, event)
     keys = [keystore.decrypt_secret(context.keys, endpoint.secret, webhooks.SECRET_LABEL)]
     if endpoint.previous_secret is not None and now_ms < endpoint.previous_until_ms:
         with suppress(keystore.SecretDecryptionError):  # which may be why it was rotated

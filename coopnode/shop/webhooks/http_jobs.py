@@ -62,7 +62,8 @@ async def post_request(
                 request.url, data=request.body, headers=request.headers, timeout=timeout, allow_redirects=False
             ) as response,
         ):
-            status, retry_after = response.status, response.headers.get("Retry-After", "")
+            status = response.status
+            retry_after = response.headers.get("Retry-After", "")
             while len(body) < max_body_bytes and (chunk := await response.content.read(max_body_bytes)):
                 body += chunk
     except AddressNotAllowedError:

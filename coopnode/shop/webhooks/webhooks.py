@@ -76,7 +76,8 @@ def add_webhook(tx: Transaction, context: NodeContext, request: schemas.AddWebho
         raise InvalidInputError("The name '{name}' is in use. Choose another.", name=name).for_field("name")
     if len(tx.table(WebhookTable).list_endpoints()) >= MAX_ENDPOINTS:
         raise NodeError("You can have at most {limit} webhooks. Remove one first.", limit=MAX_ENDPOINTS)
-    url, events = _parse_url(context.config, request.url), _parse_events(request.events)
+    url = _parse_url(context.config, request.url)
+    events = _parse_events(request.events)
     secret, encrypted = _generate_secret(context)
     tx.table(WebhookTable).save_endpoint(WebhookEndpointRow(name, url, events, 0, encrypted))
     return schemas.IssuedSecret(name, secret)
@@ -103,7 +104,8 @@ def remove_webhook(
 
 def rotate_secret(tx: Transaction, context: NodeContext, request: schemas.RotateWebhookSecret) -> schemas.IssuedSecret:
     """Replace an endpoint's signing secret and return the new one."""
-    row, (secret, encrypted) = _require_endpoint(tx, request.name), _generate_secret(context)
+    row = _require_endpoint(tx, request.name)
+    (secret, encrypted) = _generate_secret(context)
     until_ms = context.env.now_ms() + ROTATION_OVERLAP_MS
     tx.table(WebhookTable).save_endpoint(
         replace(row, secret=encrypted, previous_secret=row.secret, previous_until_ms=until_ms)
@@ -160,7 +162,8 @@ def _delete_endpoint(name: str, tx: Transaction, _context: NodeContext) -> None:
 
 
 def _build_delivery_view(job: JobRow) -> schemas.WebhookDeliveryView:
-    event, is_pending = decode_event(job), job.status is JobStatus.PENDING
+    event = decode_event(job)
+    is_pending = job.status is JobStatus.PENDING
     return schemas.WebhookDeliveryView(
         endpoint=job.destination,
         id=event.event_id,
@@ -209,7 +212,8 @@ def _parse_url(config: NodeConfig, text: str) -> str:
         raise InvalidInputError(
             "Enter a URL such as https://erp.example/hook, without a user name or password."
         ).for_field("url")
-    kinds, address = get_address_policy(config, url).kinds, parse_ip(parts.hostname or "")
+    kinds = get_address_policy(config, url).kinds
+    address = parse_ip(parts.hostname or "")
     if not kinds or (address is not None and classify_ip(address) not in kinds):
         raise InvalidInputError(
             "Webhooks cannot be sent to this address. Use https:// with a public address or, if you run your own "

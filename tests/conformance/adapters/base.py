@@ -280,7 +280,9 @@ def op_reconcile_respond(inputs: VectorInput) -> VectorOutput:
 def op_reconcile_initiate(inputs: VectorInput) -> VectorOutput:
     reconciler = reconciliation.SetReconciler(ids_from_input(inputs), unhex(inputs["salt"]))
     waiting = reconciler.next_requests()
-    requests, missing, extra = list(waiting), set[bytes](), set[bytes]()
+    requests = list(waiting)
+    missing = set[bytes]()
+    extra = set[bytes]()
     for data in inputs["responses"]:
         response = messages.decode_wire_message(unhex(data))
         assert isinstance(response, messages.ReconcileResponse)
@@ -299,10 +301,8 @@ def op_reconcile_initiate(inputs: VectorInput) -> VectorOutput:
 
 
 def op_transcript(inputs: VectorInput) -> VectorOutput:
-    dialer, listener = (
-        messages.decode_wire_message(unhex(inputs["dialer"])),
-        messages.decode_wire_message(unhex(inputs["listener"])),
-    )
+    dialer = messages.decode_wire_message(unhex(inputs["dialer"]))
+    listener = messages.decode_wire_message(unhex(inputs["listener"]))
     assert isinstance(dialer, messages.HelloMessage)
     assert isinstance(listener, messages.HelloMessage)
     sides = [[hello.member_id, hello.instance] for hello in (dialer, listener)]
@@ -325,7 +325,9 @@ def op_session(inputs: VectorInput) -> VectorOutput:
     local = session.LocalPeer(unhex(inputs["coop"]), own_identity, unhex(inputs["seed"]), unhex(inputs["instance"]))
     connection = session.PeerSession(local, session.SessionRole(inputs["role"]), unhex(inputs["handshake_hash"]), 0)
     requests = [messages.decode_wire_message(unhex(encoded)) for encoded in inputs.get("requests", [])]
-    now_ms, answered, sent = 0, 0, connection.data_to_send()
+    now_ms = 0
+    answered = 0
+    sent = connection.data_to_send()
     for data in map(unhex, inputs["receive"]):
         for event in connection.receive(data, now_ms):
             if isinstance(event, session.SessionClosed) and event.reason is not None:
@@ -359,7 +361,8 @@ def op_invitation(inputs: VectorInput) -> VectorOutput:
 
 def _question_from_input(inputs: VectorInput) -> tally.PollQuestion:
     fields = dict(inputs["question"])
-    option_count, tie_break_order = fields.pop("options"), tuple(fields.pop("tie_break_order"))
+    option_count = fields.pop("options")
+    tie_break_order = tuple(fields.pop("tie_break_order"))
     fields["threshold"] = Fraction(*fields["threshold"])
     if "accepted" in fields:
         fields["accepted"] = frozenset(fields["accepted"])

@@ -28,7 +28,8 @@ def op_key_generation(inputs: VectorInput) -> VectorOutput:
 def op_encrypted_tally(inputs: VectorInput) -> VectorOutput:
     question = Question(tuple(inputs["answers"]), inputs["approval"])
     election = Election(unhex(inputs["coop"]), unhex(inputs["poll"]), question, unhex(inputs["election_key"]))
-    ballots, partials = [], {}
+    ballots = []
+    partials = {}
     for member, epoch, revision, data in inputs["ballots"]:
         check_ballot(election, BallotOwner(unhex(member), epoch, revision), unhex(data))
         ballots.append(unhex(data))

@@ -15,7 +15,8 @@ def _summarize(strings: list[bytes]) -> list[list[object]]:
 
 def op_dial_back(inputs: VectorInput) -> VectorOutput:
     """Compute the proofs that the two ends of a dial-back send."""
-    secret, handshake_hash = unhex(inputs["secret"]), unhex(inputs["handshake_hash"])
+    secret = unhex(inputs["secret"])
+    handshake_hash = unhex(inputs["handshake_hash"])
     return {
         role: compute_dial_back_proof(secret, handshake_hash, is_dialer=role == "dialer").hex()
         for role in ("dialer", "listener")
@@ -24,11 +25,13 @@ def op_dial_back(inputs: VectorInput) -> VectorOutput:
 
 def op_channel(inputs: VectorInput) -> VectorOutput:
     """Run one side of a channel against the other side's recorded frames."""
-    coop_id, secret = unhex(inputs["coop"]), unhex(inputs["secret"])
+    coop_id = unhex(inputs["coop"])
+    secret = unhex(inputs["secret"])
     peer_frame, *frames = map(unhex, inputs["receive"])
     if inputs["role"] == "dialer":
         initiator = ChannelInitiator(coop_id, ChannelService(inputs["service"]), secret)
-        channel, own_frame = initiator.finish(peer_frame), initiator.request
+        channel = initiator.finish(peer_frame)
+        own_frame = initiator.request
     else:
         channel, own_frame = accept_channel(coop_id, peer_frame, secret)
     return {

@@ -64,7 +64,8 @@ def op_genesis(inputs: VectorInput) -> VectorOutput:
 
 
 def op_parameter(inputs: VectorInput) -> VectorOutput:
-    policy, name = inputs["policy"], inputs["name"]
+    policy = inputs["policy"]
+    name = inputs["name"]
     parameter = parameters.PARAMETERS.get(name)
     if parameter is not None and parameter.choices:
         return {"value": parameters.get_choice_parameter(policy, name), "range": None}
@@ -82,7 +83,8 @@ def op_actions(inputs: VectorInput) -> VectorOutput:
     after = block_validation.execute_block(
         before, before, slot, time_ms, action_list, action_context_from_input(inputs, before)
     )
-    old, new = _rows(before), _rows(after)
+    old = _rows(before)
+    new = _rows(after)
     changed = [[key, new.get(key)] for key in sorted(old.keys() | new.keys()) if old.get(key) != new.get(key)]
     return {"changed": changed, "state": after.state_hash.hex()}
 
@@ -112,10 +114,8 @@ def op_block_time(inputs: VectorInput) -> VectorOutput:
 
 
 def op_ballot(inputs: VectorInput) -> VectorOutput:
-    coop_state, ballot = (
-        state_from_input(inputs),
-        statements.decode_statement_as(unhex(inputs["ballot"]), statements.BALLOT),
-    )
+    coop_state = state_from_input(inputs)
+    ballot = statements.decode_statement_as(unhex(inputs["ballot"]), statements.BALLOT)
     check_countable(ballot, coop_state.require_open_poll(ballot.fields["proposal"]), coop_state)
     return {}
 

@@ -40,7 +40,8 @@ def _parse_accounts(inputs: VectorInput) -> refunds.MemberAccounts:
 
 
 def op_patronage(inputs: VectorInput) -> VectorOutput:
-    accounts, unpaid = _parse_accounts(inputs), {unhex(member): minor for member, minor in inputs["unpaid"].items()}
+    accounts = _parse_accounts(inputs)
+    unpaid = {unhex(member): minor for member, minor in inputs["unpaid"].items()}
     patronage = refunds.compute_patronage(accounts, inputs["year"], "EUR", unpaid)
     shares = refunds.allocate_surplus(patronage, inputs["other_minor"], accounts, inputs["basis"], inputs["reserve_bp"])
     return {"refunds": [[member_id.hex(), minor] for member_id, minor in sorted(shares.items())]}

@@ -113,7 +113,8 @@ class GeneratedSet:
 
 def generate_documents(directory: Path, order_count: int, seed: int = 23) -> GeneratedSet:
     """Place and invoice *order_count* random orders."""
-    env, result = create_environment(directory), GeneratedSet()
+    env = create_environment(directory)
+    result = GeneratedSet()
     env.net.run_operation("anna", rpc(SetDiscount), name="Members", percent="7.5")
     for number in range(order_count):
         _Scenario(env, random.Random(f"{seed} {number}"), number, result).run()
@@ -161,7 +162,8 @@ class _Scenario:
         return self.env.net.run_operation("anna", rpc(request), **arguments)
 
     def _place_order(self) -> str:
-        rng, seller = self.rng, self.rng.choice(SELLERS)
+        rng = self.rng
+        seller = self.rng.choice(SELLERS)
         currency = rng.choices(("EUR", "JPY", "CHF", "KWD"), (70, 20, 9, 1))[0]
         self._call(SetInvoiceSettings, **BASE_SETTINGS | seller)
         fee_minor = rng.choice((0, 490, 595, 1_203))
@@ -174,14 +176,16 @@ class _Scenario:
             for line in range(rng.randint(1, 4))
         ]
         method = rng.choices(("parcel", "pick-up"), (3, 1))[0]
-        customer, limit = self._make_customer(method, seller.get("country", "DE")), PriceLimit(10**14, currency, method)
+        customer = self._make_customer(method, seller.get("country", "DE"))
+        limit = PriceLimit(10**14, currency, method)
         if rng.random() < 0.2:
             price_limit = {"max_total_minor": limit.max_total_minor, "currency": currency, "shipping_method": method}
             order = self.env.buy(
                 *((sku, encode_decimal(count)) for sku, count in items), customer=customer, price_limit=price_limit
             )
         else:
-            token, draft = f"{self.number:028}", SellerOrderDraft(self.env.net["anna"].member_id, tuple(items), limit)
+            token = f"{self.number:028}"
+            draft = SellerOrderDraft(self.env.net["anna"].member_id, tuple(items), limit)
             language = {"language": rng.choice(("en", "de", "fr"))}
             self.env.net.run_operation(
                 "anna", checkout.check_out, access_token=token, drafts=[draft], customer=customer, destination=language
@@ -249,7 +253,8 @@ class _Scenario:
     def _invoice_and_credit(self, order: str) -> None:
         if self.rng.random() < 0.3:
             self._amend(order)
-        rng, view = self.rng, self.env.view_order("anna", order)
+        rng = self.rng
+        view = self.env.view_order("anna", order)
         goods = [line for line in view["lines"] if line["quantity"] and not line["is_deposit"]]
         is_shipped = rng.random() < 0.7
         if is_shipped:
@@ -283,11 +288,13 @@ class _Scenario:
 
     def _amend(self, order: str) -> None:
         """Change an order at random, with the buyer's consent where it is needed."""
-        rng, view = self.rng, self.env.view_order("anna", order)
+        rng = self.rng
+        view = self.env.view_order("anna", order)
         line = rng.choice([line for line in view["lines"] if line["quantity"] and not line["is_deposit"]])
         is_untaxed = line["tax_bp"] is None and not view["tax_exemption"]
         sku, quantity = self._add_listing(f"extra{len(view['lines'])}", view["currency"], is_untaxed)
-        addition, factor = [sku, encode_decimal(quantity)], Decimal("1.06") if isinstance(line["supplied"], str) else 2
+        addition = [sku, encode_decimal(quantity)]
+        factor = Decimal("1.06") if isinstance(line["supplied"], str) else 2
         options: list[dict[str, Any]] = [
             {"quantities": [addition]},
             {"quantities": [addition, [line["sku"], line["fulfilled"]]]},
@@ -307,7 +314,8 @@ class _Scenario:
                 raise
         if view["pending_amendment"] is None:
             return
-        kind, consent = OrderEventKind.ACCEPT_AMENDMENT, {"amendment": view["pending_amendment"]["id"]}
+        kind = OrderEventKind.ACCEPT_AMENDMENT
+        consent = {"amendment": view["pending_amendment"]["id"]}
         if view["for_guest"]:
             token = f"{self.number:028}"
             self.env.net.run_operation("anna", checkout.submit_buyer_event, token, order, kind, consent)

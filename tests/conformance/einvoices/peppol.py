@@ -23,7 +23,8 @@ def main(checkout: Path, output: Path | None = None) -> int:
     validators = [schematron.load_schematron(checkout / "rules" / "sch" / name) for name in names]
     with tempfile.TemporaryDirectory() as directory:
         generated = generator.generate_documents(Path(directory), ORDER_COUNT)
-    refusals, findings = Counter[str](), Counter[str]()
+    refusals = Counter[str]()
+    findings = Counter[str]()
     for document in generated.documents:
         if document.peppol_refusal:
             refusals[document.peppol_refusal] += 1

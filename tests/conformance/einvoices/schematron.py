@@ -12,11 +12,9 @@ from typing import Any
 from lxml import etree
 from saxonche import PySaxonProcessor
 
-SVRL, SCH, XSL = (
-    "http://purl.oclc.org/dsdl/svrl",
-    "http://purl.oclc.org/dsdl/schematron",
-    "http://www.w3.org/1999/XSL/Transform",
-)
+SVRL = "http://purl.oclc.org/dsdl/svrl"
+SCH = "http://purl.oclc.org/dsdl/schematron"
+XSL = "http://www.w3.org/1999/XSL/Transform"
 _SPEC = find_spec("facturx")
 assert _SPEC is not None
 RULES_DIR = Path(str(_SPEC.origin)).parent / "xsd_and_schematron"

@@ -16,7 +16,8 @@ from tests.shop.treasury.test_reports import publish_all_accounts, set_policy
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 
-FRENCH, GERMAN = PARTY | {"country": "FR", "vat_id": "FR40303265045"}, PARTY | {"vat_id": "DE811907980"}
+FRENCH = PARTY | {"country": "FR", "vat_id": "FR40303265045"}
+GERMAN = PARTY | {"vat_id": "DE811907980"}
 CASES = [
     ("19", PARTY),
     ("21", GERMAN),
@@ -31,7 +32,8 @@ CASES = [
 @pytest.mark.parametrize("central_billing", ["yes", "no"])
 def test_every_tax_treatment(tmp_path: Path, issuer: str, central_billing: str) -> None:
     set_policy((env := open_coop(tmp_path)).net, "central_billing", central_billing)
-    order, numbers = sell(env, is_direct=central_billing == "no"), []
+    order = sell(env, is_direct=central_billing == "no")
+    numbers = []
     for tax, buyer in CASES:
         numbers.append(issue(env, issuer, tax=tax, reason="Article 132(1)(f)", **buyer))
         env.send_event("anna", order, "receive_return", lines=[[0, 1]])

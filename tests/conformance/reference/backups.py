@@ -48,12 +48,18 @@ def unseal_either(wrapped: bytes, private: bytes, info: bytes) -> bytes:
 
 def op_backup_read(inputs: VectorInput) -> VectorOutput:
     private = hmac.digest(unhex(inputs["recovery_seed"]), b"coopnode/backup-key/v1", "sha256")
-    name, signer, key, offset, previous, plaintexts = "", b"", b"", 0, bytes(32), []
+    name = ""
+    signer = b""
+    key = b""
+    offset = 0
+    previous = bytes(32)
+    plaintexts = []
     for number, data in enumerate(map(unhex, inputs["entries"])):
         signature, body = split_signed(data, 263168)
         ENTRY(row := decode_canonical(body, 263168))
         check_signature(row[4], signature, signing_input("backup", bytes(32), body))
-        name, signer = name or row[0], signer or row[4]
+        name = name or row[0]
+        signer = signer or row[4]
         require(row[:5] == [name, number, offset, previous, signer], "not_successor")
         try:
             if row[5]:
@@ -63,5 +69,6 @@ def op_backup_read(inputs: VectorInput) -> VectorOutput:
             plaintexts.append(ChaCha20Poly1305(key).decrypt(row[6], row[7], None).hex())
         except InvalidTag as error:
             raise RejectionError("decryption_failed") from error
-        offset, previous = offset + 4 + len(data), sha256(body)
+        offset = offset + 4 + len(data)
+        previous = sha256(body)
     return {"plaintexts": plaintexts}

@@ -52,7 +52,8 @@ def op_ballot_selection(inputs: VectorInput) -> VectorOutput:
                 return True
         return False
 
-    counted, equivocators = [], []
+    counted = []
+    equivocators = []
     for voter in sorted({ballots[item]["member"] for item in listed_ids}):
         voter_ballots = [item for item in ballots.values() if item["member"] == voter and item["id"] in listed_ids]
         orders = [

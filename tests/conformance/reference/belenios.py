@@ -25,9 +25,14 @@ ZERO: Point = (0, 1)
 
 def add_extended(one: Extended, other: Extended) -> Extended:
     """RFC 8032 §5.1.4."""
-    a, b = (one[1] - one[0]) * (other[1] - other[0]) % P, (one[1] + one[0]) * (other[1] + other[0]) % P
-    c, d = 2 * D * one[3] * other[3] % P, 2 * one[2] * other[2] % P
-    e, f, g, h = b - a, d - c, d + c, b + a
+    a = (one[1] - one[0]) * (other[1] - other[0]) % P
+    b = (one[1] + one[0]) * (other[1] + other[0]) % P
+    c = 2 * D * one[3] * other[3] % P
+    d = 2 * one[2] * other[2] % P
+    e = b - a
+    f = d - c
+    g = d + c
+    h = b + a
     return e * f % P, g * h % P, f * g % P, e * h % P
 
 
@@ -79,7 +84,8 @@ class MessageReader:
         self.data = data
 
     def take(self, size: int) -> bytes:
-        field, self.data = self.data[:size], self.data[size:]
+        field = self.data[:size]
+        self.data = self.data[size:]
         return field
 
     def point(self, *, allow_identity: bool = False) -> Point:
@@ -136,7 +142,8 @@ class KeyRound:
     """The checked messages of one round, as far as they have been added."""
 
     def __init__(self, coop: bytes, poll: bytes, number: int, keys: Sequence[bytes]) -> None:
-        self.size, self.threshold = len(keys), len(keys) // 2 + 1
+        self.size = len(keys)
+        self.threshold = len(keys) // 2 + 1
         self.context = sha256(coop + poll + number.to_bytes(8, "big") + b"".join(keys)).hex()
         self.keys = [(reader.point(), reader.point()) for reader in (MessageReader(data, 64) for data in keys)]
         self.hashes: dict[int, bytes] = {}
@@ -148,7 +155,8 @@ class KeyRound:
 
     def add_commitment(self, index: int, data: bytes) -> None:
         reader = MessageReader(data, 96)
-        digest, proof = reader.take(32), reader.proof()
+        digest = reader.take(32)
+        proof = reader.proof()
         context = {"group": "Ed25519", "size": self.size, "threshold": self.threshold, "index": index + 1}
         signing, encryption = self.keys[index]
         message = to_json(context=context, verification=show(signing), encryption=show(encryption))
@@ -161,9 +169,13 @@ class KeyRound:
         label = f"coopnode/commitment/v1|{self.context}|{index}|".encode()
         require(sha256(label + data[: 32 * self.threshold]) == self.hashes[index], "proof_mismatch")
         coefficients = [reader.point() for _ in range(self.threshold)]
-        first, second, ephemeral, proof = reader.proof(), reader.proof(), reader.point(), reader.proof()
+        first = reader.proof()
+        second = reader.proof()
+        ephemeral = reader.point()
+        proof = reader.proof()
         shares = [reader.scalar() for _ in range(self.size)]
-        shown, certificates = list(map(show, coefficients)), [self.certificates[other] for other in range(self.size)]
+        shown = list(map(show, coefficients))
+        certificates = [self.certificates[other] for other in range(self.size)]
         self.check_signature(index, to_json(coefexps=shown), first)
         self.check_signature(index, "certs_sig|" + to_json(certs=certificates, coefexps=shown), second)
         check_knowledge(f"coopnode/ephemeral-key/v1|{self.context}|{index}|{show(ephemeral)}|", proof, [ephemeral])
@@ -183,7 +195,8 @@ class KeyRound:
         reader = MessageReader(data, 97)
         dealer = reader.take(1)[0]
         require(dealer < self.size, "out_of_range")
-        key, (_, ephemeral, shares) = reader.point(allow_identity=True), self.dealings[dealer]
+        key = reader.point(allow_identity=True)
+        (_, ephemeral, shares) = self.dealings[dealer]
         prefix = f"coopnode/complaint/v1|{self.context}|{dealer}|{index}|{show(ephemeral, key)}|"
         check_knowledge(prefix, reader.proof(), [self.keys[index][1], key], [G, ephemeral])
         pad = hmac.digest(encode_point(key), f"coopnode/share/v1|{self.context}|{dealer}|{index}".encode(), "sha512")
@@ -197,7 +210,9 @@ class KeyRound:
 
 class SecretElection:
     def __init__(self, coop: bytes, poll: bytes, key: bytes, answers: list[str], is_approval: bool) -> None:
-        self.key, self.count, self.is_approval = decode_point(key), len(answers) + 1, is_approval
+        self.key = decode_point(key)
+        self.count = len(answers) + 1
+        self.is_approval = is_approval
         self.uuid = "".join(BASE58[byte % 58] for byte in sha256(coop + poll)[:22])
         single = {"answers": ["abstain", *answers], "min": 1, "max": 1, "question": ""}
         approval = {"answers": answers, "blank": True, "min": 0, "max": len(answers), "question": ""}
@@ -256,7 +271,8 @@ class SecretElection:
 
     def check_partial(self, sums: list[Pair], key: Point, data: bytes) -> list[Point]:
         reader = MessageReader(data, 96 * self.count + 64)
-        alphas, factors = [alpha for alpha, _ in sums], [reader.point(allow_identity=True) for _ in sums]
+        alphas = [alpha for alpha, _ in sums]
+        factors = [reader.point(allow_identity=True) for _ in sums]
         for alpha, factor in zip(alphas, factors, strict=True):
             check_knowledge(f"decrypt|{self.fingerprint}|{show(key)}|", reader.proof(), [key, factor], [G, alpha])
         prefix = f"coopnode/decryption/v1|{self.fingerprint}|{show(key, *alphas, *factors)}|"

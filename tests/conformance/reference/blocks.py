@@ -132,7 +132,8 @@ def apply_key_change(state: ReferenceState, member: bytes, encoded_log: list[byt
     previous = state.logs.get(member, {}).get(member_row["identity"])
     require(previous is not None, "unknown_author")
     assert previous is not None
-    first, ancestor = parse_identity_statement(encoded_log[0]), previous
+    first = parse_identity_statement(encoded_log[0])
+    ancestor = previous
     while ancestor["id"] != first["prev"] and ancestor["prev"] is not None:
         ancestor = state.logs[member][ancestor["prev"]]
     if ancestor["id"] == first["prev"] and overrides(first, previous):
@@ -189,7 +190,8 @@ def add_returning_voter(state: ReferenceState, member: bytes) -> None:
 def apply_readiness(state: ReferenceState, member_row: dict[str, Any], until_ms: int) -> None:
     require(state.time_ms <= until_ms, "bad_action")
     if member_row["status"] == "dormant":
-        absent_ms, limit_ms = member_row["absent_ms"], state.get_number("dormant_ms")
+        absent_ms = member_row["absent_ms"]
+        limit_ms = state.get_number("dormant_ms")
         require(absent_ms == 0 or limit_ms == 0 or state.time_ms < absent_ms + limit_ms, "bad_action")
         member_row.update(status="active", since_slot=state.slot)
     else:
@@ -215,7 +217,8 @@ def apply_silence(state: ReferenceState, members: list[bytes], *, is_dormant: bo
 
 
 def apply_evidence(state: ReferenceState, first_data: bytes, second_data: bytes) -> None:
-    first, second = parse_statement(first_data), parse_statement(second_data)
+    first = parse_statement(first_data)
+    second = parse_statement(second_data)
     require(first["member"] == second["member"] and is_equivocation(first, second), "bad_action")
     require(state.is_member(first["member"]), "not_member")
     member_row = state.members[first["member"]]
@@ -348,7 +351,8 @@ def execute_block(
     parent: ReferenceState, epoch_state: ReferenceState, slot: int, time_ms: int, actions: list[dict[str, Any]]
 ) -> ReferenceState:
     state = parent.copy()
-    state.slot, state.time_ms = slot, time_ms
+    state.slot = slot
+    state.time_ms = time_ms
     if parent.teller_epoch != epoch_state.teller_epoch:
         require(not actions, "bad_action")
         return state
@@ -380,7 +384,8 @@ def apply_certificate(before: ReferenceState, data: bytes) -> ReferenceState:
     call_parent = calls[0]["parent"] if calls else None
     ids = [item["block_id"] for item in blocks]
     if before.block_id in ids:  # the certificate overlaps the local chain
-        blocks, ids = blocks[ids.index(before.block_id) + 1 :], ids[ids.index(before.block_id) :]
+        blocks = blocks[ids.index(before.block_id) + 1 :]
+        ids = ids[ids.index(before.block_id) :]
         calls = calls if call_parent in ids else []
         if not blocks or (not calls and blocks[0]["teller_epoch"] != before.teller_epoch):
             return before
@@ -401,7 +406,8 @@ def apply_certificate(before: ReferenceState, data: bytes) -> ReferenceState:
         was_over = state.teller_epoch != epoch_state.teller_epoch
         state = validate_block(state, epoch_state, block)
         latest = latest if was_over else state
-    tellers, epoch_state.logs = epoch_state.tellers(), state.logs
+    tellers = epoch_state.tellers()
+    epoch_state.logs = state.logs
     for final in finals:
         named = (final["teller_epoch"], final["slot"], final["block"])
         require(named == (blocks[-1]["teller_epoch"], blocks[-1]["slot"], blocks[-1]["block_id"]), "wrong_slot")
@@ -469,7 +475,8 @@ def op_actions(inputs: VectorInput) -> VectorOutput:
     actions = decode_canonical(unhex(inputs["actions"]), 16384)
     array_of(0, 64, lambda value: require(type(value) is dict, "wrong_shape"))(actions)
     after = execute_block(before, before, inputs["at"][0], inputs["at"][1], actions)
-    old, new = before.rows(), after.rows()
+    old = before.rows()
+    new = after.rows()
     changed = {key: new.get(key) for key in old.keys() | new.keys() if old.get(key) != new.get(key)}
     rows = [[key.hex(), None if value is None else value.hex()] for key, value in sorted(changed.items())]
     return {"changed": rows, "state": after.hash().hex()}

@@ -44,7 +44,8 @@ def check_alphabet(value: Any, alphabet: str, low: int, high: int) -> None:
     require(type(value) is str and low <= len(value) <= high and set(value) <= set(alphabet), "wrong_shape")
 
 
-UPPER, DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ", "0123456789"
+UPPER = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+DIGITS = "0123456789"
 URL = text_field(1, 500, ("https://", "http://"))
 SHORT_TEXT = text_field(1, 100)
 ALLERGEN_NAMES = (
@@ -234,7 +235,8 @@ def parse_record(collection: str, key: bytes, data: bytes) -> dict[str, Any]:
         sku, separator, location_bytes = key.partition(b"\x00")
         require(bool(separator) == (collection == "stock"), "record_key")
         try:
-            sku_text, location = sku.decode(), location_bytes.decode()
+            sku_text = sku.decode()
+            location = location_bytes.decode()
         except UnicodeDecodeError:
             raise RejectionError("record_key") from None
         require(
@@ -319,7 +321,8 @@ def summarize_chunk(data: bytes, prefix: str) -> Summary:
     flat, _ = decode_lenient(raw)
     require(type(flat) is list and len(flat) % 2 == 0 and len(flat) <= 2048, "wrong_shape")
     require(all(type(element) is bytes for element in flat), "wrong_shape")
-    keys, values = flat[::2], flat[1::2]
+    keys = flat[::2]
+    values = flat[1::2]
     require(all(1 <= len(key) <= 96 for key in keys), "record_key")
     require(all(len(value) <= 16384 for value in values), "too_large")
     hashes = [sha256(key) for key in keys]
@@ -337,7 +340,8 @@ def summarize_deltas(bodies: dict[str, bytes]) -> tuple[bytes, int, int]:
         check_collection(name)
         flat, reader = decode_lenient(bodies[name])
         require(type(flat) is list and len(flat) % 2 == 0 and bool(flat), "wrong_shape")
-        keys, values = flat[::2], flat[1::2]
+        keys = flat[::2]
+        values = flat[1::2]
         require(all(type(key) is bytes for key in keys), "wrong_shape")
         require(all(value is None or type(value) is bytes for value in values), "wrong_shape")
         require(all(1 <= len(key) <= 96 for key in keys), "record_key")
@@ -380,10 +384,14 @@ def fold_proof_path(levels: list[Any], leaf: bytes, key: bytes) -> tuple[list[An
     path = sha256(key).hex()
     require(hashes == sorted(set(hashes)), reason)
     require(all(element.hex()[: len(levels)] == path[: len(levels)] for element in hashes), reason)
-    count, size, digest = len(entries), leaf_size(entries), sha256(b"\x01" + leaf) if entries else ZERO_HASH
+    count = len(entries)
+    size = leaf_size(entries)
+    digest = sha256(b"\x01" + leaf) if entries else ZERO_HASH
     for digit, (parent_count, parent_size, siblings) in reversed(list(zip(path, levels, strict=False))):
         require(parent_count > 16 and parent_count >= count and parent_size >= size, reason)
-        count, size, position = parent_count, parent_size, int(digit, 16)
+        count = parent_count
+        size = parent_size
+        position = int(digit, 16)
         for sibling in siblings[:3]:
             digest = pair_hash(sibling, digest) if position % 2 else pair_hash(digest, sibling)
             position //= 2
@@ -524,8 +532,10 @@ def op_head_verify(inputs: VectorInput) -> VectorOutput:
 
 
 def op_head_supersedes(inputs: VectorInput) -> VectorOutput:
-    new, current = parse_head(unhex(inputs["new"])), parse_head(unhex(inputs["current"]))
-    new_version, current_version = (new["epoch"], new["rev"]), (current["epoch"], current["rev"])
+    new = parse_head(unhex(inputs["new"]))
+    current = parse_head(unhex(inputs["current"]))
+    new_version = (new["epoch"], new["rev"])
+    current_version = (current["epoch"], current["rev"])
     require(new_version != current_version or new["id"] == current["id"], "equivocation")
     require(new_version > current_version, "stale")
     return {}

@@ -60,7 +60,8 @@ def cut_into_pieces(message: bytes) -> list[bytes]:
 
 
 def receive_messages(key: bytes, frames: list[bytes], max_length: int = 2**21) -> list[bytes]:
-    messages, plaintext = [], b""
+    messages = []
+    plaintext = b""
     for counter, frame in enumerate(frames):
         require(len(frame) <= 65535, "too_large")
         piece = decrypt(key, counter, frame)
@@ -83,7 +84,8 @@ def summarize(strings: list[bytes]) -> list[list[object]]:
 
 def op_channel(inputs: VectorInput) -> VectorOutput:
     """Run one side of a channel against the other side's recorded frames."""
-    coop, secret = unhex(inputs["coop"]), unhex(inputs["secret"])
+    coop = unhex(inputs["coop"])
+    secret = unhex(inputs["secret"])
     peer_frame, *frames = map(unhex, inputs["receive"])
     require(len(peer_frame) <= 65535, "too_large")
     require(len(peer_frame) >= 32, "truncated")

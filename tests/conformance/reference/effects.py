@@ -27,7 +27,8 @@ from tests.conformance.reference.state import (
     check_policy_value,
 )
 
-SIGNED, MOTION = binary(65, 16448), ("yes_no",)
+SIGNED = binary(65, 16448)
+MOTION = ("yes_no",)
 OFFICE = {"office": text_field(1, 120)}
 # effect kind -> (fields, decision class, allowed methods; empty means any)
 EFFECTS: dict[str, tuple[dict[str, Validator], str, tuple[str, ...]]] = {
@@ -63,7 +64,8 @@ OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
 
 def get_proposal(poll: dict[str, Any]) -> dict[str, Any]:
     """Return a poll's proposal with its current wording and candidates."""
-    proposal, (_, amendment, _, _, _, nominations, _) = parse_statement(poll["proposal"], "proposal"), poll["revisions"]
+    proposal = parse_statement(poll["proposal"], "proposal")
+    (_, amendment, _, _, _, nominations, _) = poll["revisions"]
     if amendment is not None:
         proposal |= {name: parse_statement(amendment)[name] for name in ("title", "text", "options", "seats", "effect")}
     for nominee, _ in nominations:
@@ -156,7 +158,8 @@ def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
             )
         case "rekey":
             require(state.is_member(member), "not_member")
-            new_identity, member_row = parse_identity_statement(effect["statement"]), state.members[member]
+            new_identity = parse_identity_statement(effect["statement"])
+            member_row = state.members[member]
             require(
                 new_identity["prev"] == member_row["identity"] and new_identity["epoch"] > member_row["epoch"],
                 "not_successor",
@@ -169,7 +172,8 @@ def make_hold_row(effect: dict[str, Any], until: int, *, is_confirmed: bool) -> 
 
 
 def place_interim_hold(state: ReferenceState, proposal: dict[str, Any]) -> None:
-    effect, period = proposal["effect"], state.get_number("hold_ms")
+    effect = proposal["effect"]
+    period = state.get_number("hold_ms")
     require(period > 0 and proposal["member"] in state.offices.get("steward", {}), "not_entitled")
     for row in state.holds_in_force(effect["member"]):
         require(row[1] != "" and row[1] != effect.get("sku"), "bad_action")
@@ -197,7 +201,8 @@ def enact_poll(state: ReferenceState, poll_id: bytes) -> None:
 
 
 def apply_effect(state: ReferenceState, proposal: dict[str, Any], chosen: list[int]) -> None:
-    effect, now = proposal["effect"], state.time_ms
+    effect = proposal["effect"]
+    now = state.time_ms
     member_row = state.members.get(effect.get("member", b""), {})
     match effect["kind"]:
         case "set_parameter":
@@ -210,7 +215,8 @@ def apply_effect(state: ReferenceState, proposal: dict[str, Any], chosen: list[i
         case "elect":
             elected = [effect["candidates"][candidate] for candidate in chosen]
             if effect["office"] == "tellers":
-                state.elected, state.elected_until = elected, now + effect["term_ms"]
+                state.elected = elected
+                state.elected_until = now + effect["term_ms"]
                 for member in elected:
                     state.set_standby(member, is_standby=False)
             else:

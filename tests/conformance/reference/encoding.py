@@ -60,7 +60,11 @@ class MsgpackReader:
     """MessagePack decoder that records violations so they can be reported in the specified order."""
 
     def __init__(self, data: bytes) -> None:
-        self.data, self.offset, self.has_forbidden_type, self.max_depth, self.is_noncanonical = data, 0, False, 0, False
+        self.data = data
+        self.offset = 0
+        self.has_forbidden_type = False
+        self.max_depth = 0
+        self.is_noncanonical = False
         self.container_count = 0
 
     def read_bytes(self, number: int) -> bytes:
@@ -397,7 +401,8 @@ def compute_low_order_points() -> set[int]:
             x = x * pow(2, (P - 1) // 4, P) % P
         if x * x % P != square:
             continue
-        total, power = (0, 1), (x, y)
+        total = (0, 1)
+        power = (x, y)
         for bit in range(L.bit_length()):
             if L >> bit & 1:
                 total = add(total, power)

@@ -34,14 +34,19 @@ from tests.conformance.reference.state import parse_genesis
 from tests.conformance.reference.state_proofs import op_state_proof
 
 Room = dict[str, Any]
-PARTY, HASH, KEY, MS = binary(21), binary(32), binary(8), integer(0, 2**53)
-AMOUNT, EPOCH, RESULT = integer(0, 10**15), integer(0, 2**48), one_of("reached", "partly", "not_reached")
-LINE, NAME, REASON = text_field(1, 500), text_field(1, 120), text_field(0, 2000, multiline=True)
-TEXT, NONEMPTY_TEXT, NONEMPTY_REASON = (
-    text_field(0, 8000, multiline=True),
-    text_field(1, 8000, multiline=True),
-    text_field(1, 2000, multiline=True),
-)
+PARTY = binary(21)
+HASH = binary(32)
+KEY = binary(8)
+MS = integer(0, 2**53)
+AMOUNT = integer(0, 10**15)
+EPOCH = integer(0, 2**48)
+RESULT = one_of("reached", "partly", "not_reached")
+LINE = text_field(1, 500)
+NAME = text_field(1, 120)
+REASON = text_field(0, 2000, multiline=True)
+TEXT = text_field(0, 8000, multiline=True)
+NONEMPTY_TEXT = text_field(1, 8000, multiline=True)
+NONEMPTY_REASON = text_field(1, 2000, multiline=True)
 ENTRY: dict[str, Validator] = {
     "v": integer(1, 1),
     "room": nil_or(binary(16)),
@@ -110,7 +115,8 @@ CHANGE_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     "testimonial": ({"party": PARTY, "testimonial": binary(65, 8256)}, {}),
     "new_key": ({}, {}),
 }
-ASSIGNEE, DUE = nil_or(PARTY), nil_or(MS)
+ASSIGNEE = nil_or(PARTY)
+DUE = nil_or(MS)
 ITEM_SCHEMAS: dict[str, dict[str, Validator]] = {
     "scenario": {"name": NAME, "text": TEXT, "chosen": boolean, "reason": REASON},
     "task": {
@@ -340,7 +346,8 @@ class RoomReducer:
     def adopt_signed_proposals(self) -> None:
         for proposal_id, proposal in self.proposals.items():
             if not proposal["adopted"] and self.signers and self.signers <= proposal["signatures"]:
-                proposal["adopted"], self.terms = True, proposal_id
+                proposal["adopted"] = True
+                self.terms = proposal_id
 
     def apply_create(self, change: dict[str, Any]) -> None:
         require(not self.current["parents"] and not self.participants, "invalid_transition")
@@ -432,7 +439,8 @@ class RoomReducer:
 
     def apply_handover(self, change: dict[str, Any]) -> None:
         self.require_open()
-        author, party = self.current["author"], change["party"]
+        author = self.current["author"]
+        party = change["party"]
         side = self.participants[author]["side"]
         require(side != self.buyer, "not_entitled")
         require(party != author and party in self.present and self.participants[party]["side"] == side, "not_a_party")
@@ -457,7 +465,9 @@ class RoomReducer:
 
     def apply_upsert(self, change: dict[str, Any]) -> None:
         self.require_open()
-        kind, key, new = change["kind"], change["key"], change.get("set", {})
+        kind = change["kind"]
+        key = change["key"]
+        new = change.get("set", {})
         item = self.items.get(key)
         if item is None:
             require(REQUIRED_FIELDS[kind] <= set(new), "wrong_shape")
@@ -611,7 +621,8 @@ def op_testimonial(inputs: VectorInput) -> VectorOutput:
     row_key = (b"member/" + member).hex()
     require(row_key in proved_rows or not steps, "proof_mismatch")
     require(proved_rows.get(row_key) is not None, "unknown_author")
-    recorded, identity_log = decode_canonical(bytes.fromhex(proved_rows[row_key]), 2**21)[3], state.logs.get(member, {})
+    recorded = decode_canonical(bytes.fromhex(proved_rows[row_key]), 2**21)[3]
+    identity_log = state.logs.get(member, {})
     require(recorded in identity_log, "unknown_author")
     identity = ResolvedIdentity(list(identity_log.values()), member, recorded)
     genesis = decode_canonical(decode_canonical(bundle, 2**21)[0], 16384)

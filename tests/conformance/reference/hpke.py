@@ -56,7 +56,8 @@ def seal(plaintext: bytes, public: bytes, info: bytes, ephemeral_key: bytes, aad
 
 
 def unseal(sealed: bytes, secret: bytes, info: bytes, aad: bytes = b"") -> bytes:
-    enc, ciphertext = sealed[:32], sealed[32:]
+    enc = sealed[:32]
+    ciphertext = sealed[32:]
     key, nonce = key_schedule(secret, enc, enc, derive_public_key(secret), info)
     try:
         return ChaCha20Poly1305(key).decrypt(nonce, ciphertext, aad)

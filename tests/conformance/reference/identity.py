@@ -90,12 +90,14 @@ class ResolvedIdentity:
         require(len(firsts) == 1, "not_successor")
         first = firsts[0]
         require(first["by"] in first["rotation"], "not_successor")
-        path, tip = set(), by_id.get(recorded_id)
+        path = set()
+        tip = by_id.get(recorded_id)
         while recorded_id in by_id:
             assert recorded_id is not None
             path.add(recorded_id)
             recorded_id = by_id[recorded_id]["prev"]
-        self.log, self.frozen = [first], False
+        self.log = [first]
+        self.frozen = False
         while True:
             by_priority: dict[int, list[dict[str, Any]]] = {}
             for entry in by_id.values():
@@ -364,7 +366,8 @@ def op_identity_resolve(inputs: VectorInput) -> VectorOutput:
 
 
 def op_identity_successor(inputs: VectorInput) -> VectorOutput:
-    new, before = parse_identity_statement(unhex(inputs["new"])), parse_identity_statement(unhex(inputs["before"]))
+    new = parse_identity_statement(unhex(inputs["new"]))
+    before = parse_identity_statement(unhex(inputs["before"]))
     return {"priority": successor_priority(new, before)}
 
 
@@ -385,7 +388,8 @@ def op_statement_verify(inputs: VectorInput) -> VectorOutput:
 
 
 def op_statement_supersedes(inputs: VectorInput) -> VectorOutput:
-    new, current = parse_statement(unhex(inputs["new"])), parse_statement(unhex(inputs["current"]))
+    new = parse_statement(unhex(inputs["new"]))
+    current = parse_statement(unhex(inputs["current"]))
     require(new["order"] != current["order"] or new["id"] == current["id"], "equivocation")
     require(new["order"] > current["order"], "superseded")
     return {}

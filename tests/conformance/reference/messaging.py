@@ -34,7 +34,8 @@ from tests.conformance.reference.encoding import (
 from tests.conformance.reference.identity import ResolvedIdentity, parse_identity_statement
 
 MAX_MESSAGE_BYTES = 2**20
-PARTY, HASH = binary(21), binary(32)
+PARTY = binary(21)
+HASH = binary(32)
 MESSAGE_SCHEMA: dict[str, Validator] = {
     "v": integer(1, 1),
     "kind": text_field(1, 32),
@@ -155,7 +156,9 @@ def compute_thread(suffix: bytes, starter: bytes, responder: bytes, kind: str) -
 def op_direct_message_thread(inputs: VectorInput) -> VectorOutput:
     message = parse_message(unhex(inputs["data"]))
     require(len(message["to"]) == 1, "not_a_party")
-    thread, author, recipient = message["thread"], message["author"], message["to"][0]
+    thread = message["thread"]
+    author = message["author"]
+    recipient = message["to"][0]
     if thread != compute_thread(thread[8:], author, recipient, message["kind"]):
         require(message["read"] != [0], "not_a_party")
         require(thread == compute_thread(thread[8:], recipient, author, message["kind"]), "not_a_party")

@@ -36,15 +36,16 @@ from tests.conformance.reference.messaging import compute_thread, parse_message
 
 Order = dict[str, Any]
 MAX_MINOR = 10**15
-QUANTITY, MINOR, MS, AMOUNT = (
-    decimal(1, 10**9, 3),
-    integer(0, MAX_MINOR),
-    integer(0, 2**53),
-    integer(-MAX_MINOR, MAX_MINOR),
-)
-SHORT_TEXT, TEXT, SKU = text_field(1, 100), text_field(1, 8000, multiline=True), text_field(1, 64)
+QUANTITY = decimal(1, 10**9, 3)
+MINOR = integer(0, MAX_MINOR)
+MS = integer(0, 2**53)
+AMOUNT = integer(-MAX_MINOR, MAX_MINOR)
+SHORT_TEXT = text_field(1, 100)
+TEXT = text_field(1, 8000, multiline=True)
+SKU = text_field(1, 64)
 LINES = array_of(1, 1000, tuple_of(integer(0, 999), QUANTITY))
-COUNTRY, TAX = text_field(2, 2), integer(0, 10000)
+COUNTRY = text_field(2, 2)
+TAX = integer(0, 10000)
 ADDRESS = text_field(1, 500, multiline=True)
 
 
@@ -114,7 +115,8 @@ SHIPPING_METHOD = open_map(
 ACCOUNT = open_map(
     {"name": text_field(1, 70), "iban": text_field(15, 34)}, {"bic": text_field(8, 11), "reference": text_field(1, 140)}
 )
-URL, PAYMENT_ID = text_field(1, 2000), text_field(1, 255)
+URL = text_field(1, 2000)
+PAYMENT_ID = text_field(1, 255)
 PAYMENT_METHOD = open_map(
     {"name": text_field(1, 120), "kind": one_of("pickup", "invoice", "transfer", "link", "stripe")},
     {
@@ -337,9 +339,11 @@ def line_amount(line: dict[str, Any], quantity: Any) -> int:
 
 def list_allowances(lines: PricedItems) -> list[int]:
     """Return each line's allowance, which is limited to what the line adds to the total."""
-    allowances, exclusive = [], dict[Tax, int]()
+    allowances = []
+    exclusive = dict[Tax, int]()
     for line, quantity in lines:
-        tax, value = tax_of(line), 0 if line.get("deposit") else line_amount(line, quantity)
+        tax = tax_of(line)
+        value = 0 if line.get("deposit") else line_amount(line, quantity)
         if not line.get("tax_included", True):
             before = exclusive.get(tax, 0)
             exclusive[tax] = before + value
@@ -353,7 +357,8 @@ def split_pro_rata(amount: int, is_gross: bool, basis: PricedItems) -> list[tupl
     values: dict[Tax, int] = {}
     for line, quantity in basis:
         if quantity and not line.get("deposit"):
-            tax, value = tax_of(line), line_amount(line, quantity)
+            tax = tax_of(line)
+            value = line_amount(line, quantity)
             if line.get("tax_included", True) != is_gross:
                 value = round_half_up(value * (1 + tax[1]) if is_gross else value / (1 + tax[1]))
             values[tax] = values.get(tax, 0) + value
@@ -383,7 +388,8 @@ def compute_totals(
         inclusive = sum(amount for tax, included, amount in amounts if tax == (category, rate) and included)
         exclusive = sum(amount for tax, included, amount in amounts if tax == (category, rate) and not included)
         net = round_half_up(inclusive / (1 + rate)) + exclusive
-        due, tax_amount = inclusive + round_half_up(exclusive * (1 + rate)), round_half_up(net * rate)
+        due = inclusive + round_half_up(exclusive * (1 + rate))
+        tax_amount = round_half_up(net * rate)
         rows.append([category, format_decimal(rate * 10000), net, tax_amount, due - net - tax_amount])
     return rows
 
@@ -560,7 +566,9 @@ def with_terms(line: dict[str, Any], terms: tuple[Fraction, Fraction]) -> dict[s
 
 def amend_order(order: Order, body: dict[str, Any], is_agreed: bool) -> bool:
     """Apply an amendment and return whether it needs the buyer's consent."""
-    lines, additions, method = order["lines"], body.get("additions", []), order["shipping_method"]
+    lines = order["lines"]
+    additions = body.get("additions", [])
+    method = order["shipping_method"]
     numbers = [change["line"] for change in body.get("changes", [])]
     require(len(set(numbers)) == len(numbers) and len(lines) + len(additions) <= 1000, "out_of_range")
     require(all(n < len(lines) and not lines[n]["quoted"].get("deposit") for n in numbers), "out_of_range")
@@ -569,7 +577,8 @@ def amend_order(order: Order, body: dict[str, Any], is_agreed: bool) -> bool:
     for change in body.get("changes", []):
         line, *following = lines[change["line"] : change["line"] + 2]
         if "price" in change:
-            old, new = terms_of(line["quoted"]), terms_of(change["price"])
+            old = terms_of(line["quoted"])
+            new = terms_of(change["price"])
             needs_consent |= new[0] > old[0] or new[1] < old[1]
             line["quoted"] = with_terms(line["quoted"], new)
         quantity = Fraction(change.get("quantity", line["accepted"] - line["canceled"]))
@@ -702,7 +711,8 @@ def do_invoice(order: Order, body: dict[str, Any], _: bytes) -> None:
 def do_credit_note(order: Order, body: dict[str, Any], _: bytes) -> None:
     invoices = [item for item in order["invoices"] if item["number"] == body["invoice"] and item["of"] is None]
     require(bool(invoices), "out_of_range")
-    invoice, is_default = invoices[0], "lines" not in body
+    invoice = invoices[0]
+    is_default = "lines" not in body
     creditable: list[Any] = [0] * len(order["lines"])
     for number, (quantity, terms) in invoice["open"].items():
         price, allowance = terms_of(order["lines"][number]["quoted"])
@@ -723,7 +733,8 @@ def do_credit_note(order: Order, body: dict[str, Any], _: bytes) -> None:
             (item["fee_minor"], item.get("tax_included", True)) for item in (invoice["fee"], order["shipping_method"])
         }
         if body.get("includes_shipping", not any(effective_quantities(order)) or (is_default and len(fees) > 1)):
-            invoice["fee"], is_empty = None, False
+            invoice["fee"] = None
+            is_empty = False
     add_document(order, body, {"of": body["invoice"], "open": {}, "fee": None}, is_empty)
 
 
@@ -817,9 +828,11 @@ def apply_event(order: Order, side: str, body: dict[str, Any], message_id: bytes
 
 def reduce_order(messages: list[dict[str, Any]]) -> tuple[Order, list[str | None]]:
     """Return the order and the rejection reason, or None, of each message."""
-    order, reasons = new_order(), list[str | None]()
+    order = new_order()
+    reasons = list[str | None]()
     require(len(messages[0]["to"]) == 1, "not_a_party")
-    buyer, parties = messages[0]["author"], {messages[0]["author"], *messages[0]["to"]}
+    buyer = messages[0]["author"]
+    parties = {messages[0]["author"], *messages[0]["to"]}
     for message in messages:
         try:
             require({message["author"], *message["to"]} == parties, "not_a_party")
@@ -867,14 +880,17 @@ def check_price_line(line: Any) -> None:
         if value is not None:
             UNIT_PRICE(value)
 
-    code, texts = text_field(0, 64), (text_field(0, 500), text_field(0, 120))
+    code = text_field(0, 64)
+    texts = (text_field(0, 500), text_field(0, 120))
     tuple_of(code, integer(1, 10**9), check_price, integer(0, 10000), MS, MS, code, *texts, boolean)(line)
     require(line[2] is None or line[3] == 0, "out_of_range")
 
 
 def op_price_list(inputs: VectorInput) -> VectorOutput:
     message = parse_message(unhex(inputs["data"]))
-    body, author, recipients = message["body"], message["author"], message["to"]
+    body = message["body"]
+    author = message["author"]
+    recipients = message["to"]
     common = {"name": text_field(1, 120), "revision": MS, "part": integer(0, 25)}
     if body.get("part") == 0:
         head = {
@@ -907,7 +923,9 @@ def op_group_buy_split(inputs: VectorInput) -> VectorOutput:
     def split(total: int, weights: list[int]) -> list[int]:
         return round_largest_remainder([Fraction(total * weight, sum(weights)) for weight in weights])
 
-    (bought, price, shipping), handed_out, kept = inputs["cost"], inputs["handed_out"], set[int]()
+    (bought, price, shipping) = inputs["cost"]
+    handed_out = inputs["handed_out"]
+    kept = set[int]()
     for _ in range(len(handed_out) + 1):
         rest = max(0, bought - sum(handed_out[index] for index in kept))
         wanted = [0 if index in kept else count for index, count in enumerate(inputs["requested"])]
@@ -923,7 +941,8 @@ def op_order_total(inputs: VectorInput) -> VectorOutput:
 
 
 def op_group_buy_weights(inputs: VectorInput) -> VectorOutput:
-    wanted, expected = inputs["requested_milli"], max(inputs["ordered"] * 1000, sum(inputs["requested_milli"]))
+    wanted = inputs["requested_milli"]
+    expected = max(inputs["ordered"] * 1000, sum(inputs["requested_milli"]))
     total = sum(wanted) * max(inputs["delivered_milli"], expected) // expected
     raised = round_largest_remainder([Fraction(total * milli, sum(wanted)) for milli in wanted])
     limits = [milli + milli * inputs["tolerance_bp"] // 10_000 for milli in wanted]

@@ -28,7 +28,8 @@ from tests.conformance.reference.identity import KEY, MEMBER, parse_statement
 from tests.conformance.reference.state import DAY, POLL_FIELDS, ReferenceState, state_from_input
 from tests.conformance.reference.tally import check_question, is_valid_choice, tally_choices
 
-NUMBER, NUMBERS = integer(0, 2**53), array_of(0, 128, integer(-(2**53), 2**53))
+NUMBER = integer(0, 2**53)
+NUMBERS = array_of(0, 128, integer(-(2**53), 2**53))
 COUNT_ACTION: dict[str, Validator] = {
     "kind": word_of("count"),
     "poll": KEY,
@@ -49,7 +50,8 @@ COUNT_ACTION: dict[str, Validator] = {
 def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
     proposal = parse_statement(data, "proposal")
     state.verify(proposal)
-    author, is_appeal = proposal["member"], proposal["effect"]["kind"] == "appeal"
+    author = proposal["member"]
+    is_appeal = proposal["effect"]["kind"] == "appeal"
     require(len(data) - 64 <= 12288, "too_large")
     require(proposal["id"] not in state.polls and proposal["id"] not in state.outcomes, "bad_action")
     is_own_key = state.get_number("rules_version") >= 2 and names_own_key(proposal)
@@ -64,7 +66,8 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
     rule = state.charter[decision]
     voters, interested = select_voters(state, proposal["effect"])
     if is_own_key:
-        voters, interested = [voter for voter in voters if voter != author], author
+        voters = [voter for voter in voters if voter != author]
+        interested = author
     responses = [[author, True]] if author in proposal["effect"].get("candidates", []) else []
     bounds = [0, 0]
     if proposal["method"] == "number":
@@ -203,7 +206,9 @@ def count_poll(state: ReferenceState, action: dict[str, Any]) -> None:
     poll = state.polls.get(action["poll"])
     require(poll is not None and poll["enact"] is None and poll["count_index"] == action["count_index"], "bad_action")
     assert poll is not None
-    now, early, secret = state.time_ms, is_early_count(poll), secret_polls.get_secret(poll)
+    now = state.time_ms
+    early = is_early_count(poll)
+    secret = secret_polls.get_secret(poll)
     require(secret.get("step", "vote") == "vote", "bad_action")
     require(not action["lists"] or now >= poll["closes"] - (poll["late"] if early else 0), "bad_action")
     voters = get_voters(poll)
@@ -262,11 +267,15 @@ def end_trustee_step(state: ReferenceState, action: dict[str, Any]) -> None:
 def conclude_count(
     state: ReferenceState, poll_id: bytes, voted: list[bytes], has_result: bool, chosen: list[int], abstentions: int = 0
 ) -> None:
-    poll, now, number = state.polls[poll_id], state.time_ms, len(voted)
-    voters, early = get_voters(poll), is_early_count(poll)
+    poll = state.polls[poll_id]
+    now = state.time_ms
+    number = len(voted)
+    voters = get_voters(poll)
+    early = is_early_count(poll)
     reached = number >= get_quorum(poll)
     passed = reached and has_result
-    before, poll["lead"] = poll["lead"], [reached, passed, chosen, number]
+    before = poll["lead"]
+    poll["lead"] = [reached, passed, chosen, number]
     poll["count_index"] += 1
     if early:
         return
@@ -308,15 +317,18 @@ def check_result(poll: dict[str, Any], result: list[Any], voted: int) -> None:
     if question["method"] == "yes_no":
         require(not chosen, "wrong_count")
     else:
-        low, high = question["low"], question["high"]
+        low = question["low"]
+        high = question["high"]
         if question["method"] != "number":
-            low, high = 0, question["options"] - 1
+            low = 0
+            high = question["options"] - 1
         require(all(low <= item <= high for item in chosen) and passed == bool(chosen), "wrong_count")
     require(abstain < voters or (abstain == voters and not passed), "wrong_count")
 
 
 def record_absences(state: ReferenceState, voters: list[bytes], voted: list[bytes]) -> None:
-    now, limit = state.time_ms, state.get_number("dormant_ms")
+    now = state.time_ms
+    limit = state.get_number("dormant_ms")
     dormant = []
     for voter in voters:
         member_row = state.members[voter]

@@ -96,8 +96,10 @@ def start_version(state: ReferenceState, poll: StateRow) -> None:
 
 
 def nominate(state: ReferenceState, poll: StateRow, statement: Statement) -> None:
-    proposal, revisions = get_proposal(poll), poll["revisions"]
-    author, candidate = statement["member"], statement["candidate"]
+    proposal = get_proposal(poll)
+    revisions = poll["revisions"]
+    author = statement["member"]
+    candidate = statement["candidate"]
     require(proposal["effect"]["kind"] == "elect", "bad_action")
     require(author in get_voters(poll), "not_entitled")
     require(state.is_active(candidate), "not_member")
@@ -114,7 +116,8 @@ def nominate(state: ReferenceState, poll: StateRow, statement: Statement) -> Non
 
 
 def respond(state: ReferenceState, poll: StateRow, statement: Statement) -> None:
-    member, answers = statement["member"], dict(poll["revisions"][RESPONSES])
+    member = statement["member"]
+    answers = dict(poll["revisions"][RESPONSES])
     require(member in get_proposal(poll)["effect"].get("candidates", []), "not_entitled")
     require(member not in answers or (answers[member] and not statement["accept"]), "bad_action")
     answers[member] = statement["accept"]
@@ -122,7 +125,8 @@ def respond(state: ReferenceState, poll: StateRow, statement: Statement) -> None
 
 
 def resign(state: ReferenceState, statement: Statement) -> None:
-    member, office = statement["member"], statement["office"]
+    member = statement["member"]
+    office = statement["office"]
     if office == "tellers":
         require(member in state.elected and state.elected_until == statement["until_ms"], "bad_action")
         state.elected.remove(member)
@@ -143,7 +147,8 @@ def list_valid_proxies(state: ReferenceState) -> list[tuple[bytes, bytes]]:
 
 
 def give_proxy(state: ReferenceState, statement: Statement) -> None:
-    giver, holder = statement["member"], statement.get("holder")
+    giver = statement["member"]
+    holder = statement.get("holder")
     require(state.is_member(giver), "not_member")
     require(giver not in state.proxies or statement["order"] > tuple(state.proxies[giver][3:]), "bad_action")
     if holder is not None:

@@ -45,8 +45,10 @@ def start_attempt(state: ReferenceState, poll: Poll, values: list[int], attempt:
 
 def decide_secrecy(state: ReferenceState, poll: Poll) -> None:
     """Make a new poll secret if section 1 says so."""
-    proposal, rule = get_proposal(poll), state.get_choice("secret_" + poll["class"])
-    requested, effect = proposal.get("secret"), proposal["effect"]
+    proposal = get_proposal(poll)
+    rule = state.get_choice("secret_" + poll["class"])
+    requested = proposal.get("secret")
+    effect = proposal["effect"]
     if rule != "required" and (requested is False or (requested is None and rule == "optional")):
         return
     if len(state.tellers()) < 3 or len(poll["voters"]) < 5 * 20:
@@ -69,7 +71,8 @@ def list_values(low: int, high: int, current: int, name: str) -> list[int]:
     )
     while True:
         for spacing in (unit, 2 * unit, 5 * unit):
-            below, above = (current - low) // spacing, (high - current) // spacing
+            below = (current - low) // spacing
+            above = (high - current) // spacing
             if below + above < 31:
                 return [current + offset * spacing for offset in range(-below, above + 1)]
         unit *= 10
@@ -87,10 +90,13 @@ def end_step(state: ReferenceState, action: dict[str, Any]) -> list[Any] | None:
     secret = get_secret(poll) if poll else {}
     require((secret.get("attempt"), secret.get("step")) == (action["attempt"], action["step"]), "bad_action")
     assert poll is not None
-    step, authors, trustees = action["step"], [entry[0] for entry in action["messages"]], secret["trustees"]
+    step = action["step"]
+    authors = [entry[0] for entry in action["messages"]]
+    trustees = secret["trustees"]
     entitled = state.tellers() if step == "keys" else trustees
     require(authors == [member for member in entitled if member in authors], "bad_action")
-    results, is_late = [name for name in RESULTS if name in action], state.time_ms >= secret["deadline"]
+    results = [name for name in RESULTS if name in action]
+    is_late = state.time_ms >= secret["deadline"]
     needed = len(trustees) // 2 + 1 if step == "decrypt" else len(trustees)
     if step == "keys":
         require(not results and len(authors) >= MIN_TRUSTEES[len(entitled)], "bad_action")
@@ -112,7 +118,8 @@ def end_step(state: ReferenceState, action: dict[str, Any]) -> list[Any] | None:
         return list_choices(poll, action["totals"])
     if step == "confirm":
         require(len(action["keys"]) == 1 + len(trustees), "bad_action")
-        period, delay = poll["closes"] - poll["opens"], max(0, state.time_ms - poll["opens"])
+        period = poll["closes"] - poll["opens"]
+        delay = max(0, state.time_ms - poll["opens"])
         poll.update(opens=poll["opens"] + delay, closes=poll["closes"] + delay)
         update_secret(
             poll, step="vote", deadline=0, key=action["keys"][0], verification_keys=action["keys"][1:], period=period
@@ -133,7 +140,8 @@ def start_over(state: ReferenceState, poll: Poll, excluded: list[bytes]) -> None
 
 
 def list_choices(poll: Poll, totals: list[int]) -> list[Any]:
-    answers, proposal = list_answers(poll), get_proposal(poll)
+    answers = list_answers(poll)
+    proposal = get_proposal(poll)
     cast = sum(f"{byte:b}".count("1") for byte in get_secret(poll)["voted"]) - totals[0]
     require(len(totals) == 1 + len(answers), "wrong_count")
     selections = [answer for answer, total in zip(answers, totals[1:], strict=True) for _ in range(total)]

@@ -187,7 +187,9 @@ class ReferenceState:
 
     def __init__(self, coop: bytes, time_ms: int = 0) -> None:
         self.coop = coop
-        self.block_id, self.slot, self.time_ms = coop, 0, time_ms
+        self.block_id = coop
+        self.slot = 0
+        self.time_ms = time_ms
         self.teller_epoch = 0
         self.elected: list[bytes] = []
         self.elected_until = 0
@@ -288,7 +290,8 @@ class ReferenceState:
                 case b"invitation":
                     self.uses[rest] = value
                 case b"proxies":
-                    self.proxy_salt, self.proxies = value[0], {row[0]: row[1:] for row in value[1]}
+                    self.proxy_salt = value[0]
+                    self.proxies = {row[0]: row[1:] for row in value[1]}
                 case b"resigned" | b"hold" | b"probation" | b"departure" | b"version" | b"seat":
                     tables: dict[bytes, Any] = {
                         b"resigned": self.resigned,
@@ -379,7 +382,9 @@ class ReferenceState:
 
         For a certified block, accept any key that could have been the latest when the tellers validated it.
         """
-        member, epoch, data = signed["member"], signed["epoch"], signed["data"]
+        member = signed["member"]
+        epoch = signed["epoch"]
+        data = signed["data"]
         identity = self.identity(member)
         require(member not in self.members or epoch >= self.members[member]["epoch"], "epoch_not_fenced")
         if not self.is_certified:
@@ -413,7 +418,8 @@ class ReferenceState:
         return {**application, "last": identity.log[-1]}
 
     def admit(self, application: dict[str, Any], sponsor: bytes) -> None:
-        member, last = application["member"], application["last"]
+        member = application["member"]
+        last = application["last"]
         if self.get_number("attesters"):
             require(all(self.meets_criterion(member, criterion) for criterion in self.criteria()), "criteria_unmet")
         status = "associate" if application.get("associate") else "newcomer"
@@ -511,7 +517,8 @@ def parse_genesis(bundle: bytes, coop: bytes) -> tuple[ReferenceState, str]:
     check_fields(
         charter, GENESIS, {"names": array_of(1, 100, text_field(1, 120)), "predecessors": array_of(1, 64, binary(32))}
     )
-    founders, time_ms = charter["founders"], charter["time_ms"]
+    founders = charter["founders"]
+    time_ms = charter["time_ms"]
     require(founders == sorted(set(founders)), "not_canonical")
     require("names" not in charter or len(charter["names"]) == len(founders), "wrong_shape")
     state = ReferenceState(coop, time_ms)
@@ -521,7 +528,8 @@ def parse_genesis(bundle: bytes, coop: bytes) -> tuple[ReferenceState, str]:
         state.identity(member)
     require(len(signatures) == len(founders), "bad_signature")
     for member, signature in zip(founders, signatures, strict=True):
-        first, latest = state.identity(member).log[0], state.identity(member).log[-1]
+        first = state.identity(member).log[0]
+        latest = state.identity(member).log[-1]
         try:
             check_signature(first["key"], signature, signing_input("genesis", coop, body))
         except RejectionError:
@@ -539,13 +547,16 @@ def parse_genesis(bundle: bytes, coop: bytes) -> tuple[ReferenceState, str]:
 
 def state_from_input(inputs: VectorInput) -> ReferenceState:
     """Return the state given in a vector: a finalized block and all rows that its state hash covers."""
-    state, block = ReferenceState(unhex(inputs["coop"])), parse_statement(unhex(inputs["block"]), "block")
+    state = ReferenceState(unhex(inputs["coop"]))
+    block = parse_statement(unhex(inputs["block"]), "block")
     state.read_rows(inputs["rows"])
     require(
         summarize_trie([(unhex(key), unhex(value)) for key, value in inputs["rows"]])[2] == block["state"],
         "wrong_state",
     )
-    state.block_id, state.slot, state.time_ms = block["block_id"], block["slot"], block["time_ms"]
+    state.block_id = block["block_id"]
+    state.slot = block["slot"]
+    state.time_ms = block["time_ms"]
     state.add_identities([unhex(item) for item in inputs["identities"]])
     return state
 

@@ -58,7 +58,8 @@ class StateProofVerifier:
 
     def __init__(self, state: ReferenceState) -> None:
         self.genesis_state = state
-        self.epoch, self.tellers = 0, state.tellers()
+        self.epoch = 0
+        self.tellers = state.tellers()
         self.recorded = {member_id: member_row["identity"] for member_id, member_row in state.members.items()}
         self.block: dict[str, Any] | None = None
         self.proved_rows: ProvedRows = dict(state.rows())
@@ -72,10 +73,8 @@ class StateProofVerifier:
             if member not in tellers or self.recorded.get(member) not in log:
                 continue
             signer_state = ReferenceState(self.genesis_state.coop)
-            signer_state.logs, signer_state.members = (
-                {member: log},
-                {member: {"identity": self.recorded[member], "epoch": 0}},
-            )
+            signer_state.logs = {member: log}
+            signer_state.members = {member: {"identity": self.recorded[member], "epoch": 0}}
             try:
                 signer_state.verify(final)
             except RejectionError:
@@ -90,7 +89,8 @@ class StateProofVerifier:
         finals = [parse_statement(vote, "final") for vote in value[1]]
         if before is not None:
             self.reconvene([parse_statement(call, "reconvene") for call in value[2]], *before)
-        block, last = blocks[0], blocks[-1]
+        block = blocks[0]
+        last = blocks[-1]
         require(self.block is None or block["slot"] >= self.block["slot"], "wrong_slot")
         for earlier, later in pairwise(blocks):
             require(later["parent"] == earlier["id"], "wrong_parent")
@@ -112,7 +112,9 @@ class StateProofVerifier:
         if last["teller_epoch"] != self.epoch:
             require(last["teller_epoch"] == epoch, "wrong_slot")
             require(self.count_signers(tellers, finals) >= QUORUM_SIZES[len(tellers)], "not_enough_finals")
-        self.epoch, self.tellers, self.block = epoch, tellers, block
+        self.epoch = epoch
+        self.tellers = tellers
+        self.block = block
 
     def reconvene(self, calls: list[dict[str, Any]], rows: list[Any], headers: list[Any]) -> None:
         """Trust the tellers that the calls appoint, judged by the state after the previous step."""

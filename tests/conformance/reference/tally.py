@@ -21,7 +21,9 @@ OPTION_LIMITS = {
 
 
 def check_question(question: dict[str, Any]) -> None:
-    method, options, seats = question["method"], question["options"], question["seats"]
+    method = question["method"]
+    options = question["options"]
+    seats = question["seats"]
     require(method in OPTION_LIMITS, "out_of_range")
     minimum, maximum = OPTION_LIMITS[method]
     require(minimum <= options <= maximum, "out_of_range")
@@ -38,7 +40,8 @@ def check_question(question: dict[str, Any]) -> None:
 
 def is_valid_choice(question: dict[str, Any], choice: Any) -> bool:
     """Return whether *choice* is valid for the question. List items are already known to be integers."""
-    method, options = question["method"], range(question["options"])
+    method = question["method"]
+    options = range(question["options"])
     if choice == "abstain":
         return True
     if method == "yes_no":

@@ -67,7 +67,8 @@ def op_trade_message(inputs: VectorInput) -> VectorOutput:
     body = message["body"]
     check_fields({name: value for name, value in body.items() if name in COMMON}, COMMON)
     require((message["number"], message["read"]) == (0, [0]), "not_a_party")
-    kind, parties = body["type"], [message["author"], message["to"][0]]
+    kind = body["type"]
+    parties = [message["author"], message["to"][0]]
     seller, customer = parties if kind in REQUIRED else reversed(parties)
     require(seller[20] == 0, "not_a_party")
     if customer[20] == 0:

@@ -73,7 +73,8 @@ def op_accounts(inputs: VectorInput) -> VectorOutput:
     sums: defaultdict[tuple[str, str], Counter[str]] = defaultdict(Counter)
     discrepancies = []
     for (month, currency, seller, buyer), trade in sorted(reports.items()):
-        sold, bought = trade["sold"], trade["bought"]
+        sold = trade["sold"]
+        bought = trade["bought"]
         if seller != buyer and any(trade[first] != trade[second] for first, second in COMPARED):
             discrepancies.append([month, currency, seller, buyer])
         if not sold[2] and not bought[2]:
@@ -94,8 +95,10 @@ def op_accounts(inputs: VectorInput) -> VectorOutput:
 
 
 def op_patronage(inputs: VectorInput) -> VectorOutput:
-    year, members = inputs["year"], sorted(inputs["accounts"])
-    on_sales, on_purchases = dict.fromkeys(members, 0), dict.fromkeys(members, 0)
+    year = inputs["year"]
+    members = sorted(inputs["accounts"])
+    on_sales = dict.fromkeys(members, 0)
+    on_purchases = dict.fromkeys(members, 0)
 
     def read(member: str, other: str, field: str) -> dict[int, list[Any]]:
         rows = {
@@ -106,9 +109,11 @@ def op_patronage(inputs: VectorInput) -> VectorOutput:
         return {month: row for month, row in sorted(rows.items()) if row[2]}
 
     for seller in members:
-        unpaid, total = inputs["unpaid"].get(seller, 0), 0
+        unpaid = inputs["unpaid"].get(seller, 0)
+        total = 0
         for buyer in members:
-            sold, bought = read(seller, buyer, "sold"), {} if buyer == seller else read(buyer, seller, "bought")
+            sold = read(seller, buyer, "sold")
+            bought = {} if buyer == seller else read(buyer, seller, "bought")
             later = [row for month, row in sold.items() if month // 100 > year]
             evident = max(-sum(row[1] for row in later[:count]) for count in range(len(later) + 1))
             credit = max(evident, sum(row[5] for row in later if row[6] <= year))
@@ -118,7 +123,9 @@ def op_patronage(inputs: VectorInput) -> VectorOutput:
             total += max(0, fee - credit)
             on_purchases[buyer] += max(0, min(fee, own) - credit - unpaid)
         on_sales[seller] = max(0, total - unpaid)
-    fees, other, basis = sum(on_sales.values()), inputs["other_minor"], inputs["basis"]
+    fees = sum(on_sales.values())
+    other = inputs["other_minor"]
+    basis = inputs["basis"]
     pool = max(0, fees + (other if basis == "equal" or other < 0 else 0)) * Fraction(
         10000 - inputs["reserve_bp"], 10000
     )
@@ -169,7 +176,9 @@ NO_REPORTS = {
 }
 
 
-NAME, REFERENCE, MONTH = text_field(1, 280), text_field(1, 35), integer(0, 999912)
+NAME = text_field(1, 280)
+REFERENCE = text_field(1, 35)
+MONTH = integer(0, 999912)
 MANDATE_EVENTS: dict[str, dict[str, Validator]] = {
     "request": {"creditor_name": NAME, "creditor_id": REFERENCE},
     "debit": {
@@ -207,7 +216,9 @@ def op_mandate(inputs: VectorInput) -> VectorOutput:
             }
         check_fields(message["body"], {"event": one_of(*allowed)}, allow_unknown=True)
         check_fields(message["body"], MANDATE_EVENTS[message["body"]["event"]], allow_unknown=True)
-    creditor, grant, months = None, None, set()
+    creditor = None
+    grant = None
+    months = set()
     for message in sorted(messages, key=lambda item: item["number"]):
         body = message["body"]
         if body["event"] not in events_by_party.get(message["author"], ()):

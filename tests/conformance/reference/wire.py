@@ -78,7 +78,8 @@ def ranges_of(*payloads: Validator) -> Validator:
 
 
 U32 = integer(0, 2**32 - 1)
-SIGNED_HEAD, SIGNED_OBJECT = binary(65, 576), binary(65, 16448)
+SIGNED_HEAD = binary(65, 576)
+SIGNED_OBJECT = binary(65, 16448)
 ITEM_LISTS = (array_of(0, 1000, SIGNED_HEAD), array_of(0, 1000, SIGNED_OBJECT), array_of(0, 1000, SIGNED_OBJECT))
 STREAM = integer(0, 15)
 SEGMENT = tuple_of(COUNT, array_of(1, 32, tuple_of(text_field(1, 32), binary(1, 2**20))))
@@ -160,7 +161,9 @@ def op_session(inputs: VectorInput) -> VectorOutput:
     roles = ("dialer", "listener") if is_dialer else ("listener", "dialer")
     sent = [encode_canonical(own_hello)] if is_dialer else []
     requests = [parse_message(unhex(entry)) for entry in inputs.get("requests", [])]
-    state, hellos, peer = "hello", (own_hello, own_hello), own_identity
+    state = "hello"
+    hellos = (own_hello, own_hello)
+    peer = own_identity
     waiting: dict[int, int] = {}
     answered = 0
     for data in map(unhex, inputs["receive"]):
@@ -282,7 +285,8 @@ def op_reconcile_respond(inputs: VectorInput) -> VectorOutput:
             reply = split_range(ours, upper, salt, 64)
         elif mode == 2:
             listed = {payload[offset : offset + 8] for offset in range(0, len(payload), 8)}
-            have, need = [element for element in ours if element not in listed], sorted(listed - set(ours))
+            have = [element for element in ours if element not in listed]
+            need = sorted(listed - set(ours))
             if have or need:
                 reply = [[bound, 3, [b"".join(ids[name] for name in have), b"".join(need)]]]
         if rows and rows[-1][1] == reply[0][1] == 0:
@@ -294,7 +298,9 @@ def op_reconcile_respond(inputs: VectorInput) -> VectorOutput:
 def op_reconcile_initiate(inputs: VectorInput) -> VectorOutput:
     salt = unhex(inputs["salt"])
     ids = {sha256(salt + element)[:8]: element for element in ids_from_input(inputs)}
-    wanted, waiting, requests = [(b"", UPPER_BOUND)], list[list[list[Any]]](), list[Any]()
+    wanted = [(b"", UPPER_BOUND)]
+    waiting = list[list[list[Any]]]()
+    requests = list[Any]()
     missing: set[bytes] = set()
     extra: set[bytes] = set()
 
@@ -307,7 +313,8 @@ def op_reconcile_initiate(inputs: VectorInput) -> VectorOutput:
         for lower, upper in wanted:
             if lower > position:
                 rows.append([lower, 0, None])
-            names, bound = within(lower, upper), b"" if upper == UPPER_BOUND else upper
+            names = within(lower, upper)
+            bound = b"" if upper == UPPER_BOUND else upper
             small = [[bound, 2, b"".join(names)]]
             rows += small if len(names) <= 32 else split_range(names, upper, salt, 64 if requests else 16)
             position = upper
@@ -378,7 +385,8 @@ def op_trie_sync_nodes(inputs: VectorInput) -> VectorOutput:
     if form == 1:
         require(summarize_chunk(body, "")[2] == expected, "chunk_mismatch")
         return {"next_prefixes": []}
-    count, size = sum(element[0] for element in body), sum(element[1] for element in body)
+    count = sum(element[0] for element in body)
+    size = sum(element[1] for element in body)
     require(count > 16 and count <= MAX_UINT64 and size <= MAX_UINT64, "chunk_mismatch")
     require(all((element[0] == 0) == (element[2] == ZERO_HASH) for element in body), "chunk_mismatch")
     require(node_hash(count, size, [element[2] for element in body]) == expected, "chunk_mismatch")
@@ -386,7 +394,8 @@ def op_trie_sync_nodes(inputs: VectorInput) -> VectorOutput:
 
 
 def op_transcript(inputs: VectorInput) -> VectorOutput:
-    dialer, listener = parse_message(unhex(inputs["dialer"])), parse_message(unhex(inputs["listener"]))
+    dialer = parse_message(unhex(inputs["dialer"]))
+    listener = parse_message(unhex(inputs["listener"]))
     handshake_hash = unhex(inputs["handshake_hash"])
     return {who: transcript(who, dialer, listener, handshake_hash).hex() for who in ("dialer", "listener")}
 

@@ -35,7 +35,8 @@ BASE_STATE = StateFixture(COOP).with_changes(
 )
 """Four voting founders and one member of every other status."""
 PEOPLE = ("emil", "fred", "gina", "hugo", "ivan", "jane")
-SLOT, AT_MS = BASE_STATE.state.slot + 1, NOW_MS + 1000
+SLOT = BASE_STATE.state.slot + 1
+AT_MS = NOW_MS + 1000
 
 
 def add_block_vector(
@@ -82,7 +83,8 @@ def build_admission_vectors() -> list[Vector]:
         add_block_vector(vectors, name, description, actions, expect, **options)
 
     good = make_invitation()
-    by_jane, jane = "jane rotation 1", make_identity("jane")
+    by_jane = "jane rotation 1"
+    jane = make_identity("jane")
     changed = make_key_change("jane", jane, by_jane)
     add_case("admission", "a newcomer", "ok", make_admit_action(good))
     for name, period_ms in (("during", 3_660 * DAY_MS), ("after", 0)):
@@ -209,7 +211,9 @@ def build_admission_vectors() -> list[Vector]:
         make_admit_action(good, make_application(good, "ivan")),
     )
     version_2 = BASE_STATE.with_policy(rules_version=2)
-    secret, coop_id, jane_id = make_bytes("invitation secret", 16), BASE_STATE.state.coop_id, make_member_id("jane")
+    secret = make_bytes("invitation secret", 16)
+    coop_id = BASE_STATE.state.coop_id
+    jane_id = make_member_id("jane")
     keyed = make_invitation(nonce=compute_nonce(secret))
     proof = sign_proof(secret, coop_id, jane_id)
 
@@ -518,7 +522,8 @@ def build_presence_vectors() -> list[Vector]:
     def make_silent(*names: str, dormant: bool = False) -> dict[str, Any]:
         return {"kind": "silent", "members": list(map(make_member_id, names)), "dormant": dormant}
 
-    ready, dormant = make_ready(), {"status": "dormant", "ready_ms": None}
+    ready = make_ready()
+    dormant = {"status": "dormant", "ready_ms": None}
     add_case("an active member", "becomes a teller", "ok", ready, ready_ms=None)
     add_case("recorded already", "has no effect", "bad_action", ready)
     add_case("expired", "by a millisecond", "bad_action", make_ready(AT_MS - 1), ready_ms=None)

@@ -92,12 +92,12 @@ def build_ballot_list_vectors() -> list[Vector]:
             )
         )
 
-    original, second, other = (
-        make_ballot(a, "yes", 1),
-        make_ballot(a, "no", 2, make_ballot(a, "yes", 1)),
-        make_ballot(a, "yes", 2, make_ballot(a, "yes", 1)),
-    )
-    backdated, late, by_bert = make_ballot(a, "abstain", 1), make_ballot(a, "no", 1, epoch=1), make_ballot(b, "yes", 1)
+    original = make_ballot(a, "yes", 1)
+    second = make_ballot(a, "no", 2, make_ballot(a, "yes", 1))
+    other = make_ballot(a, "yes", 2, make_ballot(a, "yes", 1))
+    backdated = make_ballot(a, "abstain", 1)
+    late = make_ballot(a, "no", 1, epoch=1)
+    by_bert = make_ballot(b, "yes", 1)
     add_count("in two lists of three", "it counts", [original, by_bert], [original], [by_bert])
     add_count("in one list of three", "one teller may lie", [original], [], [])
     add_count("in three of seven", "two may lie", [original], [original], [original], [], [], tellers=7)

@@ -40,8 +40,11 @@ def build_key_generation_vectors() -> list[Vector]:
     def change(name: str, what: str, expect: str, step: str, first: bytes) -> Vector:
         return make(name, what, expect, **{step: [first.hex(), *messages[step][1:]]})
 
-    commitment, dealing, key = transcript.commitments[0], transcript.dealings[0], transcript.verification_keys[0]
-    spoiled, complaint = to_hex_list(attacks.spoil_share(trustees, 1, 2)), attacks.forge_complaint(trustees, 1, 2)
+    commitment = transcript.commitments[0]
+    dealing = transcript.dealings[0]
+    key = transcript.verification_keys[0]
+    spoiled = to_hex_list(attacks.spoil_share(trustees, 1, 2))
+    complaint = attacks.forge_complaint(trustees, 1, 2)
     mismatch = "proof_mismatch"
     return [
         make("three trustees", "any two can decrypt", "ok"),

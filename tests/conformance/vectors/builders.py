@@ -36,9 +36,11 @@ def make_vector(name: str, what: str, op: str, expect: str = "ok", /, **inputs: 
             out: dict[str, Any] | None = implementation.OPERATIONS[op](inputs)
             verdict = "ok"
         except ProtocolError as error:
-            out, verdict = None, error.reason.value
+            out = None
+            verdict = error.reason.value
         except reference.RejectionError as rejection:
-            out, verdict = None, rejection.reason
+            out = None
+            verdict = rejection.reason
         if verdict != expect:
             PROBLEMS.append(f"{name}: {implementation.__name__} says {verdict}, the vector expects {expect}")
         outputs.append(out)

@@ -53,7 +53,8 @@ def build_trie_vectors() -> list[Vector]:
     def encode_long_form(flat: Any) -> bytes:
         return b"\xdd" + len(flat).to_bytes(4, "big") + b"".join(map(encode, flat))
 
-    few, ordered = sort_by_key_hash(sample_records[:5]), sort_by_key_hash(sample_records)
+    few = sort_by_key_hash(sample_records[:5])
+    ordered = sort_by_key_hash(sample_records)
     subtree = [item for item in ordered if hashlib.sha256(item[0]).hexdigest()[0] == "a"]
     summary = trie.summarize_entries(trie.make_entries(few))
     add_chunk("chunk of 5", "a leaf", make_chunk(few), expected=summary.hash.hex())
@@ -505,7 +506,8 @@ def build_head_vectors() -> list[Vector]:
     add_replacement("A(0,5) -> A(0,5)", "the same once more", {"rev": 5}, {"rev": 5}, "stale")
     add_replacement("A(0,5) -> B(0,5)", "two of one version", {"rev": 5, "records": 1}, {"rev": 5}, "equivocation")
     add_replacement("B(0,5) -> A(0,5)", "the other way round", {"rev": 5}, {"rev": 5, "records": 1}, "equivocation")
-    first_hex, second_hex = make_head(rev=5).hex(), make_head(rev=5, records=1).hex()
+    first_hex = make_head(rev=5).hex()
+    second_hex = make_head(rev=5, records=1).hex()
     vectors.append(make_vector("tie", "the lower ID wins", "head_tie", one=first_hex, other=second_hex))
     vectors.append(make_vector("tie, reversed", "in either order", "head_tie", one=second_hex, other=first_hex))
 

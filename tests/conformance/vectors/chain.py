@@ -78,7 +78,8 @@ class ChainBuilder:
     def reconvene(self, *calls: bytes, after_ms: int) -> ChainBuilder:
         """Reconvene without the members who did not call."""
         self.calls = list(calls)
-        parsed, now_ms = [statements.decode_statement(call) for call in calls], self.state.time_ms + after_ms
+        parsed = [statements.decode_statement(call) for call in calls]
+        now_ms = self.state.time_ms + after_ms
         self.state = self.epoch_state = reconvene.apply_calls(self.state, parsed, now_ms, self.identities.get_identity)
         self.state = replace(self.state, time_ms=now_ms - 10)
         return self
@@ -102,14 +103,16 @@ class ChainBuilder:
             state = block_validation.verify_certificate(blocks.decode_certificate(data), state, self.identities)
             self.identities = self.identities.with_block_identities(state)
         self.state = self.epoch_state = state
-        self.blocks, self.calls = [], []
+        self.blocks = []
+        self.calls = []
         return self
 
 
 def build_genesis_vectors() -> list[Vector]:
     vectors: list[Vector] = []
     coop = SMALL_COOP
-    body, shared_bundle = coop.body, share_value("genesis of three", coop.bundle.hex())
+    body = coop.body
+    shared_bundle = share_value("genesis of three", coop.bundle.hex())
     names = sorted(THREE_NAMES, key=make_member_id)
     log = [make_identity(name) for name in names]
     signatures = [blocks.sign_genesis(body, make_seed(f"{name} key 0")) for name in names]
@@ -158,7 +161,8 @@ def build_genesis_vectors() -> list[Vector]:
     longer = [*log, bytes(16449)]
     add_genesis("identity statement too long", "16449 bytes", "out_of_range", bundle=[body, signatures, longer])
     later = encode({"v": 2, "motto": "x"})
-    description, later_id = "the version is looked at first", hashlib.sha256(later).digest()
+    description = "the version is looked at first"
+    later_id = hashlib.sha256(later).digest()
     add_genesis(
         "version 2 of another shape", description, "wrong_version", bundle=[later, signatures, log], coop_id=later_id
     )
@@ -461,7 +465,8 @@ def build_graded_reconvene_vectors() -> list[Vector]:
 
 def build_reconvene_vectors() -> list[Vector]:
     vectors: list[Vector] = []
-    coop, wait_ms = SMALL_COOP, 30 * DAY_MS
+    coop = SMALL_COOP
+    wait_ms = 30 * DAY_MS
     called_at_ms = FOUNDED_MS + DAY_MS
 
     def make_call(
@@ -564,7 +569,8 @@ def build_reconvene_vectors() -> list[Vector]:
         "wrong_parent",
     )
 
-    anna, bert = make_call("anna"), make_call("bert")
+    anna = make_call("anna")
+    bert = make_call("bert")
     add_calls_case("reconvened", "two of three go on; the third is dormant", "ok", [anna, bert])
     add_calls_case("calls in another order, one twice", "does no harm", "ok", [bert, anna, bert])
     add_calls_case("unconfirmed calls", "a majority confirms", "not_enough_finals", [anna, make_call("bert", group=())])

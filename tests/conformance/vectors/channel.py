@@ -37,7 +37,8 @@ class KeyAgreement:
 
 def make_key_agreement(service: bytes = b"gossip", coop: bytes = COOP, payload: bytes = b"") -> KeyAgreement:
     """Return a key agreement between the two `SECRETS`. `payload` is that of frame 2."""
-    first, listener_public = derive_public_key(SECRETS["dialer"]) + service, derive_public_key(SECRETS["listener"])
+    first = derive_public_key(SECRETS["dialer"]) + service
+    listener_public = derive_public_key(SECRETS["listener"])
     payload_key, dialer_key, listener_key = channel.mix_keys(SECRETS["dialer"], listener_public)
     digest = channel.hash_until_payload(coop, first, listener_public)
     ciphertext = channel.encrypt(payload_key, 0, payload, digest)
@@ -86,7 +87,8 @@ def build_channel_vectors() -> list[Vector]:
 
 
 def _build_listener_vectors() -> list[Vector]:
-    first, key = AGREEMENT.first_frame, AGREEMENT.first_frame[:32]
+    first = AGREEMENT.first_frame
+    key = AGREEMENT.first_frame[:32]
     return [
         _make_case(
             "listener",
@@ -111,8 +113,10 @@ def _build_listener_vectors() -> list[Vector]:
 
 
 def _build_dialer_vectors() -> list[Vector]:
-    second, failed = AGREEMENT.second_frame, "decryption_failed"
-    other_coop, http = make_key_agreement(coop=make_bytes("other", 32)), make_key_agreement(b"http")
+    second = AGREEMENT.second_frame
+    failed = "decryption_failed"
+    other_coop = make_key_agreement(coop=make_bytes("other", 32))
+    http = make_key_agreement(b"http")
     invalid = [
         ("frame 2 too short", "31 bytes", second[:31], "truncated"),
         ("frame 2 without a tag", "only a key", second[:32], failed),

@@ -149,7 +149,8 @@ def build_own_key_request_vectors() -> list[Vector]:
 
     def add_count(name: str, text: str, poll: PollState, votes: str) -> None:
         poll = structs.replace(poll, count_index=1)
-        actions, fixture = [make_count_action(poll, votes)], STATE.with_polls(poll)
+        actions = [make_count_action(poll, votes)]
+        fixture = STATE.with_polls(poll)
         add_block_vector(vectors, f"own key request: {name}", text, actions, fixture=fixture, at_ms=poll.closes_at_ms)
 
     seconded = STATE.with_policy(seconders=1)

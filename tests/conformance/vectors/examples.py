@@ -84,7 +84,8 @@ def _signed_rows(data: bytes) -> list[Row]:
 
 def _catalog_examples() -> dict[str, list[Row]]:
     value = encode({"title": "Rye bread"})
-    leaf, entries = trie.make_entries([(SKU, value)]), trie.make_entries(make_records(17))
+    leaf = trie.make_entries([(SKU, value)])
+    entries = trie.make_entries(make_records(17))
     children = [trie.hash_subtree(part, 1) for part in trie.split_entries(entries, 0)]
     summary = trie.summarize_entries(leaf)
     root = trie.compute_state_root({"listing": summary})
@@ -108,7 +109,8 @@ def _catalog_examples() -> dict[str, list[Row]]:
 
 
 def _signature_examples() -> dict[str, list[Row]]:
-    body, key_name = b"bread and salt", "anna key 0"
+    body = b"bread and salt"
+    key_name = "anna key 0"
     signing_input = signing.build_signing_input("ballot", COOP, body)
     ballot = make_statement("ballot", "anna", objects.STATEMENT_FIELDS["ballot"])
     transcript = wire.make_transcript("dialer", "anna", "bert", channel.AGREEMENT.handshake_hash)
@@ -138,7 +140,8 @@ def _signature_examples() -> dict[str, list[Row]]:
 
 
 def _channel_examples() -> dict[str, list[Row]]:
-    agreement, piece = channel.AGREEMENT, channel.make_piece(b"bread")
+    agreement = channel.AGREEMENT
+    piece = channel.make_piece(b"bread")
     return {
         "channel": [
             ("co-op ID", COOP),
@@ -268,7 +271,8 @@ def _record_bundle_steps(record_bundle: bytes) -> dict[str, list[Row]]:
     _, _, (head,), (listing, *others) = _decode(record_bundle)
     _, _, key, value, listing_proof = listing
     _, collections, ((count, size, siblings),), leaf = _decode(listing_proof)
-    position, node = _sha256(key)[0] >> 4, _sha256(b"\x01" + leaf)
+    position = _sha256(key)[0] >> 4
+    node = _sha256(b"\x01" + leaf)
     path: list[Row] = [("position", f"{position} (binary {position:04b})"), ("count, size", f"{count}, {size}")]
     for height, sibling in enumerate(siblings):
         is_left = position >> height & 1

@@ -251,10 +251,8 @@ def build_room_state_vectors() -> list[Vector]:
     # Items.
     task = make_room().put_item(ANNA, "task", title="Measure", status="open")
     add_case("task", "with a status", task)
-    title, other_title = (
-        task.put_item(ANNA, "task", title="Measure the flat"),
-        task.put_item(BERT, "task", title="Measure all"),
-    )
+    title = task.put_item(ANNA, "task", title="Measure the flat")
+    other_title = task.put_item(BERT, "task", title="Measure all")
     both = title.merge(other_title)
     add_case("concurrent writes", "the later one wins", both)
     add_case(

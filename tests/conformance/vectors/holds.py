@@ -16,7 +16,8 @@ from tests.conformance.vectors.coop_builders import DAY_MS, StateFixture, mark_p
 from tests.conformance.vectors.procedure import add_case, make_action, make_amendment
 from tests.conformance.vectors.proposals import make_member_effect, make_poll, make_proposal
 
-ANNA, BERT = make_member_id("anna"), make_member_id("bert")
+ANNA = make_member_id("anna")
+BERT = make_member_id("bert")
 HOLD = {"kind": "hold", "member": BERT, "for_ms": 90 * DAY_MS, "interim": True}
 IN_OFFICE = BASE_STATE.with_changes(offices={"steward": ((ANNA, AT_MS + 99 * DAY_MS),)})
 POLL = replace(make_poll(make_proposal(HOLD), IN_OFFICE), extension_ms=0)
@@ -35,7 +36,8 @@ def with_hold(until_ms: int, sku: str = "", *, is_confirmed: bool = False) -> St
 def build_placement_vectors() -> list[Vector]:
     vectors: list[Vector] = []
     add = partial(add_case, vectors, fixture=IN_OFFICE)
-    seconded, listing = IN_OFFICE.with_policy(seconders=2), make_opening(sku="A", fingerprints=[bytes(8)])
+    seconded = IN_OFFICE.with_policy(seconders=2)
+    listing = make_opening(sku="A", fingerprints=[bytes(8)])
     add("hold on a member", "applies at once, without seconds", "ok", make_opening(), fixture=seconded)
     add("hold on a listing", "with a fingerprint", "ok", listing)
     add("hold with dates", "the vote is not put off", "ok", make_opening(opens_ms=AT_MS + 50 * DAY_MS))

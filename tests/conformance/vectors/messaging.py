@@ -190,7 +190,8 @@ def make_hpke_info(message_id: bytes) -> bytes:
 def make_envelope_fields(message: bytes, private: bytes | None = None, /, **changes: Any) -> dict[str, Any]:
     """Return the fields of an envelope from Anna to Bert, with deterministic keys."""
     message_id = changes.get("message_id", get_object_id(message))
-    public_key, content_key = hpke.derive_public_key(ENCRYPTION_KEY), make_seed("content key")
+    public_key = hpke.derive_public_key(ENCRYPTION_KEY)
+    content_key = make_seed("content key")
     content = encode([message, private])
     fields = {
         "message_id": message_id,

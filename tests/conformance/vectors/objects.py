@@ -140,7 +140,8 @@ def build_encoding_vectors() -> list[Vector]:
 
 def build_key_vectors() -> list[Vector]:
     text = b"bread and salt"
-    key, signature = make_public_key("anna key 0"), keys.sign(make_seed("anna key 0"), text)
+    key = make_public_key("anna key 0")
+    signature = keys.sign(make_seed("anna key 0"), text)
     order = keys.GROUP_ORDER
     s = int.from_bytes(signature[32:], "little")
 
@@ -257,7 +258,8 @@ def build_identity_vectors() -> list[Vector]:
     def make_successor_case(title: str, description: str, new: bytes, expect: str = "ok") -> Vector:
         return make_vector(title, description, "identity_successor", expect, new=new.hex(), before=start.hex())
 
-    by_one, by_two = make_key_change(name, start, "anna rotation 1"), make_key_change(name, start, "anna rotation 2")
+    by_one = make_key_change(name, start, "anna rotation 1")
+    by_two = make_key_change(name, start, "anna rotation 2")
     by_paper = make_key_change(name, start, "anna paper")
     rival = make_key_change(name, start, "anna rotation 1", key=make_public_key("thief"))
     later = make_key_change(name, by_one, "anna rotation 1", seq=2, epoch=2)
@@ -269,7 +271,8 @@ def build_identity_vectors() -> list[Vector]:
     foreign_signer = sign_object("identity", "thief", make_identity_fields(name, by=make_public_key("thief")))
     missing = make_identity_fields(name)
     del missing["next"]
-    head_0, head_1 = make_head(), make_head("anna key 1", epoch=1)
+    head_0 = make_head()
+    head_1 = make_head("anna key 1", epoch=1)
 
     def make_head_case(title: str, description: str, data: bytes, log: list[bytes], expect: str = "ok") -> Vector:
         return make_vector(

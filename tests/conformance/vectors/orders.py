@@ -40,7 +40,8 @@ class OrderThread:
     def append_event(self, author: bytes, event: str | None, fields: dict[str, Any]) -> OrderThread:
         body = fields if event is None else {"event": event, **fields}
         by, other = ("anna key 0", BERT) if author == ANNA else ("bert key 0", ANNA)
-        number, read = self.authors.count(author), [self.authors.count(other)]
+        number = self.authors.count(author)
+        read = [self.authors.count(other)]
         data = make_message(by, author=author, to=[other], number=number, read=read, body=body)
         return self.append_message(data, f"{len(self.messages) + 1} {event}", author)
 
@@ -86,7 +87,8 @@ def make_shipped() -> OrderThread:
 
 def list_amendment_cases() -> list[tuple[str, str, OrderThread, str]]:
     """Return (name, description, thread, expected result). The order total is 15.00 + 9.50 + 5.90 = 30.40."""
-    accepted, issued = make_accepted(), {"issued_ms": NOW_MS}
+    accepted = make_accepted()
+    issued = {"issued_ms": NOW_MS}
     discount = {"changes": [{"line": 0, "price": {"unit_price_minor": 250, "allowance_minor": 50}}]}
     repricing = {"changes": [{"line": 0, "price": {"unit_price_minor": 240}}], "shipping": {"fee_minor": 490}}
     rye = FLOUR | {"sku": "RYE", "quantity": 2}
@@ -135,7 +137,8 @@ def list_amendment_cases() -> list[tuple[str, str, OrderThread, str]]:
 
 def list_negotiation_cases() -> list[tuple[str, str, OrderThread, str]]:
     """Return (name, description, thread, expected result) for offers and requests for quotation."""
-    offer, rfq = bytes(range(16)), {"title": "Spring", "descriptions": ["6 kg flour"], "until_ms": NOW_MS}
+    offer = bytes(range(16))
+    rfq = {"title": "Spring", "descriptions": ["6 kg flour"], "until_ms": NOW_MS}
 
     def request(sku: str = "#1", **fields: Any) -> OrderThread:
         return OrderThread().from_buyer("request_quote", items=[[sku, 6]], **fields)

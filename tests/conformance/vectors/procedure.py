@@ -102,7 +102,8 @@ def build_amendment_vectors() -> list[Vector]:
     add("withdrawn by another", "not the proposer", "not_entitled", withdraw("bert"))
     add("withdrawn twice", "it has an outcome", "poll_closed", withdraw("anna"), withdraw("anna"))
     add("withdrawn, unknown", "no such poll", "unknown_proposal", withdraw("anna"), fixture=BASE_STATE)
-    own, other = make_amendment("anna"), make_amendment("bert", effect={**SPEND, "amount_minor": 500})
+    own = make_amendment("anna")
+    other = make_amendment("bert", effect={**SPEND, "amount_minor": 500})
     majority = (make_endorsement("dora", other), other)
     add("amended by the proposer", "the notice starts again", "ok", own, at_ms=MOTION.opens_at_ms - 1)
     add("amended too late", "voting has opened", "poll_closed", own, at_ms=MOTION.opens_at_ms)
@@ -142,7 +143,8 @@ def build_election_vectors() -> list[Vector]:
     add("declined, then accepted", "declining is final", "bad_action", decline("bert"), accept("bert"))
     add("accepted by another", "not nominated", "not_entitled", accept("cleo"))
     add("accepted too late", "voting has closed", "poll_closed", accept("bert"), at_ms=ELECTION.closes_at_ms)
-    until_ms, bert = AT_MS + DAY_MS, make_member_id("bert")
+    until_ms = AT_MS + DAY_MS
+    bert = make_member_id("bert")
     in_office = BASE_STATE.with_changes(
         offices={"board": ((bert, until_ms),)}, elected=(bert,), elected_until_ms=until_ms
     )
@@ -156,7 +158,8 @@ def build_election_vectors() -> list[Vector]:
 def build_proxy_vectors() -> list[Vector]:
     vectors: list[Vector] = []
     add = partial(add_case, vectors)
-    given, revoked = make_proxy("bert", "anna"), make_action("proxy", "bert", 2, until_ms=0)
+    given = make_proxy("bert", "anna")
+    revoked = make_action("proxy", "bert", 2, until_ms=0)
     add("proxy", "applies to both polls", "ok", given)
     add("proxy to the payee", "applies only to the election", "ok", make_proxy("bert", "cleo"))
     add("short proxy", "ends before the election closes", "ok", make_proxy("bert", "anna", 1, MOTION.closes_at_ms))
@@ -168,7 +171,8 @@ def build_proxy_vectors() -> list[Vector]:
     add("third proxy", "the limit is 2", "bad_action", given, make_proxy("cleo", "anna"), make_proxy("dora", "anna"))
     add("proxy to a dormant member", "has no vote", "not_entitled", make_proxy("bert", "fred"))
     add("long proxy", "over 366 days", "out_of_range", make_proxy("bert", "anna", 1, AT_MS + 366 * DAY_MS + 1))
-    anna, bert = make_member_id("anna"), make_member_id("bert")
+    anna = make_member_id("anna")
+    bert = make_member_id("bert")
     poll = structs.replace(MOTION, proxies=((bert, anna),), extension_ms=0)
     entry = ProxyEntry(anna, NOW_MS, poll.closes_at_ms, 0, 1)
     closed = BASE_STATE.with_polls(poll).with_changes(proxies={bert: entry})

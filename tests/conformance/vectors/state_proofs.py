@@ -69,10 +69,8 @@ class ProvableChain:
         self, number: int, *keys: bytes, signers: Iterable[str] = (), with_tellers: bool = False
     ) -> StateProofStep:
         """Return the proof step for a block. `with_tellers` adds the entries that prove its next tellers."""
-        certificate, state = (
-            governance_blocks.decode_certificate(self.builder.certificates[number]),
-            self.states[number],
-        )
+        certificate = governance_blocks.decode_certificate(self.builder.certificates[number])
+        state = self.states[number]
         if signers:
             signer_ids = {make_member_id(name) for name in signers}
             certificate = replace(
@@ -107,7 +105,8 @@ def build_state_proof_vectors() -> list[Vector]:
             make_vector(name, description, "state_proof", expect, data=data.hex(), coop=source.coop.coop_id.hex())
         )
 
-    anna, nobody = MEMBER_PREFIX + make_member_id("anna"), MEMBER_PREFIX + make_bytes("nobody", 20)
+    anna = MEMBER_PREFIX + make_member_id("anna")
+    nobody = MEMBER_PREFIX + make_bytes("nobody", 20)
     fee = five.make_step(0, FEE_KEY)
     add_case("no steps", "the genesis state is fully known", [])
     add_case("one block", "the fee, a member and a non-member", [five.make_step(0, FEE_KEY, anna, nobody)])
@@ -123,7 +122,8 @@ def build_state_proof_vectors() -> list[Vector]:
     add_case("an entry of another block", "it leads to another state", [moved], "proof_mismatch")
 
     # Consecutive and skipped teller epochs.
-    change, later = five.make_step(1, with_tellers=True), five.make_step(3, FEE_KEY)
+    change = five.make_step(1, with_tellers=True)
+    later = five.make_step(3, FEE_KEY)
     add_case("the next term", "the block that has changed the tellers names them", [change, later])
     add_case("the next term without a proof", "the block's tellers are unknown", [later], "wrong_slot")
     four = five.make_step(3, FEE_KEY, with_tellers=True)
@@ -192,7 +192,8 @@ def _build_reconvene_vectors() -> Iterator[Vector]:
     calls = [chain.coop.sign_statement("reconvene", name, fields) for name in ("anna", "bert", "dora")]
     chain.builder.reconvene(*calls, after_ms=20 * DAY_MS)
     chain.add_block()
-    run, rows = governance_blocks.decode_certificate(chain.builder.certificates[-1]), visibility.redact_state(before)
+    run = governance_blocks.decode_certificate(chain.builder.certificates[-1])
+    rows = visibility.redact_state(before)
     entries = state_proofs.prove_entries(chain.states[-1], [FEE_KEY])
     step = StateProofStep(replace(run, blocks=run.blocks[1:]), entries, rows, run.blocks[:1])
     cleo, value = before.members[make_member_id("cleo")].row

@@ -9,7 +9,8 @@ from coopnode.protocol.orders.trade_accounts import sign_company_message
 from tests.conformance.vectors.builders import COOP, NOW_MS, Vector, make_bytes, make_vector
 from tests.conformance.vectors.messaging import ANNA, BERT, CLEO, GUEST, make_message, omit_field
 
-SEED, THREAD = make_bytes("company key", 32), make_bytes("trade thread", 16)
+SEED = make_bytes("company key", 32)
+THREAD = make_bytes("trade thread", 16)
 TRANSFER_SEED = make_bytes("transfer key", 32)
 TERMS = {
     "application": NOW_MS,
@@ -34,7 +35,8 @@ def build_trade_account_vectors() -> list[Vector]:
     def to_bert(message_type: str, **fields: Any) -> dict[str, Any]:
         return {"type": message_type, "customer": BERT[:20], "revision": NOW_MS, **fields}
 
-    own, move = {"type": "application", "customer": ANNA[:20], "revision": NOW_MS}, sign("move")
+    own = {"type": "application", "customer": ANNA[:20], "revision": NOW_MS}
+    move = sign("move")
     terms = to_bert("terms", **TERMS)
     statement = to_bert("statement", balance_minor=950, prepaid_minor=0, invoices=[["2027-00001", NOW_MS, 950]])
     close = {"type": "close", "customer": move["customer"], "revision": NOW_MS}

@@ -14,7 +14,8 @@ from tests.conformance.vectors.builders import Vector, make_bytes, make_member_i
 from tests.conformance.vectors.messaging import ANNA, BERT, CLEO, make_message
 
 A, B, C = (make_member_id(name) for name in ("anna", "bert", "cleo"))
-NOVEMBER, DECEMBER = 202611, 202612
+NOVEMBER = 202611
+DECEMBER = 202612
 MemberAccounts = dict[bytes, dict[AccountKey, AccountEntry]]
 EMPTY_TOTAL = SalesTotal()
 
@@ -39,7 +40,8 @@ def build_treasury_vectors() -> list[Vector]:
     def make_key(counterparty: bytes, month: int = DECEMBER, currency: str = "EUR") -> AccountKey:
         return AccountKey(month, currency, counterparty)
 
-    sale, large_sale = make_total(1_000, 20), make_total(9_000, 180)
+    sale = make_total(1_000, 20)
+    large_sale = make_total(9_000, 180)
     add_accounts(
         "matching reports",
         "seller and buyer report the same sale",
@@ -290,7 +292,9 @@ def build_mandate_vectors() -> list[Vector]:
     account = {"name": "Bert", "iban": "DE89370400440532013000", "bic": ""}
     grant = {"event": "grant", **creditor, **account, "debited_months": [NOVEMBER]}
     debit = {"event": "debit", "month": DECEMBER, "amount_minor": 1, "due_ms": 0, "mandate_id": "M", "file_id": "F"}
-    first, granted, revoked = sign(ANNA, 0, request), sign(BERT, 0, grant), sign(BERT, 1, {"event": "revoke"})
+    first = sign(ANNA, 0, request)
+    granted = sign(BERT, 0, grant)
+    revoked = sign(BERT, 1, {"event": "revoke"})
     other_creditor = sign(ANNA, 1, request | {"creditor_id": "ES23ZZZ47690558N"})
     other_account = sign(BERT, 2, grant | {"iban": "AT611904300234573201"})
     return [

@@ -164,7 +164,8 @@ def make_count_action(poll: PollState, votes: str, /, **changes: Any) -> dict[st
 def build_result_vectors() -> list[Vector]:
     """Return vectors for the results of a final count, which is trusted without its ballots."""
     vectors: list[Vector] = []
-    early_ms, close_ms = POLL.closes_at_ms - DAY_MS, POLL.closes_at_ms
+    early_ms = POLL.closes_at_ms - DAY_MS
+    close_ms = POLL.closes_at_ms
 
     def add_case(
         name: str, description: str, votes: str, poll: PollState, at_ms: int, expect: str = "ok", /, **changes: Any

@@ -38,8 +38,10 @@ HANDSHAKE_HASH = make_bytes("handshake hash", 32)
 
 def build_wire_message_vectors() -> list[Vector]:
     vectors: list[Vector] = []
-    a_head, a_statement = make_head(), make_statement("ballot", "anna", STATEMENT_FIELDS["ballot"])
-    id_, hash_ = make_bytes("store", 8), make_bytes("frontier", 32)
+    a_head = make_head()
+    a_statement = make_statement("ballot", "anna", STATEMENT_FIELDS["ballot"])
+    id_ = make_bytes("store", 8)
+    hash_ = make_bytes("frontier", 32)
     chunk = make_chunk(sort_by_key_hash(make_records(2)))
     node = [[1, 2, hash_]] * 16
     rows: dict[str, list[Any]] = {
@@ -231,7 +233,8 @@ def build_reconciliation_vectors() -> list[Vector]:
     """Return one full exchange from both sides, then partial and dishonest responses."""
     vectors: list[Vector] = []
     salt = make_bytes("salt", 16)
-    initiator, peer = [[0, 600], [900, 903]], [[3, 600], [700, 704]]
+    initiator = [[0, 600], [900, 903]]
+    peer = [[3, 600], [700, 704]]
 
     def expand_ids(ranges: list[list[int]]) -> list[bytes]:
         return ids_from_input({"ids": ranges})
@@ -364,9 +367,12 @@ def build_session_vectors() -> list[Vector]:
             handshake_hash=HANDSHAKE_HASH.hex(),
         )
     )
-    as_dialer, as_listener = make_transcript("listener", "anna", "bert"), make_transcript("dialer", "bert", "anna")
-    dialer_proof, listener_proof = make_proof("bert key 0", as_dialer), make_proof("bert key 0", as_listener)
-    ping, close = encode([20, 7]), encode([23, "leaving", ""])
+    as_dialer = make_transcript("listener", "anna", "bert")
+    as_listener = make_transcript("dialer", "bert", "anna")
+    dialer_proof = make_proof("bert key 0", as_dialer)
+    listener_proof = make_proof("bert key 0", as_listener)
+    ping = encode([20, 7])
+    close = encode([23, "leaving", ""])
     add_case("dialer", "the whole handshake", [make_hello("bert"), dialer_proof])
     add_case("listener", "the whole handshake", [make_hello("bert"), listener_proof], role="listener")
     add_case("dialer, nothing yet", "a dialer speaks first", [])
@@ -465,7 +471,8 @@ def build_session_vectors() -> list[Vector]:
         "unsolicited",
     )
     asks = to_hex_list([encode([18, 1, 7]), encode([14, 2, make_member_id("bert"), 0, 0, 1])])
-    blocks, deltas = encode([19, 1, False, [], []]), encode([15, 2, None, []])
+    blocks = encode([19, 1, False, [], []])
+    deltas = encode([15, 2, None, []])
 
     def add_response_case(name: str, description: str, answers: list[bytes], expect: str = "ok", **more: Any) -> None:
         add_case(name, description, [make_hello("bert"), dialer_proof, *answers], expect, requests=asks, **more)
@@ -495,10 +502,12 @@ def build_session_vectors() -> list[Vector]:
 
 def _build_duplicate_proof_vectors() -> list[Vector]:
     def make_case(name: str, description: str, body: bytes, expect: str = "ok", by: str = "anna key 0") -> Vector:
-        proof, log = sign_object("handshake", by, body, COOP).hex(), [make_identity("anna").hex()]
+        proof = sign_object("handshake", by, body, COOP).hex()
+        log = [make_identity("anna").hex()]
         return make_vector(name, description, "duplicate_proof", expect, proof=proof, coop=COOP.hex(), log=log)
 
-    as_dialer, side = make_transcript("dialer", "anna", "bert"), [make_member_id("anna"), bytes(8)]
+    as_dialer = make_transcript("dialer", "anna", "bert")
+    side = [make_member_id("anna"), bytes(8)]
     return [
         make_case("duplicate as dialer", "the signer's instance", as_dialer),
         make_case("duplicate as listener", "the signer's instance", make_transcript("listener", "bert", "anna")),

@@ -40,12 +40,15 @@ def load_known_cases() -> list[SignatureCase]:
 
 def generate_mixed_cases(number: int) -> list[SignatureCase]:
     """Return random combinations of signature halves, keys and edge-case points."""
-    random, cases = Random(7), [case for case in load_known_cases() if len(case[0]) == 64 and len(case[1]) == 128]
+    random = Random(7)
+    cases = [case for case in load_known_cases() if len(case[0]) == 64 and len(case[1]) == 128]
     points = [encode_little_endian(y, sign).hex() for y in (*LOW_ORDER, *NOT_CANONICAL) for sign in (0, 1)]
     generated = []
     for _ in range(number):
-        (public, signature, message), other = random.choice(cases), random.choice(cases)
-        r, s = signature[:64], int.from_bytes(bytes.fromhex(signature[64:]), "little")
+        (public, signature, message) = random.choice(cases)
+        other = random.choice(cases)
+        r = signature[:64]
+        s = int.from_bytes(bytes.fromhex(signature[64:]), "little")
         match random.randrange(5):
             case 0:
                 public = random.choice((other[0], random.choice(points)))
@@ -57,7 +60,8 @@ def generate_mixed_cases(number: int) -> list[SignatureCase]:
                     % 2**256
                 )
             case 3:
-                r, public = random.choice(points), random.choice(points)
+                r = random.choice(points)
+                public = random.choice(points)
         generated.append((public, r + s.to_bytes(32, "little").hex(), message))
     return generated
 

@@ -108,7 +108,8 @@ def test_verifier_agrees_on_testimonials(backend: str) -> None:
     results = run_script("run_offers.mjs", backend, stdin=json.dumps(rows))
     assert [result["verdict"] for result in results] == [expected for _, expected in examples]
     assert [result["status"] for result in results] == ["yes", "yes", "no", "no", "no"]
-    shown, guest = results[0]["offer"], results[1]
+    shown = results[0]["offer"]
+    guest = results[1]
     assert (shown["title"], shown["price"]) == ("\u2068Half the energy bill\u2069", "Reached")
     assert "Electricity: 900 → 430.5 kWh" in shown["stock"]
     assert guest["checks"][0]["text"].startswith(f"A guest of member {ANNA.member_id.hex()[:12]} signed this on")
@@ -130,7 +131,8 @@ def test_verifier_accepts_state_proofs_after_reconvening(tmp_path: Path, create_
         calls = chain.make_confirmations(remaining)
         chain.advance_clock(30)
         chain.state = reconvene.apply_calls(before, calls, chain.now_ms, chain.identities.get)
-        block, chain.state = chain.make_block(), before
+        block = chain.make_block()
+        chain.state = before
         chain.apply_certificate(chain.make_certificate(block, signers=remaining, calls=calls))
         add_vector()
         chain.commit_block()

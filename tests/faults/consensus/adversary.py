@@ -66,7 +66,8 @@ class ConsensusAdversary:
 
     def _pick_poll_items(self, member: HonestMember) -> int:
         """Fabricate more ballots and lists, and return those to send to the member."""
-        oracle, poll = self._oracle, self._oracle.poll
+        oracle = self._oracle
+        poll = self._oracle.poll
         assert poll is not None
         if oracle.poll_work & oracle.chain[-1].done:
             return 0
@@ -88,7 +89,8 @@ class ConsensusAdversary:
 
     def _pick_count(self, member: HonestMember) -> SimulatedCount | None:
         """Return a count based on a random sufficient subset of the lists that `member` holds."""
-        poll, rng = self._oracle.poll, self._rng
+        poll = self._oracle.poll
+        rng = self._rng
         assert poll is not None
         assert member.ballot_box is not None
         tellers = self._oracle.epochs[member.epoch].tellers
@@ -104,7 +106,8 @@ class ConsensusAdversary:
         """If the slot's leader is Byzantine, propose a block that `member` might accept."""
         oracle = self._oracle
         rng = self._rng
-        epoch, slot = member.epoch, member.agreement.slot
+        epoch = member.epoch
+        slot = member.agreement.slot
         tellers = oracle.epochs[epoch].tellers
         leader = tellers[slot % len(tellers)]
         if not oracle.byzantine_mask >> leader & 1:

@@ -75,7 +75,8 @@ class ConsensusCluster:
 
     def step_poll(self, member: HonestMember) -> bool:
         """Deliver a new ballot to `member` or close its poll. Return whether anything changed."""
-        poll, random = self.oracle.poll, self.rng.random
+        poll = self.oracle.poll
+        random = self.rng.random
         assert poll is not None
         assert member.ballot_box is not None
         if random() < 0.3:

@@ -23,7 +23,9 @@ def _exchange_messages(cluster: ConsensusCluster, groups: list[list[HonestMember
     """Deliver random subsets of honest and adversarial messages, and fire timers at random."""
     rng = cluster.rng
     random = rng.random
-    members, oracle, adversary = cluster.members, cluster.oracle, cluster.adversary
+    members = cluster.members
+    oracle = cluster.oracle
+    adversary = cluster.adversary
     full_sync_rate = 1 if cluster.config.is_split else random()
     timeout_rate = 0.1 * random()
     adversary_rate = 0.2 + 0.4 * random()

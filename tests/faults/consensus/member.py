@@ -128,7 +128,8 @@ class HonestMember:
         """Feed statements to the state machine. Return whether it accepted any."""
         signed = self.oracle.statements
         agreement = self.agreement
-        epoch, slot = self.epoch, self.oracle.chain[self.height].proposal.slot
+        epoch = self.epoch
+        slot = self.oracle.chain[self.height].proposal.slot
         has_epochs = self.rules.has_epochs
         taken = past = 0
         while unseen:
@@ -203,7 +204,8 @@ class HonestMember:
                 votes.append((self.epoch, vote))
             elif not witnesses and agreement.can_propose(self.timer_ms, is_pending=is_pending):
                 if agreement.is_teller_change_pending():
-                    pending, count = 0, None
+                    pending = 0
+                    count = None
                 time_ms = oracle.now_ms + self.clock_skew_ms
                 block = oracle.propose_block(self.epoch, agreement.slot, parent, self.name, time_ms, pending, count)
                 self._persist(block.bit)
@@ -258,7 +260,9 @@ class HonestMember:
 
     def restore(self, snapshot: DiskSnapshot) -> None:
         """Restart from an old snapshot."""
-        self.statements, self.work_items, self.height = snapshot.statements, snapshot.work_items, snapshot.height
+        self.statements = snapshot.statements
+        self.work_items = snapshot.work_items
+        self.height = snapshot.height
         self.durable = snapshot.statements
         self.own_statements &= snapshot.statements
         self.return_work = self.oracle.create_work(WorkKind.RETURN, (self.number,)).bit

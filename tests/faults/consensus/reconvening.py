@@ -29,8 +29,11 @@ from coopnode.protocol.governance.statements import ACCEPT, FINAL, HEARTBEAT, RE
 from tests.faults.consensus.oracle import InvariantViolationError
 
 STEP_MS = 1_000
-WAIT, MAJORITY_WAIT, SILENCE = 8, 14, 6
-FAULT_STEPS, TOTAL_STEPS = 26, 60
+WAIT = 8
+MAJORITY_WAIT = 14
+SILENCE = 6
+FAULT_STEPS = 26
+TOTAL_STEPS = 60
 COVERAGE = (
     *("two_thirds", "majority", "half_with_senior", "minority_stopped", "silent_caller_left_out", "late_call_left_out"),
     *(
@@ -135,12 +138,14 @@ class ReconveneRun:
 
     def run(self) -> None:
         """Simulate the run. Raises InvariantViolationError."""
-        rng, sides = self._rng, [self._members]
+        rng = self._rng
+        sides = [self._members]
         for self._step in range(TOTAL_STEPS):
             if self._step == FAULT_STEPS:
                 sides = [self._members]
             elif self._is_partitioned and self._step < FAULT_STEPS and rng.random() < (0.08 if self._step else 0.7):
-                shuffled, cut = rng.sample(self._members, len(self._members)), rng.randint(0, len(self._members))
+                shuffled = rng.sample(self._members, len(self._members))
+                cut = rng.randint(0, len(self._members))
                 sides = [shuffled[:cut], shuffled[cut:]]
             if self._is_unattended and self._is_partitioned and self._step < FAULT_STEPS and self._hides_tellers:
                 tellers = [member for member in self._members if member.member_id in self._state.tellers]
@@ -198,7 +203,9 @@ class ReconveneRun:
 
     def _act(self, member: _Member) -> None:
         """Do what the consensus engine does."""
-        own_id, calls, now_ms = member.member_id, member.calls, self._step * STEP_MS
+        own_id = member.member_id
+        calls = member.calls
+        now_ms = self._step * STEP_MS
         quorum = quorum_size(len(self._state.tellers))
         is_stopped = calls.must_stop(own_id, now_ms) and not self._mutation.old_tellers_continue
         if own_id in self._state.tellers and self._step >= self._proposal_step and not is_stopped:
@@ -237,7 +244,8 @@ class ReconveneRun:
         return can_call_unprompted(self._state, is_silent)
 
     def _negotiate(self, member: _Member, group: frozenset[bytes]) -> None:
-        group_id, calls = reconvene.hash_group(b"parent", group), member.calls
+        group_id = reconvene.hash_group(b"parent", group)
+        calls = member.calls
         signers = [member.member_id, *(liar for liar in self._byzantine if liar in group)]
         for signer in signers:
             if member.get_announced(signer) != group_id:
@@ -257,7 +265,8 @@ class ReconveneRun:
 
     def _record_takeover(self, member: _Member, callers: frozenset[bytes], proof: tuple[SignedStatement, ...]) -> None:
         """Count a group as having taken over as soon as one honest member would sign for it."""
-        size, count = len(self._state.members), len(callers)
+        size = len(self._state.members)
+        count = len(callers)
         if self._mutation == ReconveneMutation():
             try:
                 reconvene.check_confirmed(self._state, callers, proof)
@@ -328,7 +337,8 @@ def run_reconvene_batch(
     first_seed: int, runs: int, mutation: ReconveneMutation | None = None
 ) -> tuple[Counter[str], dict[int, str]]:
     """Simulate consecutive seeds. Return how often each path was taken, and the violations by seed."""
-    coverage, violations = Counter[str](), {}
+    coverage = Counter[str]()
+    violations = {}
     for seed in range(first_seed, first_seed + runs):
         run = ReconveneRun(seed, mutation or ReconveneMutation())
         try:

@@ -30,7 +30,9 @@ def run_recovery_phase(cluster: ConsensusCluster) -> int | None:
     InvariantViolationError if an invariant is violated.
     """
     rng = cluster.rng
-    oracle, members, adversary = cluster.oracle, cluster.members, cluster.adversary
+    oracle = cluster.oracle
+    members = cluster.members
+    adversary = cluster.adversary
     is_mute = rng.random() < 0.3
     is_hasty = rng.random() < 0.5
     periods = [rng.randint(1, MAX_DELAY_HOPS) for _ in members]
@@ -42,7 +44,8 @@ def run_recovery_phase(cluster: ConsensusCluster) -> int | None:
     while True:
         frontrunner = _find_most_advanced(cluster)
         slot = frontrunner.agreement.slot
-        before, combined = combined, _merge_honest_state(cluster)
+        before = combined
+        combined = _merge_honest_state(cluster)
         block = oracle.chain[-1]
         remaining = combined[1] & ~block.done
         if not remaining and all(member.height == block.height for member in members):

@@ -39,7 +39,8 @@ MAX_CPU_MS = {"event loop": 50, "GIL": 50, "writer": 250, "reader": 1_000, "proc
 BATCH_SIZE = 2_500
 TARGET_INPUTS = 50_000
 _ATTEMPTS = 4
-_POLL_INTERVAL_S, _RESPONSE_TIMEOUT_S = 0.005, 90
+_POLL_INTERVAL_S = 0.005
+_RESPONSE_TIMEOUT_S = 90
 _LATE_ROUTE = re.compile(f"{DESTRUCTIVE_ROUTE.pattern}|company/punchout")
 """These come last in a batch, because they invalidate the credentials in other requests."""
 _PLAIN_ROUTE = re.compile("/admin|/api/v1/admin|/static")
@@ -69,7 +70,9 @@ class HostileClient(logging.Handler):
 
     def __init__(self, url: str, report: AttackReport) -> None:
         super().__init__(logging.ERROR)
-        self._url, self._report, self._loop_thread = urlsplit(url), report, threading.current_thread()
+        self._url = urlsplit(url)
+        self._report = report
+        self._loop_thread = threading.current_thread()
         self._request: HttpInput | None = None
 
     def emit(self, record: logging.LogRecord) -> None:
@@ -84,7 +87,9 @@ class HostileClient(logging.Handler):
         """Send requests one by one, and add their results to the report."""
         report = self._report
         for request in requests:
-            self._request, data, route = request, request.encode(self._url.netloc), (request.method, request.route)
+            data = request.encode(self._url.netloc)
+            self._request = request
+            route = (request.method, request.route)
             status, costs = self._send(data)
             for _ in range(_ATTEMPTS - 1):
                 if any(costs[name] > limit for name, limit in MAX_CPU_MS.items()):
@@ -109,8 +114,12 @@ class HostileClient(logging.Handler):
 
     def _send(self, data: bytes) -> tuple[int, dict[str, float]]:
         """Return the status, or 0 if the node closes the connection without one, and the costs in ms."""
-        before, head, unsent, gap_s = self._read_clocks(), b"", memoryview(data), 0.0
-        deadline_s, last_s = time.monotonic() + _RESPONSE_TIMEOUT_S, time.process_time()
+        before = self._read_clocks()
+        head = b""
+        unsent = memoryview(data)
+        gap_s = 0.0
+        deadline_s = time.monotonic() + _RESPONSE_TIMEOUT_S
+        last_s = time.process_time()
         with socket.create_connection(("127.0.0.1", self._url.port)) as sock, suppress(ConnectionError):
             sock.setblocking(False)
             while b"\r\n" not in head:
@@ -118,7 +127,8 @@ class HostileClient(logging.Handler):
                     self._fail("no response")
                     break
                 readable, writable, _ = select.select([sock], [sock] if unsent else [], [], _POLL_INTERVAL_S)
-                gap_s, last_s = max(gap_s, time.process_time() - last_s), time.process_time()
+                gap_s = max(gap_s, time.process_time() - last_s)
+                last_s = time.process_time()
                 if readable:
                     head += sock.recv(2**20) or b"\r\n"
                 elif writable:
@@ -165,9 +175,12 @@ def _renew_token(request: HttpInput, rng: Random) -> HttpInput:
 
 async def attack(directory: Path, inputs: int, seed: int, seconds: float = math.inf, routes: str = "") -> AttackReport:
     """Send a sweep of all matching *routes* and then *inputs* random mutations, checking the node after each batch."""
-    report, rng, deadline_s = AttackReport(), Random(seed), time.monotonic() + seconds
+    report = AttackReport()
+    rng = Random(seed)
+    deadline_s = time.monotonic() + seconds
     async with run_honest_node(directory) as honest, run_partner(honest, directory / "partner"):
-        crawler, client = SiteCrawler(honest), HostileClient(honest.http.url, report)
+        crawler = SiteCrawler(honest)
+        client = HostileClient(honest.http.url, report)
         logging.getLogger("coopnode").addHandler(client)
         try:
             await honest.check()

@@ -45,7 +45,9 @@ from tests.support.guest_browser import GuestBrowser
 from tests.support.order_environment import CUSTOMER
 from tests.support.rpc import rpc
 
-TARGET_INPUTS, BATCH_SIZE, BATCHES_PER_COOP = 50_000, 2_500, 4
+TARGET_INPUTS = 50_000
+BATCH_SIZE = 2_500
+BATCHES_PER_COOP = 4
 MAX_LOOP_CPU_MS = 50
 _RECORDS_PER_CATALOG = 400
 _CATALOG_PAGES = """/ /?q=flour /?q=flour&sort=price /?q=flour&sort=unit_price /members /members/{0} /members/{0}/terms
@@ -64,7 +66,8 @@ class AttackReport(logging.Handler):
 
     def __init__(self) -> None:
         super().__init__(logging.WARNING)
-        self.sent, self.accepted = Counter[str](), Counter[str]()
+        self.sent = Counter[str]()
+        self.accepted = Counter[str]()
         self.failures: dict[str, str] = {}
         """One example for each distinct failure."""
         self.max_loop_cpu_ms = 0.0
@@ -89,11 +92,15 @@ class AttackReport(logging.Handler):
     @contextmanager
     def measure_loop(self) -> Iterator[None]:
         """Measure the CPU time of each callback of this thread's event loop, without imports and garbage collection."""
-        run, thread, own_task = asyncio.Handle._run, threading.current_thread(), asyncio.current_task()
+        run = asyncio.Handle._run
+        thread = threading.current_thread()
+        own_task = asyncio.current_task()
 
         def run_measured(handle: Any) -> None:
-            modules, task = len(sys.modules), getattr(handle._callback, "__self__", handle)
-            started_s, started_cpu_s = time.perf_counter(), time.thread_time()
+            modules = len(sys.modules)
+            task = getattr(handle._callback, "__self__", handle)
+            started_s = time.perf_counter()
+            started_cpu_s = time.thread_time()
             run(handle)
             # A thread cannot use more time than has passed, but in a virtual machine its clock can jump by 100 ms.
             cpu_ms = 1_000 * min(time.thread_time() - started_cpu_s, time.perf_counter() - started_s)
@@ -117,13 +124,17 @@ class AttackRun:
     """The batches that one co-op receives."""
 
     def __init__(self, honest: HonestNode, member: DishonestMember, admin: AdminSession, report: AttackReport) -> None:
-        self._honest, self._member, self._admin, self._report = honest, member, admin, report
+        self._honest = honest
+        self._member = member
+        self._admin = admin
+        self._report = report
         self._member_hex = member.context.member_id.hex()
         self._visited: set[str] = set()
 
     async def send_batch(self, size: int, *, with_sweep: bool, is_last: bool) -> None:
         """Send about *size* inputs and check the node. The last batch may end the membership."""
-        member, share = self._member, size // 20
+        member = self._member
+        share = size // 20
         for start in range(0, 9 * share, _RECORDS_PER_CATALOG):
             number = min(9 * share - start, _RECORDS_PER_CATALOG)
             await self._attack(member.publish_records(number, with_sweep=with_sweep and not start))
@@ -165,17 +176,20 @@ class AttackRun:
         return bytes.fromhex((await self._honest.http.perform(rpc(BuyItems), **fields))["id"])
 
     async def _check_catalog(self, page_count: int) -> None:
-        http, member = self._honest.http, self._member_hex
+        http = self._honest.http
+        member = self._member_hex
         last_seq = await http.node.read(lambda tx: tx.catalogs.get_last_change_seq())
 
         async def is_indexed() -> bool:
             return http.node.indexer.searchable_seq >= last_seq
 
         await self._honest.wait_for("index the dishonest catalog", is_indexed)
-        skus, cursor = list[str](), None
+        skus = list[str]()
+        cursor = None
         while cursor != "":
             page = await http.json(f"/api/v1/products?seller={member}&grouping=none&limit=100&cursor={cursor or ''}")
-            skus, cursor = skus + [product["listing"]["sku"] for product in page["products"]], page["cursor"]
+            skus = skus + [product["listing"]["sku"] for product in page["products"]]
+            cursor = page["cursor"]
         for name, total in {
             "search total": page["total"],
             "seller's listing count": (await http.json(f"/api/v1/members/{member}"))["listings"],
@@ -219,7 +233,8 @@ async def _attack_coop(directory: Path, inputs: int, rng: Random, report: Attack
             for _ in range(4):
                 await honest.exchange_gossip()
             member = DishonestMember(mallory.context, honest.node, bytes.fromhex(poll["id"]), rng, report.sent)
-            attack_run, is_first = AttackRun(honest, member, await log_in_admin(honest.http), report), not report.sent
+            attack_run = AttackRun(honest, member, await log_in_admin(honest.http), report)
+            is_first = not report.sent
             batch_count = min(max(inputs // BATCH_SIZE, 2), BATCHES_PER_COOP)
             for batch in range(batch_count):
                 member.is_structural, size = batch % 2 == 1, min(max(inputs // batch_count, 200), BATCH_SIZE)
@@ -232,7 +247,9 @@ async def attack(
     directory: Path, inputs: int, seed: int, seconds: float = float("inf"), timeout_s: float = 90
 ) -> AttackReport:
     """Attack new co-ops until *inputs* are sent, *seconds* have passed, or a node is stuck for *timeout_s*."""
-    report, rng, deadline_s = AttackReport(), Random(seed), time.monotonic() + seconds
+    report = AttackReport()
+    rng = Random(seed)
+    deadline_s = time.monotonic() + seconds
     quota = replace(DEFAULT_QUOTAS[QuotaTier.ACTIVE], statements_per_minute=60_000, heads_per_minute=60_000)
     logging.getLogger().addHandler(report)
     try:

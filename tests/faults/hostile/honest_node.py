@@ -75,7 +75,8 @@ class HonestNode:
         Advances the co-op's clock by a minute.
         """
         self.check_count += 1
-        sku, address = f"check{self.check_count}", f"buyer@check{self.check_count}.example"
+        sku = f"check{self.check_count}"
+        address = f"buyer@check{self.check_count}.example"
         await self.publish_product(sku, f"Rye loaf {sku}")
         await self._take_order(sku, address)
         await self._decide_vote()
@@ -174,7 +175,9 @@ async def run_honest_node(directory: Path, *other_members: str, **settings: Any)
 @asynccontextmanager
 async def serve_founder(coop: LocalCoop, **settings: Any) -> AsyncIterator[HonestNode]:
     """Run the first member of an existing co-op. Its database is closed on exit."""
-    loop, mail, context = asyncio.get_running_loop(), MailSink(), coop.shops[0].context
+    loop = asyncio.get_running_loop()
+    mail = MailSink()
+    context = coop.shops[0].context
     mail_server = await loop.create_server(lambda: SMTP(mail, hostname="localhost", loop=loop), "127.0.0.1", 0)
     defaults: dict[str, Any] = {
         "host": "127.0.0.1",

@@ -15,8 +15,10 @@ from typing import Any
 from urllib.parse import quote, urlencode
 
 Fields = tuple[tuple[str, str], ...]
-FORM, MULTIPART = "application/x-www-form-urlencoded", "multipart/form-data; boundary=b0"
-JSON, XML = "application/json", "text/xml"
+FORM = "application/x-www-form-urlencoded"
+MULTIPART = "multipart/form-data; boundary=b0"
+JSON = "application/json"
+XML = "text/xml"
 NUMBERS = (
     *("0", "-1", "1.5", "1,5", "1e999999999", "1e-999999999", "NaN", "sNaN", "inf", "²", "٣", "1/0", "1_0", "9**9**9"),
     *(str(2**31), str(2**63), str(2**64), "9" * 18, "9" * 400, "9" * 5_000, "0." + "0" * 5_000 + "1", "90,180"),
@@ -146,7 +148,9 @@ def mutate_json(text: str, rng: Random) -> str:
 
     root = [json.loads(text)]
     parent, key = rng.choice(list(list_slots(root)))
-    value, parent[key], size = parent[key], "<slot>", rng.choice(SIZES)
+    value = parent[key]
+    size = rng.choice(SIZES)
+    parent[key] = "<slot>"
     if rng.random() < 0.3 or not isinstance(value, (str, list, dict)):
         nested = "[" * (size // 2) + "]" * (size // 2)
         new = rng.choice((*NUMBERS[:22], "null", "true", '"x"', "[]", "{}", "[[1]]", '{"a":{}}', nested, nested))
@@ -177,7 +181,8 @@ def _mutate_xml(text: str, rng: Random) -> str:
 
 def _mutate_fields(fields: Fields, rng: Random, max_chars: int) -> Fields:
     index = rng.randrange(len(fields))
-    (name, text), choice = fields[index], rng.random()
+    (name, text) = fields[index]
+    choice = rng.random()
     count = min(rng.choice((2, 990, 9_900)), max_chars // (len(name) + len(text) + 8))
     if choice < 0.05:
         new = [(name, text)] * rng.choice((0, count))
@@ -210,7 +215,9 @@ def nest_in_mime(request: HttpInput, subtype: str, depth: int, lines: int) -> Ht
 
 
 def _mutate_encoding(request: HttpInput, rng: Random) -> HttpInput:
-    body, multipart, size = request.encode_body(), replace(request, content_type=MULTIPART), rng.choice(SIZES)
+    body = request.encode_body()
+    multipart = replace(request, content_type=MULTIPART)
+    size = rng.choice(SIZES)
     match rng.randrange(7):
         case 0:
             return nest_in_mime(request, rng.choice(("form-data", "related")), rng.choice((0, 1, 50, 2_000)), size)

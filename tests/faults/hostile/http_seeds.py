@@ -82,7 +82,9 @@ class SiteCrawler:
     """Collects valid requests. Each call of `collect` works with new buyers, orders and rooms."""
 
     def __init__(self, honest: HonestNode) -> None:
-        self._honest, self._member, self._round = honest, honest.node.context.member_id.hex(), 0
+        self._honest = honest
+        self._member = honest.node.context.member_id.hex()
+        self._round = 0
         self.routes = {
             (route.method, route.resource.canonical): route.resource.get_info().get("pattern")
             or re.compile(re.escape(route.resource.canonical))
@@ -94,7 +96,9 @@ class SiteCrawler:
 
     async def collect(self) -> list[HttpInput]:
         """Return at least one request for each route."""
-        honest, self._seeds, self._round = self._honest, {}, self._round + 1
+        honest = self._honest
+        self._seeds = {}
+        self._round = self._round + 1
         profile = {"name": "The Mill", "country": "DE", "place": {"lat_e7": 525_000_000, "lon_e7": 134_000_000}}
         await honest.http.perform(rpc(SetProfile), profile=profile)
         await honest.http.perform(rpc(SetStorefront), name="Corner")
@@ -125,7 +129,8 @@ class SiteCrawler:
     def _sign_in(self, tx: Transaction, role: str) -> str:
         for name in ("punchout", "partners", "food_hubs"):
             tx.modules.enable(get_modules()[name])
-        context, email = self._honest.node.context, f"{role}@round{self._round}.example"
+        context = self._honest.node.context
+        email = f"{role}@round{self._round}.example"
         if role == "company":
             create_company(tx, context, email)
         return sign_in.start_session(tx, context, get_user(tx, context, email))
@@ -176,9 +181,12 @@ class SiteCrawler:
 
     def _fill_form(self, form: Any, page_path: str) -> list[tuple[str, HttpInput]]:
         """Return the target and the request for each of a form's buttons, with and without its upload."""
-        fields, files, requests = [], [], []
+        fields = []
+        files = []
+        requests = []
         for control in form.xpath(".//input[@name] | .//textarea[@name] | .//select[@name]"):
-            name, kind = control.name, control.get("type")
+            name = control.name
+            kind = control.get("type")
             text = control.get("value", "") if control.tag == "input" else control.value
             if control.tag == "select" and "required" in control.attrib and "country" not in name:
                 text = text or control.value_options[-1]
@@ -236,17 +244,18 @@ class SiteCrawler:
             add(f"/api/v1/{path}", JSON, json.dumps(body))
             return (await self._honest.http.request("POST", f"/api/v1/{path}", json=body)).json()
 
-        item, seller, place = {"sku": "flour", "quantity": 1}, {"member": self._member}, {"near": "52.5,13.4"}
-        person, address = (
-            {"name": "Gil", "email": "gil@corp.example"},
-            {"street": "Quay 1", "postcode": "10115", "city": "Berlin", "country": "DE"},
-        )
+        item = {"sku": "flour", "quantity": 1}
+        seller = {"member": self._member}
+        place = {"near": "52.5,13.4"}
+        person = {"name": "Gil", "email": "gil@corp.example"}
+        address = {"street": "Quay 1", "postcode": "10115", "city": "Berlin", "country": "DE"}
         await post("shopping-lists/match", text="2 kg flour", criteria=[], **place)
         await post("shopping-lists/plan", text="flour", departure="2031-05-01T10:00", budget_minor=900, **place)
         await post(
             "cart/estimate", items=[item | seller], shipping_methods={self._member: "Post"}, country="DE", **place
         )
-        variant, filters = f"{self._member}.ZmxvdXI", {"categories": ["food"], "price": {"min": 1, "max": 900}}
+        variant = f"{self._member}.ZmxvdXI"
+        filters = {"categories": ["food"], "price": {"min": 1, "max": 900}}
         search = {"query": "flour", "filters": filters, "pagination": {"limit": 5, "cursor": ""}}
         for tool, arguments in (
             ("search_catalog", {"catalog": search}),
@@ -273,10 +282,12 @@ class SiteCrawler:
             await post(f"rooms/{room['access_token']}", action=action, data=data)
         orders = [{"items": [item], "max_total": {"minor": 900, "currency": "EUR"}, **seller}]
         checkout = await post("checkout", orders=orders, customer=person, billing_address=address)
-        path, order_id = f"orders/{checkout['access_token']}", checkout["orders"][0]["id"]
+        path = f"orders/{checkout['access_token']}"
+        order_id = checkout["orders"][0]["id"]
         await post(path, order=order_id, action="comment", data={"text": "Hello"})
         await post(f"{path}/transfers", account_holder="Gil", iban=_FIELD_VALUES["iban"], execution_date="2031-05-01")
-        identity, line = f"{cxml.IDENTITY}{self._round}", cxml.write_item(1, self._member, "flour", 1, "3.50")
+        identity = f"{cxml.IDENTITY}{self._round}"
+        line = cxml.write_item(1, self._member, "flour", 1, "3.50")
         for content in (cxml.write_setup("edit", line), cxml.write_order(line)):
             add("/punchout/cxml", XML, cxml.write_request(content).replace(cxml.IDENTITY, identity))
         oci = (("USERNAME", identity), ("PASSWORD", cxml.SECRET), ("HOOK_URL", cxml.RETURN_URL))

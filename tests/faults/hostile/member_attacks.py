@@ -63,16 +63,22 @@ class DishonestMember:
     def __init__(
         self, context: NodeContext, node: NodeRuntime, poll_id: bytes, rng: Random, sent: Counter[str]
     ) -> None:
-        self.node, self.context, self.sent = node, context, sent
+        self.node = node
+        self.context = context
+        self.sent = sent
         self.is_structural = False
         """Whether mutations also attack the decoder."""
         self.accepted = Counter[str]()
         """Direct messages that the node has acknowledged, by kind."""
         self.published: dict[tuple[str, bytes], bytes] = {}
-        self._rng, self._poll_id, self._numbers = rng, poll_id, count(context.env.now_us() + 10**9)
-        self._id, self._target_id = context.member_id, node.context.member_id
+        self._rng = rng
+        self._poll_id = poll_id
+        self._numbers = count(context.env.now_us() + 10**9)
+        self._id = context.member_id
+        self._target_id = node.context.member_id
         self._coop_id = context.require_membership().coop_id
-        self._connection, self._client = AsyncExitStack(), PeerClient(context, node.url)
+        self._connection = AsyncExitStack()
+        self._client = PeerClient(context, node.url)
         self._peer: ScriptedPeer | None = None
         self._lies: list[bytes] | None = None
 
@@ -126,7 +132,8 @@ class DishonestMember:
 
     async def send_key_changes(self, number: int) -> None:
         """Push mutated key changes in one message, since a valid one may end the connection for good."""
-        current, seed = self.context.keys.identity.current, self.context.keys.signing_seed
+        current = self.context.keys.identity.current
+        seed = self.context.keys.signing_seed
         change = unpack(current.signed.body) | {"seq": 1, "prev": current.statement_id, "epoch": 10**6}
         change["by"] = keys.derive_public_key(seed)
         bodies = [pack(self._mutate("key change", change))[:MAX_VALUE_BYTES] for _ in range(number)]
@@ -195,7 +202,9 @@ class DishonestMember:
 
     async def send_room_entries(self, number: int) -> None:
         """Invite the node to a goal room, and write mutated changes of every kind to it."""
-        examples, room_id, parents = seeds.load_room_changes(), None, list[bytes]()
+        examples = seeds.load_room_changes()
+        room_id = None
+        parents = list[bytes]()
         create = {name: examples["create"][name] for name in ("type", "title", "name")}
         invite = examples["invite"] | {"party": self._target_id + b"\0", "role": "seller"}
         picked = sorted(
@@ -244,7 +253,8 @@ class DishonestMember:
 
     def _adapt(self, value: Any) -> Any:
         """Make an example from the test vectors refer to this co-op, its open poll and the present."""
-        roster, now_ms = self.node.context.require_membership().roster, self.context.env.now_ms()
+        roster = self.node.context.require_membership().roster
+        now_ms = self.context.env.now_ms()
         current = dict.fromkeys(("proposal", "poll", "base"), self._poll_id) | {
             "parent": roster.block_id,
             "teller_epoch": roster.teller_epoch,
@@ -284,10 +294,8 @@ class DishonestMember:
         )
 
     def _encrypt(self, data: bytes, private: bytes | None) -> bytes:
-        signed, contact = (
-            signing.SignedObject(data[:64], data[64:]),
-            self.node.context.database.read(get_contact, self._target_id),
-        )
+        signed = signing.SignedObject(data[:64], data[64:])
+        contact = self.node.context.database.read(get_contact, self._target_id)
         assert contact is not None
         return envelopes.encrypt_envelope(
             cast(DirectMessage, SimpleNamespace(signed=signed, message_id=signed.object_id)),
@@ -331,7 +339,8 @@ class DishonestMember:
             self._peer = await self._connection.enter_async_context(
                 connect_peer(self.context, cast(Any, self), self._respond)
             )
-        peer, nonce = self._peer, next(self._numbers)
+        peer = self._peer
+        nonce = next(self._numbers)
         peer.received.clear()
         with suppress(ConnectionError):
             await peer.send_bytes(pack(row)[:MAX_MESSAGE_BYTES])

@@ -26,7 +26,9 @@ _MAX_SEED_BYTES = 3_000
 
 def list_records(own_id: bytes, other_id: bytes, now_ms: int) -> list[tuple[str, str, Fields]]:
     """Return (collection, key, value) rows. A `{}` in a key stands for a number that makes it unique."""
-    named, money, until = {"name": "Corner", "text": "Good"}, {"currency": "EUR"}, {"until_ms": now_ms + 10**9}
+    named = {"name": "Corner", "text": "Good"}
+    money = {"currency": "EUR"}
+    until = {"until_ms": now_ms + 10**9}
     flour = {"title": "Flour 1 kg", "price_minor": 100, **money}
     details = {"base_quantity": 2, "deposit_minor": 8, "price_tiers": [[5, 90]], "quantity_step": "0.5", "unit": "KGM"}
     labels = {"allergens": ["gluten"], "ingredients": "Wheat", "variant_of": SKU, "attributes": {"size": "1 kg"}}
@@ -34,7 +36,8 @@ def list_records(own_id: bytes, other_id: bytes, now_ms: int) -> list[tuple[str,
     contact = {"email": "m@m.example", "phone": "1", "url": "https://m.example", "languages": ["de"]}
     fee = {"name": "parcel", "fee_minor": 200, "tax_bp": 1_900, "max_weight_g": 9_000, **money}
     schedule = {"capacity": 1, "cutoff_days": 1, "cutoff_minute": 60, "time_zone": "Europe/Berlin", "weekdays": [2]}
-    totals, guide = [1_000, 0, 1, bytes(32), 0, 0, 0], {"title": "Guide", "text": "# Baking"}
+    totals = [1_000, 0, 1, bytes(32), 0, 0, 0]
+    guide = {"title": "Guide", "text": "# Baking"}
     group_buy = {
         "seller": other_id,
         "status": "open",
@@ -161,7 +164,8 @@ def list_direct_messages(own_id: bytes, other_id: bytes, rfq_key: str) -> list[t
         trade_accounts.check_trade_message(message := decode_direct_message(data))
         return message.body["type"], message.body
 
-    money, price_list = {"currency": "EUR"}, {"name": "Contract", "revision": 5}
+    money = {"currency": "EUR"}
+    price_list = {"name": "Contract", "revision": 5}
     head = {"customers": [other_id], "parts": 1, "parts_revision": 5, "tax_included": None, "version": 1, **money}
     creditor = {"creditor_id": "DE98ZZZ09999999999"}
     return [

@@ -34,7 +34,8 @@ async def test_client_reports_slow_and_failing_handlers() -> None:
             await asyncio.to_thread(sum, range(30_000_000))
         return web.Response(status=500 if request.path == "/error" else 200)
 
-    report, requests = AttackReport(), [HttpInput("GET", path) for path in ("/", "/loop", "/thread", "/error")]
+    report = AttackReport()
+    requests = [HttpInput("GET", path) for path in ("/", "/loop", "/thread", "/error")]
     async with serve_http(handle) as url:
         await asyncio.to_thread(HostileClient(url, report).send_all, requests)
     assert list(report.failures) == ["event loop held by /loop", "GIL held by /thread", "status 500 from /error"]

@@ -51,7 +51,9 @@ async def test_node_outlives_signed_mutations(tmp_path: Path) -> None:
 
 
 async def test_mutated_search_answers_break_no_page(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    answer, rng, lies = SearchService.answer, Random(0), []
+    answer = SearchService.answer
+    rng = Random(0)
+    lies = []
 
     def lie(*arguments: Any) -> Any:
         truth = msgspec.msgpack.decode(msgspec.msgpack.encode(answer(*arguments)))

@@ -30,7 +30,9 @@ def main(args: list[str] | None = None, out: TextIO = sys.stdout) -> int:
     parser.add_argument("--seed", type=int, default=0, help="random seed")
     options = parser.parse_args(args)
     EVENT_COUNTS.clear()
-    started_s, seed, failure = time.process_time(), options.seed * 1_000_000, None
+    started_s = time.process_time()
+    seed = options.seed * 1_000_000
+    failure = None
     run_settings = settings(
         max_examples=BATCH_SIZE,
         stateful_step_count=STEPS_PER_MARKET,

@@ -146,7 +146,8 @@ class SimulatedMarket:
         price_limit = PriceLimit(quantity * 100, "EUR") if agrees else None
 
         def request_quote(tx: Transaction, context: NodeContext) -> bytes:
-            box, seat = MessageBox(tx, context), order_buyer.GUEST_SEAT if is_guest else order_buyer.MEMBER_SEAT
+            box = MessageBox(tx, context)
+            seat = order_buyer.GUEST_SEAT if is_guest else order_buyer.MEMBER_SEAT
             return order_buyer.request_quote(
                 box,
                 seller_id,
@@ -331,7 +332,8 @@ class SimulatedMarket:
         self.net.connect(name)
         if self.net[name].context.database.read(lambda tx: tx.pending_edits.count()):
             return
-        stock, before = {sku: self.get_stock(name)[sku] for sku in INITIAL_STOCK}, self.count_sold()
+        stock = {sku: self.get_stock(name)[sku] for sku in INITIAL_STOCK}
+        before = self.count_sold()
         reservations = self.net[name].context.database.read(lambda tx: _read_reservations(tx, 0))
         if any(deducted < before[name, sku] for sku, _, deducted in reservations):
             return  # the deduction for a sale is still deferred, so the stock says nothing about the supply
@@ -391,7 +393,8 @@ class SimulatedMarket:
 
     def is_awaiting_resend(self, name: str) -> bool:
         """Return whether other nodes have yet to resend messages that a shop lost."""
-        member_id, read = self.net[name].member_id, self.net[name].context.database.read
+        member_id = self.net[name].member_id
+        read = self.net[name].context.database.read
         requested_ms = read(lambda tx: tx.meta.get_int(RECOVER_SINCE_KEY))
 
         def has_pending_resend(tx: Transaction) -> bool:

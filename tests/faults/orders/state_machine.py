@@ -73,7 +73,8 @@ class OrderFaultMachine(RuleBasedStateMachine):
     )
     def buy(self, buyer: int, seller: int, sku: str, quantity: int, agrees: bool) -> None:
         self._count_step("buy")
-        buyer_name, seller_name = self._get_shop_name(buyer), self._get_shop_name(seller)
+        buyer_name = self._get_shop_name(buyer)
+        seller_name = self._get_shop_name(seller)
         self.market.buy(buyer_name, seller_name, sku, quantity, agrees=agrees, is_guest=buyer_name == seller_name)
 
     @rule(buyers=st.lists(SHOPS, min_size=2, max_size=3), seller=SHOPS)

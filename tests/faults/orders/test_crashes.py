@@ -38,7 +38,9 @@ def complete_order(market: SimulatedMarket) -> None:
 
 def run_with_crash(monkeypatch: pytest.MonkeyPatch, crash_at: int, *, before_the_commit: bool = False) -> int:
     """Complete an order with a crash in transaction `crash_at`, and return the transaction count."""
-    market, write, count = SimulatedMarket(2), Database.write, 0
+    market = SimulatedMarket(2)
+    write = Database.write
+    count = 0
 
     def write_or_crash(database: Database, function: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
         nonlocal count

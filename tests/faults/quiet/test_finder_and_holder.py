@@ -158,7 +158,8 @@ async def test_shorter_copy_at_a_slow_holder_does_not_shorten_the_reported_branc
 def forge_generation(shop: BackedUpShop, store: Path, name: str, *extra: BackupRecord, **claims: Any) -> None:
     """Write a snapshot of the "old disk" into *store*, signed with that disk's key."""
     disk = DataDirectory(shop.cluster.path / "old disk")
-    keys, env = keystore.load_keys(disk.keys, None), Environment()
+    keys = keystore.load_keys(disk.keys, None)
+    env = Environment()
     with open_read_only(disk.database) as tx, records.open_log(disk.path, LogPosition(name), keys, disk, env) as log:
         changes = ChangeLog(tx.connection)
         head = records.GenerationRecord({}), records.build_snapshot_record(changes, keys)
@@ -244,7 +245,8 @@ async def test_old_disk_cannot_replace_a_rotated_key(shop: BackedUpShop) -> None
 
 @pytest.mark.parametrize("status", [ASSOCIATE, ACTIVE])
 async def test_newcomers_with_chosen_ids_cannot_displace_the_holders(shop: BackedUpShop, status: str) -> None:
-    roster, anna_id = shop.anna.context.require_roster(), shop.anna.context.member_id
+    roster = shop.anna.context.require_roster()
+    anna_id = shop.anna.context.member_id
     holders = set(roster.current) - {anna_id}
     ids = sorted((number.to_bytes(20) for number in range(20_000)), key=lambda key: sha256(anna_id + key).digest())
     newcomer = dataclasses.replace(roster.members[anna_id], status=status, since_ms=roster.time_ms + 1)
@@ -298,7 +300,8 @@ async def test_thiefs_generations_cannot_keep_the_owner_from_their_own(shop: Bac
     store = await lose_old_disk(shop)
     await shop.save(b"new")
     await shop.cluster.stop("anna")
-    own, bystander = shop.list_held()[-1].stem, shop.cluster.path / "bystander.log"
+    own = shop.list_held()[-1].stem
+    bystander = shop.cluster.path / "bystander.log"
     bystander.touch()
     forge_generation(shop, store, format_name(0, MAX_NUMBER, bytes.fromhex(own[-8:])))
     forge_generation(shop, store, format_name(0, MAX_NUMBER, b"over"), RowChange("meta", ("x",), ("x", 2**63)))
@@ -366,7 +369,8 @@ async def test_key_shown_to_holders_with_release_0_3_cannot_override_the_restore
 
 @pytest.mark.parametrize("path", [BACKUPS_PATH, f"{BACKUPS_PATH}/{format_name(0, MAX_NUMBER, b'name')}?offset=0"])
 async def test_recovery_proof_only_reads(shop: BackedUpShop, path: str) -> None:
-    context, bert = shop.anna.context, shop.cluster["bert"]
+    context = shop.anna.context
+    bert = shop.cluster["bert"]
     address = PeerAddressRow(bert.node.url, None, "invitation", 0)
     target = TunnelTarget(address, context.require_membership().coop_id, bert.context.member_id)
     async with SheetClient(context, bert.node.url, context.keys.identity, keystore.parse_recovery_key(SHEET)) as client:

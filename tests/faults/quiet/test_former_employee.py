@@ -51,7 +51,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.on_file]
 
 SHEET = keystore.format_recovery_key(keystore.generate_keys(seeded_random_bytes("keys of anna"))[1])
 BUYER = {"name": "Marked Buyer 7f3a", "email": "marked-7f3a@buyer.example"}
-OWN_IBAN, THIEFS_IBAN = "DE89370400440532013000", "DE02120300000000202051"
+OWN_IBAN = "DE89370400440532013000"
+THIEFS_IBAN = "DE02120300000000202051"
 PASSWORD = "seven quiet otters row home"
 
 
@@ -212,7 +213,8 @@ Recovery = Callable[[Scene], Awaitable[None]]
 
 @pytest.mark.parametrize("recover", [follow_runbook, rotate_in_place])
 async def test_buyer_reaches_only_what_the_owner_confirms(scene: Scene, recover: Recovery, tmp_path: Path) -> None:
-    mail_server, share = scene.open_mail_server(), tmp_path / "thiefs share"
+    mail_server = scene.open_mail_server()
+    share = tmp_path / "thiefs share"
     await scene.execute(AddWebhook("stats", f"{scene.thief.url}/hook", ["order.*"]))
     await scene.execute(AddPaymentMethod(PaymentMethodSettings("transfer", iban=THIEFS_IBAN)))
     await scene.execute(AddFeed("prices", f"{scene.thief.url}/prices.csv"))
@@ -357,7 +359,9 @@ async def test_hosted_owner_recovers_in_the_browser_and_the_thief_stays_out(scen
     home.with_suffix(".json").write_text("{}")
     config.update_settings(home / "config.toml", {"port": 0, "discovery": False, "hosted_by": "https://host.example"})
     scene.anna = await scene.cluster.start("hosted/anna")
-    owner, thief, spare_link = scene.open_browser(), scene.open_browser(), await scene.create_link()
+    owner = scene.open_browser()
+    thief = scene.open_browser()
+    spare_link = await scene.create_link()
     assert await scene.log_in(thief, username="mallory", password=PASSWORD)
     assert await scene.log_in(owner, token=await scene.create_link())
     cookie_copy = "; ".join(f"{cookie.key}={cookie.value}" for cookie in owner.cookie_jar)
@@ -388,9 +392,11 @@ async def test_hosted_owner_recovers_in_the_browser_and_the_thief_stays_out(scen
 async def test_request_that_a_recovery_overtakes_returns_no_secret(
     scene: Scene, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    thief, node = scene.open_browser(), scene.anna.node
+    thief = scene.open_browser()
+    node = scene.anna.node
     assert await scene.log_in(thief, token=await scene.create_link())
-    page, transact = await scene.read(thief, "/admin/users") or "", node.transact
+    page = await scene.read(thief, "/admin/users") or ""
+    transact = node.transact
 
     async def transact_after_recovery(request: RpcRequest[Any]) -> Any:
         if isinstance(request, AddUser):

@@ -207,7 +207,8 @@ async def test_busiest_hour_passes_through_another_members_site_during_an_attack
         slots = asyncio.Semaphore(10)
 
         async def order(address: str, email: str) -> int:
-            body, url = build_checkout(seller.context.member_id, "eggs", email), f"{site.node.url}/api/v1/checkout"
+            body = build_checkout(seller.context.member_id, "eggs", email)
+            url = f"{site.node.url}/api/v1/checkout"
             async with slots, session.post(url, json=body, headers=via_proxy(address)) as response:
                 return response.status
 
@@ -324,7 +325,8 @@ async def test_circuits_to_a_member_leave_room_for_other_callers(harness: RelayH
     member = await harness.connect_and_reserve("bert")
 
     async def call(address: str) -> None:
-        count, caller = len(list_tokens(member)), await harness.call(member, address)
+        count = len(list_tokens(member))
+        caller = await harness.call(member, address)
         await caller.send_bytes(b"first")
         declined = asyncio.create_task(receive(caller))
         await wait_until(lambda: declined.done() or len(list_tokens(member)) > count, "for the relay's answer")

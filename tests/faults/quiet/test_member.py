@@ -101,7 +101,9 @@ def test_join_seen_in_the_minutes_does_not_open_the_remaining_uses(net: InMemory
 
 
 def test_member_who_receives_an_application_cannot_front_run_it(net: InMemoryCoop) -> None:
-    text, dora, eve = net.create_invitation("anna"), net["dora"].context, net["eve"].context
+    text = net.create_invitation("anna")
+    dora = net["dora"].context
+    eve = net["eve"].context
     code = parse_invitation(text)
     intercepted = statements.decode_statement(dora.write(dora.create_application, code))
     fields = {**intercepted.fields, "log": [*eve.keys.identity_log, *intercepted.fields["log"]]}
@@ -117,7 +119,9 @@ def test_member_who_receives_an_application_cannot_front_run_it(net: InMemoryCoo
 def test_leader_cannot_put_an_unproven_admission_into_a_block(
     net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    text, mallory, eve = net.create_invitation("anna"), net["mallory"].context, net["eve"].context
+    text = net.create_invitation("anna")
+    mallory = net["mallory"].context
+    eve = net["eve"].context
     code = parse_invitation(rebuild_code(mallory))
     admit = {
         "kind": "admit",

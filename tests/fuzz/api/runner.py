@@ -40,7 +40,9 @@ async def fuzz_admin_api(directory: Path, *options: str) -> tuple[int, str]:
     try:
         context = market.net["anna"].context
         context.config = replace(context.config, api_requests_per_minute=0)
-        waiting, accepted, shipped = market.buy(), market.buy(), market.buy()
+        waiting = market.buy()
+        accepted = market.buy()
+        shipped = market.buy()
         market.send_event("anna", accepted, "accept")
         for action in ("accept", "shipment", "invoice"):
             market.send_event("anna", shipped, action)

@@ -116,7 +116,8 @@ async def test_write_scope_does_not_reveal_the_order(market: OrderEnvironment) -
 
 async def test_token_revoked_in_mid_request_changes_nothing(market: OrderEnvironment) -> None:
     async with serve_shop(market) as shop:
-        node, token = shop.server.node, await shop.add_token("till", scopes=["stock:write"])
+        node = shop.server.node
+        token = await shop.add_token("till", scopes=["stock:write"])
 
         def is_admitted() -> bool:
             return any(
@@ -162,7 +163,8 @@ async def test_each_token_has_its_own_rate_limit(market: OrderEnvironment) -> No
 
 
 async def test_changes_are_audited_once_under_the_tokens_name(market: OrderEnvironment) -> None:
-    order, sale = market.buy(), {"changes": [{"sku": "flour", "delta": -1}, {"sku": "salt", "delta": -1}]}
+    order = market.buy()
+    sale = {"changes": [{"sku": "flour", "delta": -1}, {"sku": "salt", "delta": -1}]}
     async with serve_shop(market, "till") as shop:
         for _ in range(2):
             await shop.json("POST /stock", sale, Idempotency_Key="a", X_Forwarded_For="203.0.113.9")

@@ -136,7 +136,8 @@ async def test_paging_misses_no_order_that_changes_meanwhile(market: OrderEnviro
 
 
 async def test_python_client_takes_an_order_from_acceptance_to_refund(market: OrderEnvironment) -> None:
-    order, unwanted = market.buy(), market.buy()
+    order = market.buy()
+    unwanted = market.buy()
 
     def sell(client: AdminClient) -> None:
         assert client.reject_order(unwanted, "Closed").status == "rejected"

@@ -24,8 +24,11 @@ def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
 
 def test_buyer_pays_by_file_and_seller_imports_the_statement(market: OrderEnvironment, tmp_path: Path) -> None:
     add_method(market, "transfer", iban=ACCOUNT)
-    first, second = market.buy(), market.buy(("salt", 1))
-    bert, anna, file = open_offline_cli(market, "bert"), open_offline_cli(market, "anna"), tmp_path / "file"
+    first = market.buy()
+    second = market.buy(("salt", 1))
+    bert = open_offline_cli(market, "bert")
+    anna = open_offline_cli(market, "anna")
+    file = tmp_path / "file"
     assert "Enter the account holder and the IBAN" in bert.run_failing("bank", "pay", str(file))
     assert (
         "1 transfer written"

@@ -87,7 +87,8 @@ def test_foreign_account_does_not_follow_local_formats() -> None:
     ],
 )
 def test_amounts_are_read_only_if_certain(header: str, rows: list[str], amounts: list[int] | None) -> None:
-    data, layout = "\n2027-01-14;".join([f"Date;{header}", *rows]).encode(), CsvLayout(default_currency="EUR")
+    data = "\n2027-01-14;".join([f"Date;{header}", *rows]).encode()
+    layout = CsvLayout(default_currency="EUR")
     if amounts is None:
         with pytest.raises(CsvLayoutError):
             read_statements(data, layout)

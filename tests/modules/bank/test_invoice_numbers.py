@@ -18,7 +18,8 @@ from tests.support.bank_files import bank_csv, camt, camt_entry
 from tests.support.order_environment import ADDRESS, OrderEnvironment
 from tests.support.rpc import rpc
 
-PAID, UNPAID = ("paid", 0), ("unpaid", 950)
+PAID = ("paid", 0)
+UNPAID = ("unpaid", 950)
 
 
 def invoice(shop: OrderEnvironment, order: str, **fields: Any) -> str:
@@ -47,7 +48,8 @@ def test_invoice_number_and_amount_are_recorded_once(shop: OrderEnvironment, sep
 
 
 def test_doubtful_invoice_numbers_are_never_recorded(shop: OrderEnvironment) -> None:
-    order, other = shop.buy(), shop.buy()
+    order = shop.buy()
+    other = shop.buy()
     number = invoice(shop, order)
     entries = (
         camt_entry(949, number),
@@ -72,7 +74,8 @@ def test_typo_does_not_pay_a_neighbors_invoice(shop: OrderEnvironment) -> None:
 @pytest.mark.parametrize("is_ambiguous", [False, True])
 def test_invoice_number_never_pays_another_order(shop: OrderEnvironment, is_ambiguous: bool) -> None:
     shop.net.run_operation("anna", rpc(SetInvoiceSettings), prefix="R-")
-    other, order = shop.buy(), shop.buy()
+    other = shop.buy()
+    order = shop.buy()
     number = invoice(shop, order)
     if is_ambiguous:
         sql = "UPDATE orders SET number = ? WHERE thread = ?"
@@ -88,7 +91,8 @@ def test_invoice_number_never_pays_another_order(shop: OrderEnvironment, is_ambi
 
 @pytest.mark.parametrize("text", ["{0}, {1}", "{reference} {1}", "Both"])
 def test_one_transfer_pays_several_invoices(shop: OrderEnvironment, text: str) -> None:
-    (first, reference), second = buy(shop), shop.buy(("salt", 1))
+    (first, reference) = buy(shop)
+    second = shop.buy(("salt", 1))
     numbers = invoice(shop, first), invoice(shop, second)
     for _ in range(2):
         import_files(shop, to_camt((1_050, text.format(*numbers, reference=reference))))

@@ -86,7 +86,8 @@ def test_second_import(shop: OrderEnvironment, target: str, file: bytes, reasons
 def test_reassigned_transfer_is_not_matched_again(
     shop: OrderEnvironment, monkeypatch: pytest.MonkeyPatch, target: str
 ) -> None:
-    (named, reference), other = buy(shop), shop.buy()
+    (named, reference) = buy(shop)
+    other = shop.buy()
     set_terms(shop)
     back_up(shop, "anna")
     import_files(shop, file := to_camt((950, reference)))

@@ -152,7 +152,8 @@ def test_same_statement_in_two_formats_is_imported_once(
 
 def test_overlapping_statements_add_only_what_is_new(shop: OrderEnvironment) -> None:
     order, reference = buy(shop)
-    first, later = camt_entry(100, reference), camt_entry(100, reference, day="2027-01-15")
+    first = camt_entry(100, reference)
+    later = camt_entry(100, reference, day="2027-01-15")
     assert import_files(shop, camt(first), camt(first))["duplicate"] == 1
     counts = import_files(shop, camt(first, first, later))
     assert (counts["duplicate"], counts["matched"]) == (1, 2)
@@ -194,7 +195,8 @@ def test_payment_entered_by_hand_is_not_counted_twice(shop: OrderEnvironment) ->
 
 
 def test_one_transfer_pays_several_orders_only_if_it_is_their_total(shop: OrderEnvironment) -> None:
-    (first, first_reference), (second, second_reference) = buy(shop), buy(shop, ("salt", 1))
+    (first, first_reference) = buy(shop)
+    (second, second_reference) = buy(shop, ("salt", 1))
     text = f"{first_reference} {second_reference}"
     assert import_files(shop, to_camt((1_000, text), (1_050, text))) == {"matched": 1, "review": 1}
     assert (get_state(shop, first), get_state(shop, second)) == (("paid", 0), ("paid", 0))
@@ -202,7 +204,8 @@ def test_one_transfer_pays_several_orders_only_if_it_is_their_total(shop: OrderE
 
 
 def test_suggestions_are_ranked_and_never_recorded(shop: OrderEnvironment) -> None:
-    (flour, reference), (salt, _) = buy(shop), buy(shop, ("salt", 1))
+    (flour, reference) = buy(shop)
+    (salt, _) = buy(shop, ("salt", 1))
     typo = reference[:10] + ("0" if reference[10] != "0" else "1") + reference[11:]
     number = shop.view_order("anna", salt)["number"].replace("-", " ")
     assert import_files(shop, to_camt((100, typo), (950, f"Order {number}"), (951, "Thanks"))) == {"review": 3}
@@ -213,7 +216,8 @@ def test_suggestions_are_ranked_and_never_recorded(shop: OrderEnvironment) -> No
 
 
 def test_transaction_is_assigned_in_parts_and_undone(shop: OrderEnvironment) -> None:
-    first, second = shop.buy(), shop.buy()
+    first = shop.buy()
+    second = shop.buy()
     import_files(shop, to_camt((1_900, "Both orders")))
     (transaction,) = list_transactions(shop)
     assert assign(shop, transaction, first, amount="9,50")["unallocated"]["minor"] == 950
@@ -270,7 +274,8 @@ def test_import_that_crashed_is_completed_by_importing_again(
 
 
 def test_order_that_refuses_a_payment_does_not_hold_up_the_others(shop: OrderEnvironment) -> None:
-    (first, first_reference), (second, second_reference) = buy(shop), buy(shop)
+    (first, first_reference) = buy(shop)
+    (second, second_reference) = buy(shop)
     with pytest.MonkeyPatch.context() as patch:
         fail_for_order(patch, second, NodeError("Still recovering."))
         assert import_files(shop, to_camt((950, first_reference), (950, second_reference))) == {
@@ -283,7 +288,8 @@ def test_order_that_refuses_a_payment_does_not_hold_up_the_others(shop: OrderEnv
 
 def test_orders_recognize_their_payments_after_the_import_history_is_lost(shop: OrderEnvironment) -> None:
     """A restore from backup recovers the orders from the buyers, but not what was imported."""
-    (first, first_reference), (second, second_reference) = buy(shop), buy(shop)
+    (first, first_reference) = buy(shop)
+    (second, second_reference) = buy(shop)
     entries = (100, first_reference), (100, first_reference), (1_700, f"{first_reference} {second_reference}")
     import_files(shop, to_camt(*entries[:2]))
     import_files(shop, to_camt(entries[2]), to_camt((500, "No reference")))
@@ -298,7 +304,8 @@ def test_orders_recognize_their_payments_after_the_import_history_is_lost(shop: 
 
 def test_overlapping_statements_in_one_file_credit_once(shop: OrderEnvironment) -> None:
     order, reference = buy(shop)
-    first, later = camt_entry(100, reference), camt_entry(200, reference, day="2027-01-15")
+    first = camt_entry(100, reference)
+    later = camt_entry(200, reference, day="2027-01-15")
     counts = import_files(shop, camt(first, balances=(0, 100)), camt(first, later, balances=(0, 300)))
     assert (counts["matched"], counts.get("duplicate")) == (2, 1)
     assert get_state(shop, order) == ("partly_paid", 650)

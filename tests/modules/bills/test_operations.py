@@ -44,7 +44,8 @@ from tests.support.bank_files import camt, camt_entry
 from tests.support.order_environment import INVOICE_SETTINGS, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
-MONTH, COOP_IBAN = "2027-01", "DE02120300000000202051"
+MONTH = "2027-01"
+COOP_IBAN = "DE02120300000000202051"
 PARTY = {"name": "Mill GmbH", "address": "Elm 3", "postcode": "10115", "city": "Berlin", "country": "DE"}
 CONTACT = {"vat_id": "DE136695976", "email": "office@example.org", "phone": "+49 30 123456"}
 
@@ -69,10 +70,8 @@ def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
 
 def sell(env: OrderEnvironment, *, is_direct: bool = True) -> str:
     def place_order(tx: Transaction, context: NodeContext) -> str:
-        via, limit = (
-            {"referrer": {"member": env.net["bert"].member_id, "storefront": "corner"}},
-            buyer_automation.PriceLimit(30_000, "EUR"),
-        )
+        via = {"referrer": {"member": env.net["bert"].member_id, "storefront": "corner"}}
+        limit = buyer_automation.PriceLimit(30_000, "EUR")
         return buyer_automation.request_quote(
             MessageBox(tx, context),
             env.net["anna"].member_id,
@@ -104,7 +103,8 @@ def issue(env: OrderEnvironment, issuer: str, **fields: Any) -> str:
 
 
 def download(env: OrderEnvironment, name: str, number: str, file_format: Any = "ubl") -> bytes:
-    context, request = env.net[name].context, ExportBill(number, file_format)
+    context = env.net[name].context
+    request = ExportBill(number, file_format)
     return context.database.read(lambda tx: operations.export_bill(tx, context, request)).content
 
 
@@ -120,7 +120,9 @@ def pay(env: OrderEnvironment, name: str, minor: int, text: str, account: str = 
 
 
 def test_commission_is_invoiced_emailed_paid_booked_and_credited(env: OrderEnvironment) -> None:
-    order, anna, bert = sell(env), env.net["anna"].context, env.net["bert"].context
+    order = sell(env)
+    anna = env.net["anna"].context
+    bert = env.net["bert"].context
     anna.config = replace(anna.config, smtp_server="smtp://localhost")
     for fields, message in ((PARTY, "Enter the tax"), ({"tax": "19"}, "billing details")):
         with pytest.raises(InvalidInputError, match=message):
@@ -265,7 +267,8 @@ def test_voiding_leaves_earlier_months_alone(env: OrderEnvironment) -> None:
 
 
 def test_partial_credit_notes_add_up_to_the_invoice(env: OrderEnvironment) -> None:
-    order, parts = sell(env), []
+    order = sell(env)
+    parts = []
     assert read_totals(env, issue(env, "bert", tax="21", **PARTY)) == ["19.67", "4.13", "23.80"]
     for quantity in (1, 1, 1, 17):  # rounded one by one, the tax would be 3 * 0.21 + 3.51 = 4.14
         env.send_event("anna", order, "receive_return", lines=[[0, quantity]])

@@ -76,7 +76,8 @@ def report(env: OrderEnvironment, table: str, period: str = "2027-03") -> list[t
 
 
 def export(env: OrderEnvironment, file_format: str, period: str = "2027-03") -> bytes:
-    context, request = env.net["anna"].context, ExportBooks(period, file_format, consultant=1_001, client=7)
+    context = env.net["anna"].context
+    request = ExportBooks(period, file_format, consultant=1_001, client=7)
     return context.database.read(export_books, context, request).content
 
 
@@ -115,7 +116,8 @@ def test_cash_sale_counts_once_when_an_invoice_replaces_its_receipt(env: OrderEn
 
 
 def test_invoice_number_finds_only_its_own_order(env: OrderEnvironment) -> None:
-    first, second = env.buy(), env.buy()
+    first = env.buy()
+    second = env.buy()
     number = env.send_event("anna", second, "invoice")["invoices"][0]["number"]
     assert env.view_order("anna", number.lower())["id"] == second
     assert [row["id"] for row in env.list_orders("anna", query=number)["orders"]] == [second]
@@ -152,7 +154,8 @@ def test_goods_outside_vat_get_their_own_invoice(env: OrderEnvironment, steps: l
 
 
 def test_closed_month_has_every_sale_and_never_changes(env: OrderEnvironment) -> None:
-    cash, unpaid = sell_for_cash(env, is_handed_over=False), env.buy(("PAN", 1))
+    cash = sell_for_cash(env, is_handed_over=False)
+    unpaid = env.buy(("PAN", 1))
     env.send_event("anna", unpaid, "shipment")
     env.send_event("anna", env.buy(), "shipment", status="ready")  # not a sale yet
     with pytest.raises(InvalidInputError, match="only after"):
@@ -161,7 +164,8 @@ def test_closed_month_has_every_sale_and_never_changes(env: OrderEnvironment) ->
     with pytest.raises(InvalidInputError, match="books: 2"):
         run(env, CloseBooks, period="2027-03")
     complete(env)
-    closed, files = run(env, CloseBooks, period="2027-03"), (export(env, "journal"), export(env, "zip"))
+    closed = run(env, CloseBooks, period="2027-03")
+    files = (export(env, "journal"), export(env, "zip"))
     assert (report(env, "sales", ""), report(env, "balance")) == ([("EUR", 4_500, 735, 0, 5_235)], [("EUR", 1_785)])
 
     env.send_event("anna", unpaid, "confirm_payment", paid_ms=parse_date_ms("2027-03-20"))

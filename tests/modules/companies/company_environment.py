@@ -66,7 +66,8 @@ class CompanyEnvironment:
 
 def create_company_environment(directory: Path, others: tuple[str, ...] = ()) -> CompanyEnvironment:
     """Create the co-op and the company."""
-    shop, created = create_environment(directory, others=others), []
+    shop = create_environment(directory, others=others)
+    created = []
 
     def create(tx: Transaction, context: NodeContext) -> None:
         company, admin_id = create_company(tx, context, ADMIN)

@@ -20,7 +20,9 @@ from tests.support.buyer_browser import BuyerBrowser, enable_email, find_path, t
 from tests.support.guest_browser import hidden_fields, input_elements
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
-ADA, RITA, PATH = "ada@canteen.example", "rita@canteen.example", "/account/company"
+ADA = "ada@canteen.example"
+RITA = "rita@canteen.example"
+PATH = "/account/company"
 DETAILS = {
     "billing_name": "Harbor Canteen GmbH",
     "billing_street": "Quay 1",
@@ -48,7 +50,8 @@ async def shop(coop: LocalCoop, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
 
 async def set_up_company(shop: RunningNode) -> tuple[BuyerBrowser, BuyerBrowser]:
     """Ada registers the company and invites Rita, all of whose orders need approval."""
-    ada, rita = BuyerBrowser(shop), BuyerBrowser(shop)
+    ada = BuyerBrowser(shop)
+    rita = BuyerBrowser(shop)
     await ada.sign_in(ADA)
     assert "Register a company" in (await ada.page(PATH)).text
     assert "DE1" in parse_page(await ada.submit(f"{PATH}/register", **DETAILS, vat_id="DE1"), 400).text
@@ -138,7 +141,9 @@ async def test_shared_lists_are_seen_by_colleagues_and_private_ones_are_not(shop
 
 
 async def test_cart_is_quoted_by_the_seller_and_ordered(shop: RunningNode) -> None:
-    (ada, _rita), seller, mill = await set_up_company(shop), await log_in_admin(shop), shop.node.context.member_id.hex()
+    (ada, _rita) = await set_up_company(shop)
+    seller = await log_in_admin(shop)
+    mill = shop.node.context.member_id.hex()
     await ada.add_to_cart((mill, "w1", 10))
     item = "10 x Wheat flour, 1 kg [w1]"
     assert item in (await ada.get("/cart/rfq")).text

@@ -99,7 +99,8 @@ def test_monthly_limit_and_budget_count_only_what_was_ordered(env: CompanyEnviro
 
 
 def test_higher_price_after_approval_needs_another_approval(env: CompanyEnvironment) -> None:
-    request, context = env.buy_flour(RITA, 5, "t" * 28), env.shop.net["bert"].context
+    request = env.buy_flour(RITA, 5, "t" * 28)
+    context = env.shop.net["bert"].context
     context.config = replace(context.config, smtp_server="127.0.0.1:1")
     env.shop.net.run_operation("anna", rpc(AddListing), sku="flour", listing=FLOUR | {"price_minor": 300})
     env.decide(ABE, request)
@@ -170,7 +171,8 @@ def test_closing_cancels_quotes_and_revives_no_former_users_link(env: CompanyEnv
 
 
 def test_removed_user_cannot_order_and_the_last_administrator_stays(env: CompanyEnvironment) -> None:
-    request, account_id = env.buy_flour(RITA, 5), env.company.account_id
+    request = env.buy_flour(RITA, 5)
+    account_id = env.company.account_id
     env.call(users.remove_user, account_id, RITA)
     with pytest.raises(NodeError, match="Nothing was ordered"):
         env.buy_flour(RITA, 1)
@@ -184,7 +186,8 @@ def test_removed_user_cannot_order_and_the_last_administrator_stays(env: Company
 
 
 def test_operator_erases_a_user_without_the_company_and_can_close_it(env: CompanyEnvironment) -> None:
-    purchase, execute = env.buy_flour(RITA, 2), env.shop.post.execute
+    purchase = env.buy_flour(RITA, 2)
+    execute = env.shop.post.execute
     assert execute("bert", rpc(EraseGuestData), email=RITA)["checkouts"] == 0
     with pytest.raises(NodeError, match="needs an administrator"):
         execute("bert", rpc(EraseGuestData), email=ADMIN)

@@ -133,7 +133,8 @@ def test_export_brings_no_terms_and_a_new_key_revokes_it(env: CompanyEnvironment
     thief = import_on(env, site, archive)
 
     def confirm_own_move(tx: Transaction, context: NodeContext) -> None:
-        mailbox, (row,) = MessageBox(tx, context), tx.table(TradeAccountTable).list_by_customer(env.company.customer_id)
+        mailbox = MessageBox(tx, context)
+        (row,) = tx.table(TradeAccountTable).list_by_customer(env.company.customer_id)
         accounts.send_instruction(mailbox, row, TradeMessageType.CONFIRM, candidate=context.member_id)
 
     thief.act(confirm_own_move)
@@ -173,7 +174,9 @@ def test_key_that_is_replaced_during_a_move_counts(env: CompanyEnvironment) -> N
 
 
 def test_restored_seller_recovers_the_move_and_the_new_key(env: CompanyEnvironment) -> None:
-    net, post, archive = env.shop.net, env.shop.post, export(env)
+    net = env.shop.net
+    post = env.shop.post
+    archive = export(env)
     net.back_up("anna", "before")
     net.start("anna")
     net.connect("anna")
@@ -206,7 +209,8 @@ def test_requests_invitations_and_punchout_secret_end_with_the_role(env: Company
     def set_roles(tx: Transaction, context: NodeContext, by: str, email: str, roles: CompanyRole) -> None:
         users.save_user(tx, context, users.require_access(tx, env.user_ids[by]), CompanyUserRow(0, email, roles, 0))
 
-    account_id, secret = env.company.account_id, "a shared secret"
+    account_id = env.company.account_id
+    secret = "a shared secret"
     for by, email in ((ADMIN, RITA), (RITA, "private@example.org"), (ADMIN, "new@example.org")):
         env.call(set_roles, by, email, users.ALL_ROLES)
     env.call(

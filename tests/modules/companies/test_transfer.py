@@ -69,7 +69,8 @@ def test_company_moves_with_its_key_history_and_invoices(env: CompanyEnvironment
 
     with pytest.raises(NodeError, match="role 'Administrator'"):
         env.call(transfer.export_company, env.user_ids[ABE])
-    data, environment = env.call(transfer.export_company, env.user_ids[ADMIN]), env.shop.net["bert"].context.env
+    data = env.call(transfer.export_company, env.user_ids[ADMIN])
+    environment = env.shop.net["bert"].context.env
     with pytest.raises(NodeError, match="too easy to guess"):
         transfer.encrypt_archive(environment, data, "password1234")
     file = transfer.encrypt_archive(environment, data, PASSPHRASE)
@@ -155,7 +156,8 @@ def test_history_that_cannot_be_imported_is_not_exported(
     for _ in range(5):
         env.buy_flour(ADMIN, 1)
     monkeypatch.setattr(transfer, "MAX_ARCHIVE_VALUES", 200)
-    context, user_id = env.shop.net["bert"].context, env.user_ids[ADMIN]
+    context = env.shop.net["bert"].context
+    user_id = env.user_ids[ADMIN]
     with pytest.raises(NodeError, match="history is too long"):
         context.database.read(transfer.export_company, context, user_id)
     data = context.database.read(transfer.export_company, context, user_id, with_history=False)

@@ -15,7 +15,8 @@ from coopnode.modules.feeds.shopify import API_VERSION
 CLIENT_CREDENTIALS = "client-id:client-secret"
 INITIAL_DATE = "2026-01-01T00:00:00Z"
 Json = dict[str, Any]
-MAIN, NORTH = {"id": "gid://shopify/Location/1", "name": "Shop"}, {"id": "gid://shopify/Location/2", "name": "North"}
+MAIN = {"id": "gid://shopify/Location/1", "name": "Shop"}
+NORTH = {"id": "gid://shopify/Location/2", "name": "North"}
 
 
 def make_level(location: Json, quantity: int) -> Json:

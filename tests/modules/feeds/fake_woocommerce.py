@@ -168,7 +168,8 @@ class FakeWooCommerce:
     def _is_signed(self, request: web.Request) -> bool:
         """Verify the signature like `WC_REST_Authentication::check_oauth_signature`."""
         params = dict(request.query)
-        signature, nonce = params.pop("oauth_signature", ""), params.get("oauth_nonce", "")
+        signature = params.pop("oauth_signature", "")
+        nonce = params.get("oauth_nonce", "")
         if params.get("oauth_consumer_key") != KEYS.partition(":")[0] or nonce in self.used_nonces:
             return False
         self.used_nonces.add(nonce)
@@ -218,7 +219,8 @@ class FakeWooCommerce:
         return self._paginate(request, records)
 
     def _paginate(self, request: web.Request, records: list[Json]) -> web.Response:
-        size, page = int(request.query.get("per_page", 10)), int(request.query.get("page", 1))
+        size = int(request.query.get("per_page", 10))
+        page = int(request.query.get("page", 1))
         if size > 100:
             return _error(400, "rest_invalid_param")
         pages = -(-len(records) // size)

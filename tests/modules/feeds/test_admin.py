@@ -52,7 +52,8 @@ async def reload_until_shown(member: AdminSession, path: str, text: str) -> str:
 
 
 async def test_feed_is_added_run_reviewed_and_removed(member: AdminSession, tmp_path: Path) -> None:
-    node, file = member.node, tmp_path / "stock.csv"
+    node = member.node
+    file = tmp_path / "stock.csv"
     assert (await node.get("/admin/feeds")).status == 303
     invalid = parse_page(await member.post_form("/admin/feeds", name="My till", source="https://shop.example"), 400)
     assert "is not a valid feed name" in invalid.text
@@ -97,7 +98,8 @@ async def test_feed_is_added_run_reviewed_and_removed(member: AdminSession, tmp_
 
 
 async def test_feed_page_shows_bad_rows_price_changes_and_sales(member: AdminSession, tmp_path: Path) -> None:
-    node, file = member.node, tmp_path / "stock.csv"
+    node = member.node
+    file = tmp_path / "stock.csv"
     write_csv(file, 3)
     await node.perform(rpc(AddFeed), name="till", source=str(file))
     await get_scheduler(node.node).run("till", FeedTrigger.MANUAL)

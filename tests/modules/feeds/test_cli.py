@@ -82,7 +82,8 @@ def serve_shop(shop: FakeWooCommerce) -> Iterator[str]:
 
 
 def test_node_with_encrypted_keys_imports_shop_and_reports_sales(tmp_path: Path) -> None:
-    shop, member = FakeWooCommerce([make_product(1), make_product(2)]), NodeCli(tmp_path)
+    shop = FakeWooCommerce([make_product(1), make_product(2)])
+    member = NodeCli(tmp_path)
     passphrase_env = {"COOPNODE_PASSPHRASE": "seven brown loaves"}
     assert member.invoke("init", "--name", "Mill", "--port", "0", "--passphrase", **passphrase_env).exit_code == 0
     assert member.invoke("coop", "create", "Valley", **passphrase_env).exit_code == 0

@@ -31,7 +31,8 @@ SECRET = "mill:seven brown loaves"
 
 
 async def test_unchanged_file_is_not_downloaded_again(member: FeedHarness) -> None:
-    etags, keys = [], set()
+    etags = []
+    keys = set()
 
     async def shop(request: web.Request) -> web.Response:
         keys.add(request.query["key"])

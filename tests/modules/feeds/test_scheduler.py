@@ -390,7 +390,8 @@ async def test_sales_between_any_two_steps_are_deducted_once(
     member.add_feed(member.write_csv("x,X,1.00,500"))
     await member.run_feed()
     member.write_csv("x,X,1.00,600", *(f"n{number},Nail,1.00,1" for number in range(4_000)))
-    steps, sales = list[str](), list[str]()
+    steps = list[str]()
+    sales = list[str]()
 
     def sell(tx: Transaction) -> None:
         rpc(ChangeStock)(tx, member.context, changes=[{"sku": "x", "delta_milli": 1_000 * local_change}])
@@ -488,7 +489,8 @@ async def test_source_without_names_does_not_delete_products(member: FeedHarness
 
 
 async def test_each_new_zero_price_similar_sku_and_note_holds_the_feed(member: FeedHarness) -> None:
-    file, header = member.directory / "stock.csv", "Nr;Name;VK\n"
+    file = member.directory / "stock.csv"
+    header = "Nr;Name;VK\n"
     file.touch()
     member.add_feed(file)
     for rows, question in (

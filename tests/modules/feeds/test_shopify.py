@@ -119,7 +119,8 @@ async def test_incremental_run_reads_only_changes(member: FeedHarness) -> None:
         shop.page_sizes.clear()
         assert (await member.run_scheduled("shop")).read == 0
         assert shop.page_sizes == []
-        shirt, later = shop.variants[0], "2026-01-02T12:00:00Z"
+        shirt = shop.variants[0]
+        later = "2026-01-02T12:00:00Z"
         shirt["product"] |= {"title": "Blouse", "updatedAt": later}
         shop.variants[1]["product"] = shirt["product"]
         shop.variants[10]["product"] |= {"status": "DRAFT", "updatedAt": later}

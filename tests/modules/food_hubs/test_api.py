@@ -48,7 +48,8 @@ async def test_connector_reads_every_price_and_stock_level(farm: RunningNode) ->
 
 async def test_hub_follows_the_catalog(farm: RunningNode, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.DEBUG)
-    path, headers = get_path(farm), {"Authorization": "Bearer hub-secret", "Accept": "application/json"}
+    path = get_path(farm)
+    headers = {"Authorization": "Bearer hub-secret", "Accept": "application/json"}
     response = await farm.get(path, headers=headers)
     ids = [node["@id"] for node in response.json()["@graph"] if node["@type"] == "dfc-b:SuppliedProduct"]
     assert [text.rpartition("/")[0] for text in ids] == [farm.url + path] * 3

@@ -13,7 +13,8 @@ from tests.modules.goal_rooms.room_environment import RoomEnvironment, copy_envi
 @pytest.fixture(scope="package")
 def create_room_env(tmp_path_factory: pytest.TempPathFactory) -> Callable[[], RoomEnvironment]:
     """Return a factory for environments with the members bakery, solar, heat and expert."""
-    path, number = tmp_path_factory.mktemp("houses"), count()
+    path = tmp_path_factory.mktemp("houses")
+    number = count()
     template = create_environment(path / "founded")
     template.net.close()
     return lambda: copy_environment(path / "founded", path / str(next(number)), template.net.clock)

@@ -227,7 +227,8 @@ async def test_large_room_page_is_truncated(
 
 
 async def test_guest_link_grants_access_and_can_be_reset(room: str, bakery: AdminSession) -> None:
-    node, invite = bakery.node, f"{ROOMS}/{room}"
+    node = bakery.node
+    invite = f"{ROOMS}/{room}"
     location = (await bakery.post_form(invite, action="invite", guest="Gil", role="expert")).headers["Location"]
     link = re.search(r"/room/[\w-]{28}", parse_page(await bakery.get(location)).text)
     assert link
@@ -263,7 +264,8 @@ async def test_room_can_be_deleted_after_closing(room_coop: RoomEnvironment, roo
 
 
 async def test_guest_opens_a_goal_room(node: RunningNode, bakery: AdminSession) -> None:
-    guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
+    guest = GuestBrowser(node)
+    solar = (await member_ids(node))["solar"]
     page = await guest.page("/goal")
     assert "bakery stores and sends your messages on your behalf" in page.text
     fields = {"problem": "My shop is cold", "goal": "20 degrees in winter", "name": "Gil", "invite": solar}
@@ -286,7 +288,8 @@ async def test_guest_opens_a_goal_room(node: RunningNode, bakery: AdminSession) 
 
 
 async def test_guest_and_operator_erase_rooms(node: RunningNode, bakery: AdminSession) -> None:
-    guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
+    guest = GuestBrowser(node)
+    solar = (await member_ids(node))["solar"]
     form = {"goal": "Warm", "name": "Gil", "invite": solar}
     first, second = [(await guest.post("/goal", form)).headers["Location"] for _ in range(2)]
     assert f"{first}/erase" in (await guest.page(f"{first}?tab=people")).attribute_values("form", "action")
@@ -301,7 +304,8 @@ async def test_guest_and_operator_erase_rooms(node: RunningNode, bakery: AdminSe
 
 async def test_operator_resets_a_lost_guest_link(node: RunningNode, bakery: AdminSession) -> None:
     """The node's operator is not a participant in that room."""
-    guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
+    guest = GuestBrowser(node)
+    solar = (await member_ids(node))["solar"]
     room_path = (await guest.post("/goal", {"goal": "Warm", "name": "Gil", "invite": solar})).headers["Location"]
     page = await guest.get(f"{room_path}?tab=people")
     assert "Save your link to this page" in parse_page(page).text
@@ -325,7 +329,8 @@ async def test_operator_resets_a_lost_guest_link(node: RunningNode, bakery: Admi
 
 
 async def test_guest_actions_are_rate_limited(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
+    guest = GuestBrowser(node)
+    solar = (await member_ids(node))["solar"]
     room_path = (await guest.post("/goal", {"goal": "Warm", "name": "Gil", "invite": solar})).headers["Location"]
     fields = {"action": "comment", "text": "Again!"}
     frozen_env = replace(node.node.context.env, monotonic_ms=lambda: 0)
@@ -337,7 +342,8 @@ async def test_guest_actions_are_rate_limited(node: RunningNode, monkeypatch: py
 
 
 async def test_guest_goals_respect_the_hourly_setting(node: RunningNode) -> None:
-    guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
+    guest = GuestBrowser(node)
+    solar = (await member_ids(node))["solar"]
     fields = {"goal": "Warm", "name": "Gil", "invite": solar}
     context = node.node.context
     context.config = replace(context.config, guest_checkouts_per_hour=1)
@@ -354,7 +360,8 @@ async def test_editing_one_field_keeps_concurrent_changes(room: str, bakery: Adm
     await submit_action(bakery, room, "save_task", title="Roof", text="The old one")
     await submit_action(bakery, room, "save_scenario", name="Panels", table=table)
     detail = await room_detail(bakery.node, room)
-    task, scenario = detail["tasks"][0]["key"], detail["scenarios"][0]["key"]
+    task = detail["tasks"][0]["key"]
+    scenario = detail["scenarios"][0]["key"]
     page = parse_page(await bakery.get(f"{ROOMS}/{room}?tab=plan&edit={task}"))
     assert ("input", {"type": "hidden", "name": "original-title", "value": "Roof"}) in page.tags
     for action, fields in (

@@ -52,7 +52,9 @@ class ChaosScenario:
 
     def apply_step(self, kind: str, member: str, argument: Any) -> None:
         """Apply one step, if it is currently possible."""
-        room_env, post, self.count = self.environment, self.environment.post, self.count + 1
+        room_env = self.environment
+        post = self.environment.post
+        self.count = self.count + 1
         room_env.net.clock.tick(0.2)
         try:
             match kind:  # Steps that are not applicable are skipped.

@@ -193,7 +193,8 @@ def test_flood_of_guest_rooms_sends_a_limited_number_of_emails(room_coop: RoomEn
             room_coop.post.execute("bakery", create_guest_room, title="Spam", name="Gil", invite=invite)
         return [email.subject for email in due_notifications(room_coop, "solar")]
 
-    invited, limited = "You have been invited to a goal room.", "There is a lot of activity in your goal rooms."
+    invited = "You have been invited to a goal room."
+    limited = "There is a lot of activity in your goal rooms."
     assert open_rooms(13) == [*10 * [invited], limited]
     room_coop.net.clock.tick(minutes=61)
     assert open_rooms(1) == [*10 * [invited], limited, invited]

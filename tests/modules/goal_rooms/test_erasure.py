@@ -86,7 +86,8 @@ def test_late_entries_do_not_bring_an_erased_room_back(rooms: RoomEnvironment) -
 
 def test_only_the_host_of_a_guest_buyer_can_erase_a_room(rooms: RoomEnvironment) -> None:
     def request_erasure(tx: Transaction, context: NodeContext, room: str) -> None:
-        mailbox, body = MessageBox(tx, context), {"room": bytes.fromhex(room), "erase": True}
+        mailbox = MessageBox(tx, context)
+        body = {"room": bytes.fromhex(room), "erase": True}
         heat = rooms.net["heat"].member_id
         mailbox.send("room", body, thread_id=mailbox.create_thread_id("room", heat), to=[make_party_id(heat)])
 
@@ -112,7 +113,8 @@ def test_invited_guest_leaves_and_the_room_stays(rooms: RoomEnvironment) -> None
 def test_guest_rooms_expire_and_members_rooms_do_not(rooms: RoomEnvironment) -> None:
     closed = open_guest_room(rooms)["room"]
     rooms.perform("bakery", closed, "close", {"result": "reached", "reason": "Done"}, seat=1)
-    idle, own = open_guest_room(rooms)["room"], rooms.open_room("bakery", "solar", "heat")
+    idle = open_guest_room(rooms)["room"]
+    own = rooms.open_room("bakery", "solar", "heat")
     for days, expected in ((29, [3, 3, 3]), (2, [0, 3, 3]), (148, [0, 3, 3]), (2, [0, 0, 3])):
         pass_days(rooms, days)
         assert [len(list_holders(rooms, room)) for room in (closed, idle, own)] == expected

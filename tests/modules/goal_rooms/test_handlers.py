@@ -37,7 +37,8 @@ def sign_raw_entry(
     room_env: RoomEnvironment, name: str, room: str, text: str, after: Sequence[bytes], seat: int = 0
 ) -> DecodedRoomEntry:
     """Sign a chat entry with arbitrary parents without storing it, as a misbehaving node could."""
-    context, payload = room_env.net[name].context, [{"type": "comment", "text": text}]
+    context = room_env.net[name].context
+    payload = [{"type": "comment", "text": text}]
     packed = entry.encode_payload(payload, context.env.random_bytes(16))
     signed_entry = entry.sign_entry(
         packed,
@@ -55,8 +56,10 @@ def sign_raw_entry(
 
 def send_entries(room_env: RoomEnvironment, name: str, to: str, room: str, *entries: DecodedRoomEntry) -> str:
     """Send entries to a single member. Return the rejection reason, or "" if they were accepted."""
-    context, member_id = room_env.net[name].context, room_env.net[to].member_id
-    room_id, rows = bytes.fromhex(room), [[item.entry.signed.to_bytes(), item.payload] for item in entries]
+    context = room_env.net[name].context
+    member_id = room_env.net[to].member_id
+    room_id = bytes.fromhex(room)
+    rows = [[item.entry.signed.to_bytes(), item.payload] for item in entries]
 
     def send(tx: Transaction, _: NodeContext) -> bytes:
         mailbox = MessageBox(tx, context)
@@ -145,7 +148,8 @@ def test_node_that_never_used_rooms_handles_their_first_message(room_env: RoomEn
 
 
 def test_open_room_is_an_obligation(room_env: RoomEnvironment) -> None:
-    room, context = room_env.open_room("bakery", "solar"), room_env.net["solar"].context
+    room = room_env.open_room("bakery", "solar")
+    context = room_env.net["solar"].context
     assert [list(map(str, texts)) for texts in context.database.read(list_obligations.run, context)] == [
         ["Open goal rooms: 1"]
     ]
@@ -157,13 +161,15 @@ def test_rooms_are_recovered_with_only_the_keys(room_env: RoomEnvironment) -> No
     room = room_env.open_room("bakery", "solar", "heat")
     room_env.perform("solar", room, "comment", {"text": "I can help"})
     before = room_env.get_buyer_view("bakery", room)
-    net, solar = room_env.net, room_env.net.get_data_dir("solar")
+    net = room_env.net
+    solar = room_env.net.get_data_dir("solar")
     net.stop("solar")
     solar.database.unlink()
     for path in (solar.high_water, *solar.path.glob("node.db-*")):
         path.unlink(missing_ok=True)
     shutil.rmtree(solar.index, ignore_errors=True)
-    context, host = net.start("solar").context, net["bakery"].context
+    context = net.start("solar").context
+    host = net["bakery"].context
     bundle = host.database.read(lambda tx: tx.blocks.get_genesis())
     assert bundle is not None
     context.write(context.import_genesis, bundle, host.require_membership().coop_id)
@@ -231,7 +237,8 @@ def test_guests_of_two_nodes_share_a_room(room_env: RoomEnvironment) -> None:
     electrician = messages.make_party_id(room_env.net["solar"].member_id, 1)
 
     def invite(tx: Transaction, context: NodeContext) -> None:
-        mailbox, loaded_room = MessageBox(tx, context), room_service.resolve_room(tx, context, room)
+        mailbox = MessageBox(tx, context)
+        loaded_room = room_service.resolve_room(tx, context, room)
         payload = {"type": "invite", "party": electrician, "name": "Elke", "role": "expert", "history_access": "all"}
         room_service.append_entry(mailbox, loaded_room, payload)
 
@@ -360,8 +367,10 @@ def test_outbox_drains_after_leaving(room_env: RoomEnvironment) -> None:
 
 
 def test_entries_from_outsiders_and_invalid_entries_are_dropped(room_env: RoomEnvironment) -> None:
-    room, other = room_env.open_room("bakery", "solar"), room_env.open_room("bakery", "solar")
-    before, entries = get_tips(room_env, "solar", room), room_env.get_entry_ids("bakery", room)
+    room = room_env.open_room("bakery", "solar")
+    other = room_env.open_room("bakery", "solar")
+    before = get_tips(room_env, "solar", room)
+    entries = room_env.get_entry_ids("bakery", room)
     assert "not in this room" in send_entries(
         room_env, "expert", "bakery", room, sign_raw_entry(room_env, "expert", room, "Hi", before)
     )
@@ -462,7 +471,8 @@ def test_room_without_its_first_entry_has_a_size_limit(
 ) -> None:
     monkeypatch.setattr(incoming_entry_limits, "MAX_ROOTLESS_BYTES", 500)
     room = room_env.open_room("bakery", "solar")
-    context, room_id = room_env.net["bakery"].context, bytes.fromhex(room)
+    context = room_env.net["bakery"].context
+    room_id = bytes.fromhex(room)
     *_, later = room_env.net["bakery"].context.database.read(room_service.load_room, room_id)[1].order
     for number, error in enumerate(["", "", "has not arrived yet"]):
         flood = sign_raw_entry(room_env, "bakery", room, f"{number}" * 300, [later.entry_id])
@@ -481,7 +491,8 @@ def test_room_without_its_first_entry_has_a_size_limit(
 def test_room_without_an_invitation_is_deleted(room_env: RoomEnvironment) -> None:
     """The buyer sends the first entries to a member and never invites them."""
     room = room_env.open_room("bakery", "solar")
-    context, room_id = room_env.net["bakery"].context, bytes.fromhex(room)
+    context = room_env.net["bakery"].context
+    room_id = bytes.fromhex(room)
     stored = context.database.read(lambda tx: tx.table(GoalRoomTable).list_entries(room_id))
     send_entries(
         room_env,
@@ -508,8 +519,10 @@ def test_responses_to_entry_requests_are_rate_limited(
 ) -> None:
     monkeypatch.setattr(room_handlers, "MAX_MESSAGES_PER_PERIOD", 5)
     room = room_env.open_room("bakery", "solar")
-    context, bakery = room_env.net["solar"].context, room_env.net["bakery"].member_id
-    room_id, wanted = bytes.fromhex(room), get_tips(room_env, "solar", room)
+    context = room_env.net["solar"].context
+    bakery = room_env.net["bakery"].member_id
+    room_id = bytes.fromhex(room)
+    wanted = get_tips(room_env, "solar", room)
 
     def request_entries(tx: Transaction, _: NodeContext) -> None:
         mailbox = MessageBox(tx, context)
@@ -548,7 +561,8 @@ def test_nonexistent_parents_do_not_starve_real_missing_entries(
 
 
 def test_doctor_finds_corrupt_entries_and_rebuilds_lost_state(room_env: RoomEnvironment) -> None:
-    room, database = room_env.open_room("bakery", "solar"), room_env.net["solar"].context.database
+    room = room_env.open_room("bakery", "solar")
+    database = room_env.net["solar"].context.database
     room_env.perform("bakery", room, "comment", {"text": "Welcome"})
 
     def list_corrupt_tables(tx: Transaction) -> set[str]:

@@ -80,7 +80,8 @@ def test_duplicate_participant_names_are_disambiguated(
     room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise a member could impersonate the buyer by taking the same name."""
-    original_name, heat = CatalogReader.get_member_name, room_env.net["heat"].member_id
+    original_name = CatalogReader.get_member_name
+    heat = room_env.net["heat"].member_id
     monkeypatch.setattr(
         CatalogReader,
         "get_member_name",
@@ -146,7 +147,8 @@ def test_only_the_latest_proposals_are_shown(room_env: RoomEnvironment, monkeypa
 def test_undecodable_payload_does_not_block_the_room(room_env: RoomEnvironment) -> None:
     """Other nodes store the entry too and use it as a parent. See protocol/spec/goal-rooms.md."""
     room = room_env.open_room("bakery", "solar", "heat")
-    context, payload = room_env.net["solar"].context, bytes(17)
+    context = room_env.net["solar"].context
+    payload = bytes(17)
     signed_entry = entry.sign_entry(
         payload,
         room_id=bytes.fromhex(room),

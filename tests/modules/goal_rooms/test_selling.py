@@ -148,7 +148,8 @@ def test_withdrawn_or_expired_offer_cannot_be_ordered(room_env: RoomEnvironment)
 
 def test_offer_cannot_be_ordered_by_a_rival_or_after_its_author_has_left(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", "heat")
-    form, seller = make_offer(room_env, room, "Advice: 100 EUR"), room_env.net["solar"].context
+    form = make_offer(room_env, room, "Advice: 100 EUR")
+    seller = room_env.net["solar"].context
 
     def order_directly(name: str) -> list[str]:
         context = room_env.net[name].context

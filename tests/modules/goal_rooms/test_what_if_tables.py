@@ -60,7 +60,8 @@ def test_range_of_a_random_formula_contains_every_value_on_a_grid() -> None:
         return pattern.format(make_formula(depth - 1), make_formula(depth - 1))
 
     for formula in (make_formula(3) for _ in range(25)):
-        code, result = compile(formula, "", "eval"), evaluate(formula)
+        code = compile(formula, "", "eval")
+        result = evaluate(formula)
         values = [eval(code, {"x": x / 4, "y": y / 4}) for x, y in product(range(-8, 13), range(4, 17))]
         assert result.low is not None, formula
         assert result.high is not None

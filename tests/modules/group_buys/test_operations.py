@@ -89,10 +89,8 @@ def test_organizer_can_fill_the_last_case(group_buy_env: GroupBuyEnvironment) ->
 
 
 def test_group_buy_closes_at_deadline_or_when_full(group_buy_env: GroupBuyEnvironment) -> None:
-    by_time, by_number = (
-        group_buy_env.create_group_buy(days=2),
-        group_buy_env.create_group_buy(max_pieces=24, title="Oil"),
-    )
+    by_time = group_buy_env.create_group_buy(days=2)
+    by_number = group_buy_env.create_group_buy(max_pieces=24, title="Oil")
     group_buy_env.join(by_time, cora=24)
     group_buy_env.join(by_number, bert=8, cora=12)
     with pytest.raises(InvalidInputError, match="Only 4 units of Oil are left"):
@@ -112,10 +110,8 @@ def test_group_buy_closes_at_deadline_or_when_full(group_buy_env: GroupBuyEnviro
 
 
 def test_leaving_requires_permission_and_an_open_group_buy(group_buy_env: GroupBuyEnvironment) -> None:
-    binding, non_binding = (
-        group_buy_env.create_group_buy(),
-        group_buy_env.create_group_buy(allows_withdrawal=True, title="Oil"),
-    )
+    binding = group_buy_env.create_group_buy()
+    non_binding = group_buy_env.create_group_buy(allows_withdrawal=True, title="Oil")
     group_buy_env.join(binding, cora=24)
     group_buy_env.join(non_binding, cora=20, dora=24)
     with pytest.raises(InvalidInputError, match="cannot leave this group buy"):

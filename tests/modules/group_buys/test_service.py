@@ -366,7 +366,8 @@ def request_raw_share(
 
     def write(tx: Transaction, context: NodeContext) -> bytes:
         mailbox = MessageBox(tx, context)
-        agreed, fields = PriceLimit(10_000, "EUR"), {"group_buy": group_buy, "max_prices": [530] * len(items)}
+        agreed = PriceLimit(10_000, "EUR")
+        fields = {"group_buy": group_buy, "max_prices": [530] * len(items)}
         fields["tolerances_bp"] = [0] * len(items)
         return buyer_automation.request_quote(
             mailbox, bert, items, fields, {}, bytes(16), seat=seat, price_limit=agreed
@@ -495,7 +496,8 @@ def test_accounts_separate_group_purchase_from_shares(group_buy_env: GroupBuyEnv
 
 def test_group_buy_is_an_obligation_for_those_who_take_part(group_buy_env: GroupBuyEnvironment) -> None:
     contexts = [group_buy_env.net[name].context for name in ("bert", "cora", "dora")]
-    group_buy, is_open = group_buy_env.create_group_buy(), ["Open group buys: 1"]
+    group_buy = group_buy_env.create_group_buy()
+    is_open = ["Open group buys: 1"]
     group_buy_env.join(group_buy, cora=12)
     assert [list_obligations(context, "group_buys") for context in contexts] == [is_open, is_open, []]
     group_buy_env.execute("bert", rpc(CancelGroupBuy), group_buy=group_buy)

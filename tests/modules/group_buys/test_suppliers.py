@@ -407,7 +407,8 @@ def test_members_supply_fractions_and_final_weights(env: GroupBuyEnvironment) ->
     for name, pieces in (("cora", "0.5"), ("dora", "7.5")):
         act(env, schemas.JoinGroupBuy, name, pieces={"gouda": pieces})
     act(env, schemas.CloseGroupBuy)
-    bulk, share = env.execute("anna", rpc(ListOrders))["orders"][0]["id"], env.get_share_order("cora", "")["id"]
+    bulk = env.execute("anna", rpc(ListOrders))["orders"][0]["id"]
+    share = env.get_share_order("cora", "")["id"]
     env.execute("anna", rpc(AmendOrder), order=bulk, changes={"quantities": [["gouda", "8.6"]]})
     assert get_shares(env) == [("accepted", "0.538", 1_076 + 31), ("accepted", "8.062", 16_124 + 469)]
     env.execute("bert", rpc(AmendOrder), order=share, changes={"quantities": [["gouda", "0.52"]]})
@@ -425,7 +426,8 @@ def test_share_names_the_piece_and_leaves_the_organizers_stock_alone(env: GroupB
 
 
 def test_round_in_the_terminal(env: GroupBuyEnvironment, tmp_path: Path) -> None:
-    bert, file = open_offline_cli(env, "bert"), tmp_path / "list.csv"
+    bert = open_offline_cli(env, "bert")
+    file = tmp_path / "list.csv"
     assert "import the price list first" in bert.run_failing("group-buy", "add", "Far", "x")
     file.write_text("sku,title,price\ntea,Tea,2.00\n")
     assert "despite these warnings" in bert.run_failing("group-buy", "import", "Far", str(file))

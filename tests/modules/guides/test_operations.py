@@ -153,7 +153,8 @@ def test_recalled_editor_cannot_write_but_guides_remain(net: InMemoryCoop) -> No
 
 
 def test_officer_without_a_known_term_is_skipped(coop: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
-    original_terms, cara = offices.get_terms, coop["cara"].member_id
+    original_terms = offices.get_terms
+    cara = coop["cara"].member_id
     monkeypatch.setattr(offices, "get_terms", lambda *args: {**original_terms(*args), cara: []})
     assert coop.run_operation("anna", lambda tx, context: countersign_ended_terms(tx, context)) is None
     assert (

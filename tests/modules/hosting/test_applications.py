@@ -24,7 +24,8 @@ from tests.shop.site.test_admin_pages import log_in_admin
 from tests.support.cli_runner import NodeCli
 from tests.support.web_harness import HttpResponse, LocalCoop, RunningNode, running_node
 
-TOKEN, OTHER = "a" * 32, "b" * 32
+TOKEN = "a" * 32
+OTHER = "b" * 32
 PATH = f"/join/{TOKEN}"
 SHOP = {"name": "Blue Pottery", "email": "potter@example.org", "address": "Lane 6", "country": "DE", "currency": "EUR"}
 SETUP = SHOP | {"username": "potter", "password": "kiln walnut harbor violet"}
@@ -47,7 +48,8 @@ async def ask(host: RunningNode, invitation: str, token: str = TOKEN, **fields: 
 
 
 async def decide(host: RunningNode, token: str = TOKEN, **fields: str) -> int:
-    admin, key = await log_in_admin(host), hashlib.sha256(token.encode()).hexdigest()
+    admin = await log_in_admin(host)
+    key = hashlib.sha256(token.encode()).hexdigest()
     return (await admin.post_form("/admin/hosting/decide", id=key, **fields)).status
 
 
@@ -75,13 +77,15 @@ async def test_only_a_valid_invitation_of_the_host_allows_asking(host: RunningNo
 
 
 async def test_requests_are_limited_and_count_once(host: RunningNode) -> None:
-    single, many = await invite(host), await invite(host, 100)
+    single = await invite(host)
+    many = await invite(host, 100)
     assert [(await ask(host, single, letter * 32)).status for letter in "aabcd"] == [303] * 4 + [400]
     assert [(await ask(host, many, f"{index:032}")).status for index in range(18)] == [303] * 17 + [400]
 
 
 async def test_setup_needs_approval_and_names_are_reserved(host: RunningNode) -> None:
-    invitation, admin = await invite(host), await log_in_admin(host)
+    invitation = await invite(host)
+    admin = await log_in_admin(host)
     for token in (TOKEN, OTHER):
         await ask(host, invitation, token)
     assert "Requests to be hosted" in (await admin.get("/admin")).text
@@ -168,7 +172,8 @@ async def test_requests_are_answered_in_the_terminal(
     host: RunningNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await ask(host, await invite(host))
-    cli, code = NodeCli(tmp_path / "cli"), hashlib.sha256(TOKEN.encode()).hexdigest()[:8]
+    cli = NodeCli(tmp_path / "cli")
+    code = hashlib.sha256(TOKEN.encode()).hexdigest()[:8]
     cli.home, loop = host.node.context.data_dir.path, asyncio.get_running_loop()
     client = SimpleNamespace(
         execute=lambda request: asyncio.run_coroutine_threadsafe(host.node.execute(request), loop).result()

@@ -79,7 +79,8 @@ def test_all_files_are_synced_before_keys_appear(
     exported: tuple[DataDirectory, Path, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     _, file, code = exported
-    new, synced = DataDirectory(tmp_path / "new"), set()
+    new = DataDirectory(tmp_path / "new")
+    synced = set()
     fsync = os.fsync
 
     def record_fsync(descriptor: int) -> None:
@@ -150,7 +151,8 @@ def write_archive(file: Path, *members: tarfile.TarInfo) -> str:
 
 def make_symlink(name: str, target: str) -> tarfile.TarInfo:
     info = tarfile.TarInfo(name)
-    info.type, info.linkname = tarfile.SYMTYPE, target
+    info.type = tarfile.SYMTYPE
+    info.linkname = target
     return info
 
 

@@ -97,6 +97,7 @@ def test_init_from_archive(host: NodeCli, tmp_path: Path) -> None:
 
 def test_relative_home_is_made_absolute(host: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
     """A node records its socket's path for commands that run in other directories."""
-    home, host.home = host.home, Path(host.home.name)
+    home = host.home
+    host.home = Path(host.home.name)
     monkeypatch.chdir(home.parent)
     assert f"No node is running in {home}" in host.run_failing("host", "requests")

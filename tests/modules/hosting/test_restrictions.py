@@ -31,7 +31,8 @@ CSV = "sku,title,price\ns1,Salary,1.00\n"
 
 def move_to_host(coop: LocalCoop, max_disk_mb: int = 0) -> HostedTenant:
     coop.close()
-    file, registry = coop.path / "mill.coopnode", TenantRegistry(DataDirectory(coop.path / "host"))
+    file = coop.path / "mill.coopnode"
+    registry = TenantRegistry(DataDirectory(coop.path / "host"))
     code = archive.export_node(coop.shops[0].context.data_dir, file, Environment())
     tenant = HostedTenant("mill", registry.get_data_dir("mill"), "ab" * 20)
     archive.import_node(file, code, tenant.data_dir, max_disk_mb)
@@ -53,7 +54,8 @@ def test_imported_settings_count_only_if_the_host_grants_them(tmp_path: Path) ->
         "port_mapping": "on",
     }
     config.update_settings(coop.add_node("Mill").context.data_dir.config, forbidden | {"email": "a@mill.example"})
-    path, allowed = move_to_host(coop).data_dir.config, config.NodeConfig(name="Mill", email="a@mill.example")
+    path = move_to_host(coop).data_dir.config
+    allowed = config.NodeConfig(name="Mill", email="a@mill.example")
     config.update_setting(path, "language", "en")
     assert config.load_config(path) == allowed
     config.update_setting(path, "backup_directory", "/srv")
@@ -65,7 +67,8 @@ def test_imported_settings_count_only_if_the_host_grants_them(tmp_path: Path) ->
 
 
 async def test_imported_feeds_reach_neither_files_nor_the_private_network(tmp_path: Path) -> None:
-    coop, file = LocalCoop(tmp_path), tmp_path / "private" / "salaries.csv"
+    coop = LocalCoop(tmp_path)
+    file = tmp_path / "private" / "salaries.csv"
     file.parent.mkdir()
     file.write_text(CSV)
     (shop,) = coop.create("Mill")

@@ -96,7 +96,8 @@ async def pair(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator
     monkeypatch.setattr(service, "DEADLINE_S", 60)
     clock = OffsetClock()
     with closing(LocalCoop(tmp_path / "n", clock)) as ours, closing(LocalCoop(tmp_path / "s", clock)) as theirs:
-        (mill,), (bees,) = ours.create("Mill"), theirs.create("Bees", coop="South")
+        (mill,) = ours.create("Mill")
+        (bees,) = theirs.create("Bees", coop="South")
         async with running_node(mill) as north, running_node(bees) as south:
             Image.new("RGB", (60, 60), "gold").save(photo := io.BytesIO(), "PNG")
             digest = ImageStore(bees.context.data_dir.images).add_own_image(photo.getvalue())
@@ -213,7 +214,8 @@ async def test_sites_take_turns_are_named_and_can_be_disabled(
 
 
 async def test_illegal_listing_is_reported_and_hidden(pair: Partnership) -> None:
-    north, admin = pair.north, await log_in_admin(pair.north)
+    north = pair.north
+    admin = await log_in_admin(pair.north)
     target = dict(parse_qsl(re.findall(r'href="/report\?([^"]+)', await pair.search())[0]))
     form = {"category": "other", "explanation": "Not honey", "good_faith": "1"}
     receipt = await north.request("POST", "/report", data=target | form)
@@ -256,7 +258,8 @@ async def test_large_answers_use_up_the_budget(pair: Partnership) -> None:
 
 
 async def test_failing_image_holds_up_neither_our_copy_nor_other_visitors(pair: Partnership) -> None:
-    (image,), release = re.findall(r'src="(/partners/image[^"]+)', await pair.search()), asyncio.Event()
+    (image,) = re.findall(r'src="(/partners/image[^"]+)', await pair.search())
+    release = asyncio.Event()
     Image.new("RGB", (60, 60), "gold").save(photo := io.BytesIO(), "PNG")
     digest = ImageStore(pair.north.node.context.data_dir.images).add_own_image(photo.getvalue())
     await pair.north.publish(priced("jam", "Jam", 300, images=[digest]))
@@ -269,7 +272,8 @@ async def test_failing_image_holds_up_neither_our_copy_nor_other_visitors(pair: 
     def count_downloads() -> int:
         return sum("original" in request.path for request in pair.requests)
 
-    pair.attack, stalled = stall, asyncio.create_task(pair.north.get(image))
+    stalled = asyncio.create_task(pair.north.get(image))
+    pair.attack = stall
     await wait_until(lambda: count_downloads() == 1)
     status = (await pair.north.get(own_image)).status
     release.set()
@@ -280,7 +284,8 @@ async def test_failing_image_holds_up_neither_our_copy_nor_other_visitors(pair: 
 
 
 async def test_silent_partner_delays_no_local_page(pair: Partnership, monkeypatch: pytest.MonkeyPatch) -> None:
-    release, visitor = asyncio.Event(), {"X-Forwarded-For": "203.0.113.9"}
+    release = asyncio.Event()
+    visitor = {"X-Forwarded-For": "203.0.113.9"}
 
     async def stall(_path: str, body: bytes) -> bytes:
         await release.wait()
@@ -324,7 +329,8 @@ async def test_public_node_calls_no_private_address(pair: Partnership) -> None:
 
 
 async def test_which_agreements_apply(pair: Partnership) -> None:
-    other, url = "ab" * 32, "https://west.example"
+    other = "ab" * 32
+    url = "https://west.example"
     bad_urls = ("http://west.example", "https://10.0.0.1", "https://a@b.example", "javascript:1", f"{url} " * 5, "")
     for coop, text in (("ab", url), (get_id(pair.north), url), *((other, text) for text in bad_urls)):
         with pytest.raises(InvalidInputError):

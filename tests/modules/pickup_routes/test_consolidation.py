@@ -236,7 +236,8 @@ def test_standing_order_repeats_the_delivery_with_its_stops(post: FakeTransport)
 
 def test_open_delivery_is_an_obligation_for_carrier_and_buyer(post: FakeTransport) -> None:
     contexts = [post.net[name].context for name in ("hub", "carl", "anna")]
-    route, delivery = "Pickup route: cargo bike", "Open deliveries: 1"
+    route = "Pickup route: cargo bike"
+    delivery = "Open deliveries: 1"
     order_with_route(post)
     assert [list_obligations(context, "pickup_routes") for context in contexts] == [[route, delivery], [delivery], []]
     act(post, "hub", "cancel")

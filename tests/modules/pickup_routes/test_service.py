@@ -114,11 +114,13 @@ def test_route_is_ordered_after_all_sellers_accept(net: InMemoryCoop) -> None:
         lambda tx, context: own_records.publish_records(tx, context, [(POLICY, b"pickup-route/bike", ROUTE_POLICY)]),
     )
     net.offline.add("bert")
-    hub, destination = net["hub"].member_id, point_north(15)
+    hub = net["hub"].member_id
+    destination = point_north(15)
     stops = [[net[name].member_id, 1_000] for name in ("anna", "bert")]
 
     def place_orders(tx: Transaction, context: NodeContext) -> list[bytes]:
-        box, cart_id = MessageBox(tx, context), bytes(16)
+        box = MessageBox(tx, context)
+        cart_id = bytes(16)
         pickup_limit = PriceLimit(250, "EUR", "pick-up", collector_id=hub)
         thread_ids = [
             buyer_automation.request_quote(

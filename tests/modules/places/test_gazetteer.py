@@ -16,7 +16,8 @@ from coopnode.node.catalog.geocoding import FoundPlace
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 
-LUCERNE, INNSBRUCK = (470_500_000, 83_000_000), (472_600_000, 114_000_000)
+LUCERNE = (470_500_000, 83_000_000)
+INNSBRUCK = (472_600_000, 114_000_000)
 
 
 def make_file(*rows: str) -> bytes:

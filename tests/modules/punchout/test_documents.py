@@ -148,7 +148,9 @@ def test_repeated_changed_and_canceled_orders(env: CompanyEnvironment) -> None:
 
 def test_order_resent_after_a_restore_is_placed_once(env: CompanyEnvironment) -> None:
     """No continuous backup has the purchase here, so only the seller's copy prevents a second order."""
-    net, post, items = env.shop.net, env.shop.post, write_items(env)
+    net = env.shop.net
+    post = env.shop.post
+    items = write_items(env)
     net.back_up("bert", "backup")
     net.start("bert")
     net.connect("bert")

@@ -91,7 +91,8 @@ def get_status(response: Any) -> str:
 
 async def start(shop: RunningNode, *arguments: str) -> tuple[BuyerBrowser, str]:
     response = await post(shop, cxml.write_request(cxml.write_setup(*arguments)))
-    visitor, path = BuyerBrowser(shop), urlsplit(response.findtext(".//StartPage/URL")).path
+    visitor = BuyerBrowser(shop)
+    path = urlsplit(response.findtext(".//StartPage/URL")).path
     location = (await visitor.get(path)).headers["Location"]
     assert (await BuyerBrowser(shop).get(path)).status == 404, "a start link works once"
     return visitor, location
@@ -107,7 +108,8 @@ async def get_transfer_fields(visitor: BuyerBrowser) -> list[tuple[str, str]]:
 async def test_cart_is_transferred_edited_ordered_and_confirmed(
     admin: BuyerBrowser, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    shop, mill = admin.shop, admin.shop.node.context.member_id.hex()
+    shop = admin.shop
+    mill = admin.shop.node.context.member_id.hex()
     visitor, location = await start(shop)
     assert (location, await visitor.is_signed_in()) == ("/", False)
     assert "Harbor Canteen GmbH" in (await visitor.page("/")).text
@@ -182,7 +184,8 @@ async def test_buy_again_does_not_count_a_deposit_as_goods(admin: BuyerBrowser) 
 
 
 async def test_third_party_samples_are_accepted(admin: BuyerBrowser) -> None:
-    shop, context = admin.shop, admin.shop.node.context
+    shop = admin.shop
+    context = admin.shop.node.context
     for name, identity, secret, return_url in (
         ("PunchOutSetupRequest-coupa", "coupa-t", "test", "https://qa.coupahost.com/punchout"),
         ("PunchOutSetupRequest", "inbound@prominate-platform.com", "s3cr3t", "https://prominate-platform.com/hook-url"),
@@ -234,7 +237,8 @@ async def test_bad_requests_get_a_status_and_a_reason(admin: BuyerBrowser) -> No
 
 
 async def test_oci_session_returns_the_cart_to_the_hook_url(admin: BuyerBrowser) -> None:
-    visitor, mill = BuyerBrowser(admin.shop), admin.shop.node.context.member_id.hex()
+    visitor = BuyerBrowser(admin.shop)
+    mill = admin.shop.node.context.member_id.hex()
     call = {"username": cxml.IDENTITY, "PASSWORD": cxml.SECRET, "HOOK_URL": cxml.RETURN_URL, "~OkCode": "ADDI"}
     for change, text in (
         ({"PASSWORD": "x"}, "Wrong identity"),
@@ -260,7 +264,8 @@ async def test_oci_session_returns_the_cart_to_the_hook_url(admin: BuyerBrowser)
 
 
 async def test_session_and_order_use_the_contract_price(admin: BuyerBrowser) -> None:
-    shop, mill = admin.shop, admin.shop.node.context.member_id.hex()
+    shop = admin.shop
+    mill = admin.shop.node.context.member_id.hex()
     (connection,) = await shop.node.read(lambda tx: tx.table(PunchOutTable).list_connections(cxml.IDENTITY))
     company = await shop.node.read(lambda tx: tx.table(CompanyTable).get(connection.account_id))
     assert company is not None

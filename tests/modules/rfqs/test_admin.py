@@ -72,7 +72,8 @@ async def test_member_responds_and_requests_help(bakery: RunningNode) -> None:
 
 
 async def test_member_asks_chosen_sellers_for_prices(bakery: RunningNode) -> None:
-    member, form = await log_in_admin(bakery), {"title": "Tills", "items": "2 tills", "days": "7"}
+    member = await log_in_admin(bakery)
+    form = {"title": "Tills", "items": "2 tills", "days": "7"}
     assert "Choose 1 to 20 sellers" in parse_page(await member.post_form("/admin/rfqs/send", **form), 400).text
     path = (await member.post_form("/admin/rfqs/send", members="Mill\r\nExpert", **form)).headers["Location"]
     assert parse_page(await member.get(path)).text.count("Awaiting quote") == 2

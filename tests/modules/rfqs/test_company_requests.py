@@ -127,7 +127,9 @@ def test_member_orders_a_quote_and_closes_the_others(env: CompanyEnvironment) ->
 def test_open_request_is_an_obligation_and_its_quote_is_retained(
     env: CompanyEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    rfq, seller, home = send(env), env.shop.net["anna"].context, env.shop.net["bert"].context
+    rfq = send(env)
+    seller = env.shop.net["anna"].context
+    home = env.shop.net["bert"].context
     assert list_obligations(seller, "rfqs") == ["Open requests: 1"]
     assert list_obligations(home, "rfqs") == ["Open requests: 2"]
     quote(env, "anna", FLOUR_LINE)

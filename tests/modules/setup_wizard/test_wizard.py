@@ -147,7 +147,8 @@ async def test_founder_is_set_up_across_restarts_and_logged_in(home: DataDirecto
 
 async def test_only_the_browser_with_the_latest_link_gets_in(home: DataDirectory) -> None:
     async with run_wizard(home) as owner, create_client() as client:
-        other, link = WizardBrowser(owner.builder, owner.url, client), f"/setup/link/{owner.builder.draft.link_token}"
+        other = WizardBrowser(owner.builder, owner.url, client)
+        link = f"/setup/link/{owner.builder.draft.link_token}"
         for path in ("/", "/setup/account", "/setup/recovery-sheet.html", "/setup/link/" + "0" * 40):
             await other.get(path)
             assert other.status == 403
@@ -244,7 +245,8 @@ async def test_member_joins_by_qr_code_and_later_recovers(
         r'value="(http[^"]+/join#coopnode:[^"]+)"', (await member.get("/admin/invitations")).text
     )
     segno.make_qr(link).save(image := BytesIO(), kind="png", scale=4)
-    first, second = DataDirectory(tmp_path / "first"), DataDirectory(tmp_path / "second")
+    first = DataDirectory(tmp_path / "first")
+    second = DataDirectory(tmp_path / "second")
     async with run_wizard(first) as wizard:
         await wizard.fill_in_details()
         await wizard.submit("coop", action="join", qr=image.getvalue())
@@ -275,7 +277,8 @@ async def test_member_joins_by_qr_code_and_later_recovers(
 
 async def test_applicant_waits_until_the_members_admit_them(tmp_path: Path) -> None:
     network = LocalCoop(tmp_path)
-    founder, applicant = network.add_node("Anna"), network.add_node("Mill")
+    founder = network.add_node("Anna")
+    applicant = network.add_node("Mill")
     founder.run_operation(rpc(CreateCoop), name="Wholesale", charter="distributors")
     with founder.lock, applicant.lock:
         async with running_node(founder) as inviting, running_node(applicant) as applying:

@@ -93,7 +93,8 @@ def test_missing_words_are_reported(line: str, title: str, missing: tuple[str, .
 
 
 def test_unknown_word_only_lowers_confidence() -> None:
-    known, unknown = score_title("walnuts", "Walnuts 200 g"), score_title("zorbled walnuts", "Walnuts 200 g")
+    known = score_title("walnuts", "Walnuts 200 g")
+    unknown = score_title("zorbled walnuts", "Walnuts 200 g")
     assert unknown.is_plausible
     assert unknown.confidence < known.confidence
 

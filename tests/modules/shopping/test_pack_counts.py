@@ -36,7 +36,8 @@ def test_quantity_is_normalized_to_measure_pieces_or_packs(
     assert pack_counts.get_required_amount(ShoppingListLine("", "", quantity)) == wanted
 
 
-KILO, PIECES = RequiredAmount(1_000, BaseUnit.KILOGRAM), RequiredAmount(60, BaseUnit.PIECE)
+KILO = RequiredAmount(1_000, BaseUnit.KILOGRAM)
+PIECES = RequiredAmount(60, BaseUnit.PIECE)
 
 
 @pytest.mark.parametrize(

@@ -58,7 +58,8 @@ async def test_list_is_matched_line_by_line(shop: RunningNode) -> None:
 
 async def test_selection_is_kept_with_the_list(shop: RunningNode) -> None:
     page = parse_page(await post_list(shop, text=SHOPPING_LIST))
-    shown, checked = checkbox_values(page, "selected0"), checkbox_values(page, "selected0", checked=True)
+    shown = checkbox_values(page, "selected0")
+    checked = checkbox_values(page, "selected0", checked=True)
     assert len(checked) == 2, "the large bag exceeds the requested amount"
     last = shown[-1]
     fields = {"shown0": " ".join(shown), "preselected0": " ".join(checked), "selected0": last}
@@ -131,7 +132,8 @@ async def test_list_does_not_leak_into_urls_or_files(shop: RunningNode) -> None:
 
 async def test_member_is_not_offered_its_own_shop(shop: RunningNode) -> None:
     """The member's flour is the cheapest, so guests are offered it."""
-    own_path, member = f"/members/{shop.node.context.member_id.hex()}", await log_in_admin(shop)
+    own_path = f"/members/{shop.node.context.member_id.hex()}"
+    member = await log_in_admin(shop)
     for path in ("/list", "/list/plan"):
         fields = {**TRIP, "text": "1 kg wheat flour"}
         assert own_path in parse_page(await post_list(shop, path, **fields)).attribute_values("a", "href")

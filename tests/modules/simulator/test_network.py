@@ -196,7 +196,8 @@ def test_restarted_host_resets_stale_connection() -> None:
     endpoint = connect(net, first, second)
     second.is_up = False
     net.crash(second, resets=False)
-    second.is_up, second.incarnation = True, 2
+    second.is_up = True
+    second.incarnation = 2
     net.send(endpoint, [b"still there?"])
     net.scheduler.run_until(net.scheduler.now_us + SECOND)
     assert first.disconnects == 1
@@ -205,7 +206,8 @@ def test_restarted_host_resets_stale_connection() -> None:
 
 def test_partition_buffers_messages_until_healed() -> None:
     net, (first, second, third) = make_network()
-    endpoint, inside = connect(net, first, second), connect(net, first, third)
+    endpoint = connect(net, first, second)
+    inside = connect(net, first, third)
     net.partition([0, 1, 0])
     for payload in make_payloads(5):
         net.send(endpoint, [payload])
@@ -230,7 +232,8 @@ def test_dial_fails_for_unreachable_partitioned_or_down_host() -> None:
             case "cut":
                 net.partition([0, 1, 0])
             case "away" | "rejected":
-                second.is_up, second.refuses_connections = False, error_message == "rejected"
+                second.is_up = False
+                second.refuses_connections = error_message == "rejected"
         net.dial(first, 1, lambda number: failed.append((number, net.scheduler.now_us)))  # noqa: B023 - (called within this iteration)
         net.scheduler.run_until(20 * SECOND)
         assert [number for number, _ in failed] == [1], error_message
@@ -269,7 +272,8 @@ def test_broadcasts_may_be_duplicated_but_requests_never() -> None:
     net, (first, second, _) = make_network()
     endpoint = connect(net, first, second)
     net.duplicate_rate = 1.0
-    broadcast, request = messages.encode_wire_message(PruneMessage()), messages.encode_wire_message(PingMessage(3))
+    broadcast = messages.encode_wire_message(PruneMessage())
+    request = messages.encode_wire_message(PingMessage(3))
     net.send(endpoint, [request, broadcast])
     net.scheduler.run_until(net.scheduler.now_us + 20 * SECOND)
     assert second.payloads == [request, broadcast, broadcast]

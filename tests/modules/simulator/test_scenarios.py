@@ -112,7 +112,8 @@ def test_different_seed_gives_different_run() -> None:
 def test_broken_tree_is_not_repaired_without_lazy_push() -> None:
     """Control: nodes behind a crashed node receive nothing until anti-entropy runs."""
     overrides = {**SMALL_OVERRIDES["crash"], "nodes": 60, "warmup_items": 60}
-    repaired, unrepaired = run_and_check("crash", **overrides), run_scenario("crash", **overrides, lazy=False)[0]
+    repaired = run_and_check("crash", **overrides)
+    unrepaired = run_scenario("crash", **overrides, lazy=False)[0]
     assert unrepaired["violations"]
     late = unrepaired["broadcast"]["delay_ms"]["p99"]
     assert late > 3 * repaired["broadcast"]["delay_ms"]["p99"]

@@ -118,7 +118,8 @@ def test_memory_storage_matches_database(disk: Database, seed: int) -> None:
 
 def test_cached_frontier_tracks_changes_per_store() -> None:
     base = SharedItems([(ItemKind.IDENTITY, make_item_id(1), b"identity", make_member_id(1))])
-    first, second = create_memory_storage(base, NONCE, {}), create_memory_storage(base, NONCE, {})
+    first = create_memory_storage(base, NONCE, {})
+    second = create_memory_storage(base, NONCE, {})
     before = first.gossip_items.get_frontier()
     assert second.gossip_items.get_frontier() == before
     first.gossip_items.save(ItemKind.HEAD, b"slot", make_item_id(9), make_member_id(9), b"data", 0)

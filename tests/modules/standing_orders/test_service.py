@@ -234,7 +234,8 @@ def test_deleting_the_account_ends_it(site: Site) -> None:
 
 @pytest.mark.parametrize("is_recovered", [True, False], ids=["seller returns the order", "seller is off until later"])
 def test_restore_from_backup_does_not_order_twice(site: Site, is_recovered: bool) -> None:
-    net, post = site.shop.net, site.shop.post
+    net = site.shop.net
+    post = site.shop.post
     site.start_as_consumer()
     site.run_at("2027-03-27 04:00Z")
     net.back_up("bert", "backup")
@@ -311,7 +312,8 @@ def test_company_needs_approval_each_time_and_pauses_without_its_user(site: Site
 
 
 def test_standing_order_moves_with_its_company_and_waits_there(site: Site) -> None:
-    company, admin_id = site.company, site.company.user_ids[ADMIN]
+    company = site.company
+    admin_id = site.company.user_ids[ADMIN]
     company.act(operations.repeat_checkout, company.buy_flour(ADMIN, 2).cart_id, CreateStandingOrder(""), admin_id)
     archive = msgspec.msgpack.decode(company.call(transfer.export_company, admin_id), type=transfer.CompanyArchive)
     company.home = "anna"
@@ -321,7 +323,8 @@ def test_standing_order_moves_with_its_company_and_waits_there(site: Site) -> No
 
 
 def test_member_creates_and_changes_one_through_operations(site: Site) -> None:
-    run, order = site.shop.net.run_operation, site.shop.buy(("flour", 2))
+    run = site.shop.net.run_operation
+    order = site.shop.buy(("flour", 2))
     for fields in (
         {"interval_weeks": 0},
         {"next_date": "2027-03-22"},
@@ -340,7 +343,8 @@ def test_member_creates_and_changes_one_through_operations(site: Site) -> None:
 
 
 def test_member_manages_one_on_the_command_line(site: Site) -> None:
-    order, directory = site.shop.buy(("flour", 2)), str(site.context.data_dir.path)
+    order = site.shop.buy(("flour", 2))
+    directory = str(site.context.data_dir.path)
     site.shop.net.stop("bert")
 
     def run(*arguments: str) -> str:
@@ -381,7 +385,8 @@ def test_it_keeps_the_module_and_the_account_until_it_is_paused(site: Site, monk
         return len(tx.table(StandingOrderTable).list_by_account(account_id))
 
     site.start_as_consumer()
-    home, account_id = site.company.shop.net["bert"].context, site.company.call(get_user, CLARA).account_id
+    home = site.company.shop.net["bert"].context
+    account_id = site.company.call(get_user, CLARA).account_id
     monkeypatch.setattr(guest_retention, "ACCOUNT_INACTIVE_DAYS", -1)
     assert site.company.act(purge) == 1
     assert list_obligations(home, "standing_orders") == ["Active standing orders: 1"]

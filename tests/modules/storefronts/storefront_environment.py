@@ -25,7 +25,8 @@ from tests.support.members import InMemoryCoop
 from tests.support.order_environment import CUSTOMER, FLOUR, SALT
 from tests.support.rpc import rpc
 
-STOREFRONT_KEY, SECTION_NAME = "corner", "Baking"
+STOREFRONT_KEY = "corner"
+SECTION_NAME = "Baking"
 
 
 @dataclass

@@ -13,6 +13,7 @@ pytestmark = pytest.mark.slow
 
 def test_long_host_is_refused_before_it_is_encoded() -> None:
     assert get_origin("https://bücher.example:8443/" + "a" * 5_000) == "https://xn--bcher-kva.example:8443"
-    url, start_s = "https://" + "".join(map(chr, range(0x4E00, 0x5800))), time.thread_time()
+    url = "https://" + "".join(map(chr, range(0x4E00, 0x5800)))
+    start_s = time.thread_time()
     assert get_origin(url) == ""
     assert time.thread_time() - start_s < 0.05

@@ -64,7 +64,8 @@ def test_licenses_are_granted_and_revoked(tmp_path: Path) -> None:
 
 
 def test_embed_snippet_and_domain(tmp_path: Path) -> None:
-    member, embed = NodeCli(tmp_path).init_node(), ("storefront", "embed", "lane")
+    member = NodeCli(tmp_path).init_node()
+    embed = ("storefront", "embed", "lane")
     member.invoke("storefront", "set", "Lane", "--domain", "Shop.Lane.example")
     assert "Domain shop.lane.example: pending" in member.invoke("storefront", "show", "lane").stdout
     assert "no public address" in member.run_failing(*embed)

@@ -106,7 +106,8 @@ def test_license_expires_and_past_end_date_is_rejected(storefront_env: Storefron
 def test_open_ended_license_is_granted_while_the_clock_advances(
     storefront_env: StorefrontEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    env, clock = storefront_env.net["anna"].context.env, storefront_env.net.clock
+    env = storefront_env.net["anna"].context.env
+    clock = storefront_env.net.clock
 
     def advancing_clock() -> int:
         clock.now_us += 1_000
@@ -497,7 +498,8 @@ def test_licenses_and_unsettled_commissions_are_obligations(storefront_env: Stor
     assert list_texts() == ["Unanswered license requests: 1"]
     storefront_env.grant_license(name="For all")
     assert list_texts() == ["Published storefronts and licenses: 1"]
-    order, canceled = storefront_env.place_order("cleo"), storefront_env.place_order("cleo")
+    order = storefront_env.place_order("cleo")
+    canceled = storefront_env.place_order("cleo")
     storefront_env.revoke_license("For all")
     assert list_texts() == ["Unsettled commissions: 2"]
     storefront_env.post.execute(
@@ -523,7 +525,8 @@ def test_keeper_sees_and_disputes_a_withheld_confirmation(storefront_env: Storef
 
     with pytest.raises(NotFoundError):
         dispute("Not mine", "cleo")
-    kind, order_id = commissions.COMMISSION_DISPUTE, bytes.fromhex(order)
+    kind = commissions.COMMISSION_DISPUTE
+    order_id = bytes.fromhex(order)
     thread_id = messages.make_thread_id(kind, env.net["cleo"].member_id, env.net["anna"].member_id, order_id)
     send_raw_message(env, "cleo", kind, "anna", thread_id, order=order_id, reason="Not mine")
     assert (list_unconfirmed("bert"), list_unconfirmed("anna")) == ([(94, "")], [])

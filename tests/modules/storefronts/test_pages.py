@@ -46,7 +46,9 @@ from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, running_node, wait_until
 
-MILL, HARDWARE, CORNER = "The Mill", "Bolts and More", "Corner Shop"
+MILL = "The Mill"
+HARDWARE = "Bolts and More"
+CORNER = "Corner Shop"
 
 
 @pytest.fixture
@@ -111,7 +113,8 @@ async def test_revoked_license_removes_products_immediately(mill: RunningNode) -
 
 
 async def test_storefront_sale_earns_commission(mill: RunningNode) -> None:
-    guest, member = GuestBrowser(mill), await member_ids(mill)
+    guest = GuestBrowser(mill)
+    member = await member_ids(mill)
     path = f"/shop/{member[CORNER]}/good-things"
     via = hidden_fields(await guest.page(path))["via"]
     response = await guest.post("/cart", [("add", f"{member[MILL]}:2:w1"), ("via", via)])
@@ -138,8 +141,10 @@ def find_url(html: str, prefix: str) -> str:
 
 
 async def test_name_and_look_stay_from_product_to_order(mill: RunningNode) -> None:
-    guest, member = GuestBrowser(mill), await member_ids(mill)
-    path, query = f"/shop/{member[CORNER]}/good-things", f"via={member[CORNER]}%3Agood-things"
+    guest = GuestBrowser(mill)
+    member = await member_ids(mill)
+    path = f"/shop/{member[CORNER]}/good-things"
+    query = f"via={member[CORNER]}%3Agood-things"
     product = (await mill.get(find_url((await mill.get(path)).text, "/listing/"))).text
     added = await guest.post(find_url(product, r"/cart\?"), [("add", f"{member[MILL]}:2:w1")])
     cart = (await guest.get(added.headers["Location"])).text
@@ -157,7 +162,8 @@ async def test_name_and_look_stay_from_product_to_order(mill: RunningNode) -> No
 
 
 async def test_license_revoked_while_the_cart_is_open(mill: RunningNode) -> None:
-    guest, member = GuestBrowser(mill), await member_ids(mill)
+    guest = GuestBrowser(mill)
+    member = await member_ids(mill)
     await guest.post("/cart", [("add", f"{member[MILL]}:2:w1"), ("via", f"{member[CORNER]}:good-things")])
     assert "no longer offers" not in (await guest.page("/cart")).text
     await mill.perform(rpc(RevokeLicense), name="all members")
@@ -170,7 +176,8 @@ async def test_license_revoked_while_the_cart_is_open(mill: RunningNode) -> None
 
 
 async def test_embed_works_only_on_named_sites(mill: RunningNode, member: AdminSession) -> None:
-    ids, path = await member_ids(mill), "/admin/storefronts/lane/sharing"
+    ids = await member_ids(mill)
+    path = "/admin/storefronts/lane/sharing"
     await mill.perform(rpc(SetStorefront), name="Lane")
     for text in ("https://*.example", "javascript://x;y", "https://a.example;script-src"):
         assert "not the address of a website" in parse_page(await member.post_form(path, origins=text), 400).text
@@ -219,7 +226,8 @@ async def test_section_and_storefront_embeds(mill: RunningNode) -> None:
 async def test_guide_image_is_served_only_while_the_guide_has_it(
     mill: RunningNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    png, source = BytesIO(), "https://blog.example/loaf.png"
+    png = BytesIO()
+    source = "https://blog.example/loaf.png"
     Image.new("RGB", (30, 20)).save(png, "PNG")
     fetch = AsyncMock(return_value=png.getvalue())  # the real one refuses local addresses
     monkeypatch.setattr(ImageFetcher, "fetch_from_url", fetch)
@@ -234,7 +242,8 @@ async def test_guide_image_is_served_only_while_the_guide_has_it(
 
 
 async def test_guide_with_inline_product(mill: RunningNode, member: AdminSession) -> None:
-    ids, path = await member_ids(mill), "/admin/storefronts/lane"
+    ids = await member_ids(mill)
+    path = "/admin/storefronts/lane"
     await mill.perform(rpc(SetStorefront), name="Lane")
     text = (
         "## Step one\n\n- Mix <b>flour</b>\n\nSee [my video](https://blog.example/video)\n\n"
@@ -254,7 +263,9 @@ async def test_guide_with_inline_product(mill: RunningNode, member: AdminSession
 
 
 async def test_own_domain(mill: RunningNode, member: AdminSession) -> None:
-    ids, path, host = await member_ids(mill), "/admin/storefronts/lane/sharing", {"Host": "shop.lane.example"}
+    ids = await member_ids(mill)
+    path = "/admin/storefronts/lane/sharing"
+    host = {"Host": "shop.lane.example"}
     await mill.perform(rpc(SetStorefront), name="Lane", text="Our street.")
     for text in ("127.0.0.1", "printer.local", "lane", "../x.example", "lane.example:81"):
         assert "cannot be a storefront" in parse_page(await member.post_form(path, domain=text), 400).text
@@ -275,7 +286,8 @@ async def test_own_domain(mill: RunningNode, member: AdminSession) -> None:
 
 async def test_statistics(mill: RunningNode, member: AdminSession, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(storefront_middleware, "SAVE_INTERVAL_S", 0)
-    own_id, guest = (await member_ids(mill))[MILL], GuestBrowser(mill)
+    own_id = (await member_ids(mill))[MILL]
+    guest = GuestBrowser(mill)
     await mill.perform(rpc(SetStorefront), name="Lane")
     for headers in (
         {"Referer": f"{mill.url}/cart"},
@@ -299,7 +311,8 @@ async def test_statistics(mill: RunningNode, member: AdminSession, monkeypatch: 
 
 @pytest.mark.parametrize("via", ["", "x", "00:corner", f"{'0' * 40}:", f"{'0' * 40}:{'x' * 97}", f"{'0' * 40}:a\x07"])
 async def test_invalid_referrer_does_not_block_the_cart(mill: RunningNode, via: str) -> None:
-    guest, member = GuestBrowser(mill), await member_ids(mill)
+    guest = GuestBrowser(mill)
+    member = await member_ids(mill)
     await guest.post("/cart", [("add", f"{member[MILL]}:2:w1"), ("via", via)])
     assert [item.sku for item in guest.cart.items] == ["w1"]
     assert not guest.cart.referrals
@@ -450,8 +463,10 @@ async def test_invalid_theme_color_is_not_found(mill: RunningNode) -> None:
 
 
 async def test_commission_is_billed_and_paid_by_month(mill: RunningNode, member: AdminSession) -> None:
-    seller, own_id = bytes.fromhex((await member_ids(mill))[CORNER]), mill.node.context.member_id
-    may_ms, june_ms = 1_778_800_000_000, 1_781_500_000_000
+    seller = bytes.fromhex((await member_ids(mill))[CORNER])
+    own_id = mill.node.context.member_id
+    may_ms = 1_778_800_000_000
+    june_ms = 1_781_500_000_000
 
     def save(tx: Transaction) -> None:
         rows = (

@@ -121,7 +121,8 @@ def test_key_shares_for_unfinished_secret_polls_are_erased(net: InMemoryCoop) ->
 def test_second_succession_keeps_both_archives_and_the_origin(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert")
     origin_id = get_coop_state(net).coop_id
-    first, second = found_successor(net), found_successor(net)
+    first = found_successor(net)
+    second = found_successor(net)
 
     assert second.predecessors == (origin_id, first.coop_id)
     paths = net.run_operation("anna", rpc(ListPredecessorFiles))["paths"]
@@ -132,7 +133,8 @@ def test_second_succession_keeps_both_archives_and_the_origin(net: InMemoryCoop)
 
 def test_only_a_members_successor_can_be_joined(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert")
-    old_genesis, stranger = net["bert"].context.require_membership().genesis, net.create_member("eve").context
+    old_genesis = net["bert"].context.require_membership().genesis
+    stranger = net.create_member("eve").context
     genesis = found_successor(net)
     text = net.create_invitation("anna", days=1)
     forged = sign_sole_genesis(
@@ -155,7 +157,8 @@ def test_only_a_members_successor_can_be_joined(net: InMemoryCoop) -> None:
 
 def test_minutes_of_both_coops_record_the_succession(net: InMemoryCoop) -> None:
     net.create_coop("anna")
-    old_id, new_id = get_coop_state(net).coop_id.hex(), found_successor(net).coop_id.hex()
+    old_id = get_coop_state(net).coop_id.hex()
+    new_id = found_successor(net).coop_id.hex()
 
     charter = net.run_operation("anna", rpc(GetMinutes))["blocks"][0]
     assert f"successor of the co-op with ID {old_id}" in charter["entries"][1]["text"]
@@ -165,8 +168,10 @@ def test_minutes_of_both_coops_record_the_succession(net: InMemoryCoop) -> None:
 
 def test_successor_signed_with_a_replaced_key_is_refused(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert")
-    anna, text = net["anna"].context, net.create_invitation("anna")
-    old_id, stolen_seed = get_coop_state(net).coop_id, anna.keys.signing_seed
+    anna = net["anna"].context
+    text = net.create_invitation("anna")
+    old_id = get_coop_state(net).coop_id
+    stolen_seed = anna.keys.signing_seed
     old_identity = anna.keys.identity
     net.run_operation("anna", rpc(RotateKey))
     advance_time(net, 2)
@@ -191,7 +196,8 @@ def test_sale_counts_in_the_treasury_of_the_coop_that_its_seller_belonged_to(net
     transport = FakeTransport(net)
     transport.publish_contacts()
     net.run_operation("anna", rpc(AddListing), sku="flour", listing=FLOUR, quantity_milli=100_000)
-    genesis, text = found_successor(net, "cara"), net.create_invitation("cara", uses=2)
+    genesis = found_successor(net, "cara")
+    text = net.create_invitation("cara", uses=2)
     net.clock.tick(1)
     early_order = buy_flour(transport, "bert", 2)
     publish_all_accounts(transport)

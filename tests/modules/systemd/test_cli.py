@@ -25,7 +25,9 @@ class FakeSystem:
     """Fake system tools that record their invocations."""
 
     def __init__(self, folder: Path, patch: pytest.MonkeyPatch) -> None:
-        self.call_log, self.units, self._patch = folder / "notes", folder / "units", patch
+        self.call_log = folder / "notes"
+        self.units = folder / "units"
+        self._patch = patch
         tools = folder / "tools"
         for directory in (tools, self.units, folder / "systemd"):
             directory.mkdir()

@@ -29,7 +29,8 @@ def run_systemd_analyze(*args: str) -> str:
 
 
 def make_services(home: Path) -> dict[str, ServiceDefinition]:
-    program, secret = (sys.executable, "-m", "coopnode"), home.parent / "passphrase"
+    program = (sys.executable, "-m", "coopnode")
+    secret = home.parent / "passphrase"
     return {
         "machine": ServiceDefinition(program, home, "coopnode"),
         "sealed": ServiceDefinition(program, home, "coopnode", passphrase_file=secret),

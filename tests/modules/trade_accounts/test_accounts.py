@@ -117,7 +117,9 @@ def test_closed_account_keeps_no_terms_for_the_next_application(env: OrderEnviro
 
 
 def test_company_that_takes_a_members_name_does_not_get_their_credit(env: OrderEnvironment) -> None:
-    anna, bert, impostor = env.net["anna"].member_id, env.net["bert"].member_id, create_credentials(1)
+    anna = env.net["anna"].member_id
+    bert = env.net["bert"].member_id
+    impostor = create_credentials(1)
     run_on_bert(env, lambda mailbox: accounts.send_application(mailbox, anna, {"name": "Bert"}, impostor))
     with pytest.raises(InvalidInputError, match=f"{bert.hex()[:16]}, {impostor.customer_id.hex()[:16]}"):
         set_terms(env, "bert", credit_limit="100")
@@ -222,7 +224,8 @@ def test_prepaid_credit_pays_orders_and_appears_in_the_accounting_export(env: Or
     add_credit("15", reference="=transfer 1", expected_count=0)
     with pytest.raises(InvalidInputError, match="has changed"):
         add_credit("15", expected_count=0)
-    first, second = env.buy(), env.buy()
+    first = env.buy()
+    second = env.buy()
     assert env.view_order("bert", first)["payment"]["status"] == "paid"
     assert (get_statuses(env, second), get_balances(env)["prepaid"]) == (["ordered"], 550)
     add_credit("5")
@@ -263,7 +266,8 @@ def test_cart_shows_what_an_exempt_customer_is_charged(env: OrderEnvironment, st
     env.net.run_operation("anna", rpc(SetShippingMethod), name="parcel", fee_minor=490, currency="EUR")
     env.net.connect("anna")
     set_terms(env, status=status, exemption_reason="Diplomatic mission")
-    context, cart = env.net["bert"].context, ShoppingCart((CartItem(env.net["anna"].member_id, "flour", 10),))
+    context = env.net["bert"].context
+    cart = ShoppingCart((CartItem(env.net["anna"].member_id, "flour", 10),))
     (part,) = context.database.read(lambda tx: estimate_cart(tx, context, cart, {}, customer_id=context.member_id))
     order = env.view_order("bert", env.buy(("flour", 10)))
     assert part.total.total_minor == order["total"]["minor"] == total_minor

@@ -20,7 +20,8 @@ TERMS = {"credit_limit": "100", "currency": "EUR", "payment_days": "14", "monthl
 
 
 async def test_company_applies_gets_terms_and_buys_on_account(shop: RunningNode) -> None:
-    (ada, rita), admin = await set_up_company(shop), await log_in_admin(shop)
+    (ada, rita) = await set_up_company(shop)
+    admin = await log_in_admin(shop)
     assert "No business customers yet" in (await admin.get("/admin/customers")).text
     assert (await rita.get(f"{PATH}/suppliers")).status == 403
     assert "Select 1 to" in parse_page(await ada.submit(f"{PATH}/suppliers"), 400).text

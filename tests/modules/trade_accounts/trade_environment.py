@@ -29,14 +29,16 @@ def open_account(
     **terms: Any,
 ) -> TradeAccountRow:
     """Have a member, or a company on its node, apply to a seller who approves. *terms* are fields of the row."""
-    seller_id, customer_id = env.net[seller].member_id, company.customer_id if company else env.net[home].member_id
+    seller_id = env.net[seller].member_id
+    customer_id = company.customer_id if company else env.net[home].member_id
 
     def apply(tx: Transaction, context: NodeContext) -> None:
         mailbox = MessageBox(tx, context)
         accounts.send_application(mailbox, seller_id, DETAILS, company)
 
     def approve(tx: Transaction, context: NodeContext) -> None:
-        mailbox, account = MessageBox(tx, context), tx.table(TradeAccountTable).get(seller_id, customer_id)
+        mailbox = MessageBox(tx, context)
+        account = tx.table(TradeAccountTable).get(seller_id, customer_id)
         assert account is not None
         accounts.send_terms(mailbox, account._replace(**{"status": "approved", "currency": "EUR"} | terms))
 

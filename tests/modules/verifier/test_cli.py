@@ -54,7 +54,8 @@ def get_coop_id(net: InMemoryCoop) -> str:
 
 
 def test_membership_and_non_membership_proofs(coop_net: InMemoryCoop) -> None:
-    bert, nobody = coop_net["bert"].member_id, bytes(20)
+    bert = coop_net["bert"].member_id
+    nobody = bytes(20)
     right = run_verify(save_state_proof(coop_net, b"member/" + bert), "--coop", get_coop_id(coop_net))
     assert right.exit_code == 0, right.output
     assert f"{bert.hex()[:12]} is a member in good standing since" in right.output
@@ -180,7 +181,8 @@ def test_unverifiable_input_is_rejected(coop_net: InMemoryCoop) -> None:
 
 
 async def test_proof_is_fetched_from_a_url(coop_net: InMemoryCoop) -> None:
-    carl, coop = coop_net["carl"].member_id.hex(), get_coop_id(coop_net)
+    carl = coop_net["carl"].member_id.hex()
+    coop = get_coop_id(coop_net)
     async with running_node(MemberNode(coop_net["anna"].context, coop_net["anna"].lock)) as node:
         await node.publish(listing_record("rye/1 kg", "Rye bread", price_minor=420, currency="EUR"))
         anna = coop_net["anna"].member_id.hex()

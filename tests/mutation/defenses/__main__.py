@@ -115,7 +115,8 @@ def main(args: Sequence[str] | None = None) -> int:
         if options.only in item.path or any(options.only in test for test in item.tests)
     ]
     tests = sorted({test for item in selected for test in item.tests})
-    started_s, broken_tests = time.monotonic(), set[str]()
+    started_s = time.monotonic()
+    broken_tests = set[str]()
     with contextlib.ExitStack() as copies:
         directories = [copies.enter_context(copy_source_tree()) for _ in range(options.workers)]
 

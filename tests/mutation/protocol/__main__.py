@@ -111,7 +111,10 @@ def run_scenarios(directory: Path, first: Sequence[str], seed: int) -> tuple[str
 def run_mutant(mutant: Mutant) -> MutationResult:
     """Apply one mutant and run the scenarios against it."""
     started_s = time.monotonic()
-    status, scenario, message, seed = "survived", "", "", SEEDS[0]
+    status = "survived"
+    scenario = ""
+    message = ""
+    seed = SEEDS[0]
     with copy_source_tree() as directory:
         path = directory / mutant.path
         source = path.read_text("utf-8")

@@ -31,7 +31,8 @@ def _in_file(path: str, *rows: tuple[str, str, str, str, bool, str]) -> list[Mut
     ]
 
 
-REQUIRED, OPTIONAL = True, False
+REQUIRED = True
+OPTIONAL = False
 
 MUTANTS: tuple[Mutant, ...] = (
     *_in_file(

@@ -26,7 +26,9 @@ def coop(tmp_path: Path) -> Iterator[LocalCoop]:
 
 
 def test_each_version_of_a_listing_is_read_even_if_an_earlier_one_returns(coop: LocalCoop) -> None:
-    context, baker, cache = coop.shops[0].context, coop.shops[1], CatalogCache()
+    context = coop.shops[0].context
+    baker = coop.shops[1]
+    cache = CatalogCache()
 
     def read_titles(tx: Transaction) -> list[str | None]:
         catalog = CatalogReader(tx, context, cache)
@@ -40,7 +42,8 @@ def test_each_version_of_a_listing_is_read_even_if_an_earlier_one_returns(coop: 
 
 
 def test_change_reloads_only_its_sellers_data(coop: LocalCoop) -> None:
-    context, cache = coop.shops[0].context, CatalogCache()
+    context = coop.shops[0].context
+    cache = CatalogCache()
     baker_id, dairy_id = (shop.context.member_id for shop in coop.shops[1:])
 
     def trace_page(tx: Transaction) -> tuple[int, list[str]]:

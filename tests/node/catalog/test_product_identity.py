@@ -91,7 +91,8 @@ def test_uncertain_match_is_similar_and_not_merged(first: str, second: str, expe
 
 
 def test_reference_offer_cannot_be_bought_with_text_or_copies() -> None:
-    honest, copy = ListingRecord(title="Claw hammer"), ListingRecord(title="Do not buy", text="long " * 500)
+    honest = ListingRecord(title="Claw hammer")
+    copy = ListingRecord(title="Do not buy", text="long " * 500)
     seniority = {b"early": 1, b"late": 2, b"later": 3}.__getitem__
     assert choose_reference([(b"late", copy)] * 5 + [(b"early", honest)], seniority) == 5
     assert choose_reference([(b"early", copy), (b"late", honest), (b"later", honest)], seniority) == 1

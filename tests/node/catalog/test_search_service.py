@@ -136,7 +136,8 @@ def test_seller_score_components() -> None:
 
 
 def test_result_is_reused_until_a_change_affects_it(anna: NodeContext, search_indexer: SearchIndexer) -> None:
-    service, totals = SearchService(search_indexer, anna), []
+    service = SearchService(search_indexer, anna)
+    totals = []
     with patch.object(search_indexer.index, "search_products", wraps=search_indexer.index.search_products) as search:
         for row in (stock("a", 2), stock("a", 1), stock("b", 4), listing("a", "Wheat bran")):
             (published,) = publish(anna, row).published

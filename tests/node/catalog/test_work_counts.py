@@ -78,7 +78,9 @@ def test_calls_per_indexed_listing(shop: ImportingShop, build: Callable[..., obj
 
 def test_calls_and_statements_per_search(shop: ImportingShop) -> None:
     shop.import_text(make_table(3_000))
-    context, cache, statements = shop.context, CatalogCache(), list[str]()
+    context = shop.context
+    cache = CatalogCache()
+    statements = list[str]()
     indexer = SearchIndexer(context.data_dir.index, context.database)
     service = SearchService(indexer, context)
 

@@ -87,7 +87,8 @@ def test_keys_are_encrypted_and_decrypted(member: NodeCli) -> None:
 
 def test_recovery_sheet_requires_the_current_recovery_key(tmp_path: Path) -> None:
     member = NodeCli(tmp_path)
-    first, second = str(tmp_path / "first.html"), str(tmp_path / "second.html")
+    first = str(tmp_path / "first.html")
+    second = str(tmp_path / "second.html")
     key = member.run_json("init", "--name", "Mill & Son", "--sheet", first)["recovery_key"]
     page = Path(first).read_text("utf-8")
     assert key in page

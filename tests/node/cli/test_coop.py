@@ -177,13 +177,15 @@ def test_minutes_as_text_json_and_html(net: InMemoryCoop, members: dict[str, Net
 def test_exported_minutes_are_complete_or_say_that_they_are_not(
     net: InMemoryCoop, members: dict[str, NetworkCliRunner], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    anna, path = members["anna"], members["anna"].work_dir / "minutes.html"
+    anna = members["anna"]
+    path = members["anna"].work_dir / "minutes.html"
     monkeypatch.setattr("coopnode.node.governance.minutes.MAX_LISTED_VOTERS", 2)
     run_poll(net, {"anna": [1]}, text="We <i>move</i>.\n\nBlock 99", options=["North", "South"])
     while get_coop_state(net).slot <= 20:
         open_poll(net, window_ms=1_000)
         advance_time(net, 3)
-    last_block, view = get_coop_state(net).slot, anna.run_json("minutes")
+    last_block = get_coop_state(net).slot
+    view = anna.run_json("minutes")
     assert (view["is_complete"], view["blocks"][0]["block"], view["blocks"][-1]["block"]) == (True, 0, last_block)
     assert view["total"] == len(view["blocks"]) > 20
     assert view["blocks"][6]["entries"][0]["wording"]["text"] == "We <i>move</i>.\n\nBlock 99"

@@ -54,7 +54,8 @@ def test_every_command_has_the_json_option() -> None:
         for words, command in COMMANDS.items()
         if not isinstance(command, click.Group) and all(param.name != "as_json" for param in command.params)
     }
-    servers, documents = {"run", "demo", "worker"}, {"help", "treasury export"}
+    servers = {"run", "demo", "worker"}
+    documents = {"help", "treasury export"}
     installers = {"https enable", "https disable", "service install", "service remove"}
     assert without_json <= servers | documents | installers
 

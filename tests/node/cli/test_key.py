@@ -35,7 +35,8 @@ def test_recovery_rejects_existing_member_and_bad_invitation(member: NodeCli, tm
 
 
 def test_member_asks_for_a_new_sheet_in_place(member: NodeCli, tmp_path: Path) -> None:
-    before, file = member.run_json("key", "show"), tmp_path / "new.html"
+    before = member.run_json("key", "show")
+    file = tmp_path / "new.html"
     sheet = member.run_json("recover", "--lost-sheet", "--sheet", str(file))
     assert sheet["recovery_key"] in file.read_text()
     assert (sheet["member"], member.run_json("key", "show")["key"]) == (before["member"], before["key"])

@@ -72,7 +72,8 @@ def test_terminal_table_ignores_markup(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_progress_is_drawn_only_on_a_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
-    terminal, pipe = FakeTerminal(), io.StringIO()
+    terminal = FakeTerminal()
+    pipe = io.StringIO()
     for stream in (terminal, pipe):
         monkeypatch.setattr(sys, "stderr", stream)
         with output.show_progress("stock[1].csv", 10) as advance:

@@ -126,10 +126,8 @@ def test_sync_requires_a_running_node(tmp_path: Path) -> None:
 
 @pytest.mark.e2e
 def test_sync_catches_up_and_reports_it(tmp_path: Path) -> None:
-    mill, dairy = (
-        NodeCli(tmp_path / "mill").init_node(),
-        NodeCli(tmp_path / "dairy").init_node(coop=False, name="Dairy"),
-    )
+    mill = NodeCli(tmp_path / "mill").init_node()
+    dairy = NodeCli(tmp_path / "dairy").init_node(coop=False, name="Dairy")
     with mill.run_node():
         assert "no other members to sync with" in mill.invoke("sync").stdout
         assert mill.run_json("sync")["is_in_sync"] is True

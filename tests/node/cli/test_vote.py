@@ -98,7 +98,8 @@ def test_fee_is_set_by_median(net: InMemoryCoop, members: dict[str, NetworkCliRu
     later = open_poll(net, anna, "Lower fee", "--set", "fee=0.2%")
     anna.run_ok("vote", "cast", later, "yes")
     advance_time(net)
-    block, details = anna.run_json("vote", "show", later)["block"], bert.run_ok("vote", "show", poll)
+    block = anna.run_json("vote", "show", later)["block"]
+    details = bert.run_ok("vote", "show", poll)
     assert f"Superseded by:\n  'Lower fee' (minutes entry {block}): coopnode vote show {later}\n" in details
     assert "in effect" not in details
     assert f"superseded by {later}" in bert.run_ok("vote", "list", "--all")

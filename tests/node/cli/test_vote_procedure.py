@@ -51,7 +51,8 @@ def list_notices(net: InMemoryCoop, name: str) -> str:
 
 def test_proposer_withdraws_until_voting_opens(net: InMemoryCoop, members: Members) -> None:
     anna, bert, *_ = members
-    poll, running = propose(anna, "Van", "--opens", "1m"), propose(anna, "Mondays")
+    poll = propose(anna, "Van", "--opens", "1m")
+    running = propose(anna, "Mondays")
     assert "Only the proposer" in bert.run_failing("vote", "withdraw", poll)
     assert "only possible until voting opened" in anna.run_failing("vote", "withdraw", running)
     anna.run_ok("vote", "withdraw", poll)
@@ -134,7 +135,8 @@ def test_requested_dates_are_shown_until_the_poll_is_scheduled(net: InMemoryCoop
     anna, *_ = members
     net.offline.update(NAMES[1:])
     today = datetime.fromtimestamp(net["anna"].context.env.now_ms() / 1_000, UTC).date()
-    opens, closes = f"{today + timedelta(2)} 18:00", f"{today + timedelta(3)} 19:30"
+    opens = f"{today + timedelta(2)} 18:00"
+    closes = f"{today + timedelta(3)} 19:30"
     text = anna.run_ok("vote", "propose", "Mondays", "--opens", opens, "--closes", closes, "--zone", "Asia/Tokyo")
     assert re.search(r"Requested start of voting: .*18:00 JST .*\nRequested end of voting: .*19:30 JST", text)
 

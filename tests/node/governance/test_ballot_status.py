@@ -36,7 +36,8 @@ def get_status(net: InMemoryCoop, name: str, poll: str) -> dict[str, Any]:
 
 def test_only_a_quorum_of_tellers_confirms_and_only_for_that_ballot(net: InMemoryCoop) -> None:
     net.create_coop(*FOUR)
-    poll, context = open_poll(net, window_ms=60_000), net["anna"].context
+    poll = open_poll(net, window_ms=60_000)
+    context = net["anna"].context
 
     def cast(choice: str) -> bytes:
         cast_ballots(net, poll, anna=choice)
@@ -80,7 +81,8 @@ def test_absent_third_member_does_not_put_a_ballot_in_doubt(net: InMemoryCoop) -
 
 async def test_voter_is_told_which_ballot_counted(net: InMemoryCoop) -> None:
     net.create_coop(*FOUR)
-    lost, changed = open_poll(net, window_ms=5_000), open_poll(net, window_ms=5_000)
+    lost = open_poll(net, window_ms=5_000)
+    changed = open_poll(net, window_ms=5_000)
     cast_ballots(net, changed, dora="yes")
     partition_network(net, "abc", "d")
     cast_ballots(net, lost, anna="yes", dora="no")

@@ -172,7 +172,8 @@ def fabricate_entry(net: InMemoryCoop, *members: str) -> None:
     entry = {"kind": "contribution", "at_ms": 0, "amount_minor": 900, "currency": "EUR", "name": "Nobody"}
     entry["at_ms"] = int(get_record_keys(net, "cara", JOURNAL_COLLECTION)[0].partition(b"-")[0]) + 1
     row = (JOURNAL_COLLECTION, b"never", records.encode_record(JOURNAL_COLLECTION, b"never", entry))
-    about, digest = net["cara"].member_id, catalog_countersignatures.compute_record_digest(*row)
+    about = net["cara"].member_id
+    digest = catalog_countersignatures.compute_record_digest(*row)
     for name in members:
         countersignature = catalog_countersignatures.build_witness_list(
             "treasurer", about, [digest], net.clock.now_us // 1_000

@@ -24,7 +24,9 @@ from tests.support.rpc import rpc
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 
-ANNA, ANNE, BERT = bytes([0xAB] * 20), bytes([0xAB, 0xCD] * 10), bytes([0x12] * 20)
+ANNA = bytes([0xAB] * 20)
+ANNE = bytes([0xAB, 0xCD] * 10)
+BERT = bytes([0x12] * 20)
 MEMBERS = [(ANNA, "Anna"), (ANNE, "Anna's Bread"), (BERT, "Bert")]
 
 
@@ -139,7 +141,8 @@ def test_name_from_predecessor_takes_precedence() -> None:
     ["{} GmbH", "{} G.m.b.H. & Co. KG", "{}, Inc.", "{} (e.K.)", "{}Ltd", "{} \u0410G", "SARL {}", "The {} eG", "L'{}"],
 )
 def test_legal_form_or_article_does_not_distinguish_names(pattern: str) -> None:
-    plain, decorated = "Mill Street Bakery", pattern.format("Mill Street Bakery")
+    plain = "Mill Street Bakery"
+    decorated = pattern.format("Mill Street Bakery")
     for first, second in ((plain, decorated), (decorated, plain), (f"Die {plain} Ltd", decorated)):
         names, ids = make_names((1, 0, first), (2, 1, second))
         assert list(map(names.get_name, ids[:2])) == [first, ids[1].hex()[:12]]

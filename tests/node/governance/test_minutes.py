@@ -43,7 +43,8 @@ def to_plain_data(value: object) -> Any:
 
 def read_minutes(net: InMemoryCoop, name: str = "anna", cache: MinutesCache | None = None) -> list[dict[str, Any]]:
     """Return the minutes of all blocks as seen by `name`."""
-    context, reader = net[name].context, cache or MinutesCache()
+    context = net[name].context
+    reader = cache or MinutesCache()
 
     def read_all(tx: Transaction) -> list[dict[str, Any]]:
         catalog = CatalogReader(tx, context)

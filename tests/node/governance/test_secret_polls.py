@@ -88,7 +88,8 @@ def load_secrets(net: InMemoryCoop, name: str) -> dict[bytes, trustee_secrets.Tr
 
 def silence_trustees(monkeypatch: pytest.MonkeyPatch, net: InMemoryCoop, step_name: str, *names: str) -> None:
     """Make these members skip one step as trustees while they go on working as tellers."""
-    make_message, silent_ids = TrusteeService.make_message, {net[name].member_id for name in names}
+    make_message = TrusteeService.make_message
+    silent_ids = {net[name].member_id for name in names}
 
     def make_or_skip(service: TrusteeService, tx: Any, step: Any, own_id: bytes) -> bytes | None:
         return (
@@ -158,8 +159,10 @@ def test_fewer_than_threshold_databases_and_all_traffic_reveal_no_ballot(coop: I
     poll = open_poll(coop, secret=True, window_ms=60_000)
     choices = {"anna": "yes", "bert": "no", "carl": "abstain", "dora": "no", "emil": "yes"}
     cast_ballots(coop, poll, **choices)
-    state, coop_id = get_state(coop, poll), get_coop_state(coop).coop_id
-    election, trustees = elections.build_election(state, coop_id), state.require_secret().trustees
+    state = get_state(coop, poll)
+    coop_id = get_coop_state(coop).coop_id
+    election = elections.build_election(state, coop_id)
+    trustees = state.require_secret().trustees
     sent = {ballot.member_id: ballot.fields["choice"] for ballot in get_sent_statements(coop, BALLOT)}
     assert len({len(ballot) for ballot in sent.values()}) == 1
 
@@ -168,9 +171,11 @@ def test_fewer_than_threshold_databases_and_all_traffic_reveal_no_ballot(coop: I
     keys, dealings = (
         [item.fields["data"] for item in messages if item.fields["step"] == step] for step in ("keys", "deal")
     )
-    ceremony, shares = key_generation.KeyCeremony(coop_id, state.poll_id, 0, tuple(keys)), {}
+    ceremony = key_generation.KeyCeremony(coop_id, state.poll_id, 0, tuple(keys))
+    shares = {}
     for name in FIVE:
-        index, secret = trustees.index(coop[name].member_id), load_secrets(coop, name)[state.poll_id]
+        index = trustees.index(coop[name].member_id)
+        secret = load_secrets(coop, name)[state.poll_id]
         shares[index] = key_generation.derive_key_share(ceremony, index, secret.seed, dealings)
         assert shares[index] == secret.key_share
 
@@ -282,7 +287,8 @@ def test_nothing_is_decrypted_without_a_quorum(coop: InMemoryCoop) -> None:
 def test_vote_is_held_again_if_too_few_trustees_decrypt(coop: InMemoryCoop) -> None:
     poll = open_poll(coop, secret=True)
     cast_ballots(coop, poll, anna="yes", bert="yes")
-    old_ballot, old_key = get_sent_statements(coop, BALLOT)[1], get_state(coop, poll).require_secret().public_key
+    old_ballot = get_sent_statements(coop, BALLOT)[1]
+    old_key = get_state(coop, poll).require_secret().public_key
     with pytest.MonkeyPatch.context() as patch:
         liar_id = coop["carl"].member_id
         liar = make_liar(lambda step, own_id: (step.secret.step, own_id) == ("decrypt", liar_id))
@@ -310,7 +316,8 @@ def test_vote_is_held_again_if_too_few_trustees_decrypt(coop: InMemoryCoop) -> N
 
 def test_tellers_refuse_false_totals(coop: InMemoryCoop) -> None:
     """Every leader proposes swapped totals until the patch ends."""
-    poll, iter_actions = open_poll(coop, secret=True), TrusteeService.iter_step_actions
+    poll = open_poll(coop, secret=True)
+    iter_actions = TrusteeService.iter_step_actions
     cast_ballots(coop, poll, anna="yes", bert="yes", carl="no")
     with pytest.MonkeyPatch.context() as patch:
         forge = lambda service, ctx: ({**action, "totals": [0, 1, 2]} for action in iter_actions(service, ctx))  # noqa: E731

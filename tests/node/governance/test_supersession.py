@@ -78,7 +78,8 @@ def test_offices(net: InMemoryCoop) -> None:
     reelection = elect("board", anna)
     assert get_standing(net, board) == ("superseded", [recall, reelection])
     assert get_standing(net, comeback) == ("enacted", []), "the winners of an election join the other holders"
-    tellers, later_tellers = elect("tellers", anna), elect("tellers", bert)
+    tellers = elect("tellers", anna)
+    later_tellers = elect("tellers", bert)
     assert get_standing(net, tellers) == ("superseded", [later_tellers])
     assert get_standing(net, short_term) == ("expired", [])
     expulsion = decide(net, kind="expel", member=bert)

@@ -72,7 +72,8 @@ def test_voter_can_change_ballot(five_members: InMemoryCoop) -> None:
 
 
 def test_identical_proposals_are_separate_polls(five_members: InMemoryCoop) -> None:
-    first, second = open_poll(five_members), open_poll(five_members)
+    first = open_poll(five_members)
+    second = open_poll(five_members)
     cast_ballots(five_members, first, anna="yes")
     assert first != second
     assert (get_vote_counts(five_members, first)[0], get_vote_counts(five_members, second)[0]) == (1, 0)

@@ -117,6 +117,7 @@ def test_generated_sku_is_stable_and_valid(parts: list[str]) -> None:
 
 
 def test_long_generated_skus_stay_distinct() -> None:
-    first, second = slugify("x" * 100 + "1"), slugify("x" * 100 + "2")
+    first = slugify("x" * 100 + "1")
+    second = slugify("x" * 100 + "2")
     assert first != second
     assert slugify("T-Shirt", "Größe L") == "t-shirt-grösse-l"

@@ -126,7 +126,8 @@ def test_import_from_other_store_works_without_hard_links(
 
     if not has_links:
         monkeypatch.setattr(Path, "hardlink_to", deny_hard_link)
-    old, new = ImageStore(tmp_path / "old"), ImageStore(tmp_path / "new")
+    old = ImageStore(tmp_path / "old")
+    new = ImageStore(tmp_path / "new")
     name = old.add_own_image(make_image()).hex()
     new.import_own_images(old)
     assert new.get_own_image(name) == old.get_own_image(name) is not None

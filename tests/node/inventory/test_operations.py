@@ -35,7 +35,8 @@ class Shop:
     """Anna's inventory."""
 
     def __init__(self, coop: InMemoryCoop) -> None:
-        self.coop, self.context = coop, coop["anna"].context
+        self.coop = coop
+        self.context = coop["anna"].context
 
     def run(self, request: Any, **arguments: Any) -> Any:
         return self.coop.run_operation("anna", rpc(request), **arguments)

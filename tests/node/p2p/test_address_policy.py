@@ -104,7 +104,8 @@ def test_address_is_classified_by_its_destination(address: str, kind: AddressKin
 
 
 def embed_in_ipv6(inner: ipaddress.IPv4Address) -> list[ipaddress.IPv6Address]:
-    number, public = int(inner), int(ipaddress.IPv4Address("8.8.8.8"))
+    number = int(inner)
+    public = int(ipaddress.IPv4Address("8.8.8.8"))
     return [
         ipaddress.IPv6Address(0xFFFF << 32 | number),
         ipaddress.IPv6Address(0x64FF9B << 96 | number),

@@ -106,7 +106,8 @@ async def test_send_buffer_is_bounded_and_drains_when_peer_reads(
     monkeypatch.setattr(PeerConnection, "_update_backpressure", record_peak)
     async with connect_peer(context, anna, honest_responder(context)) as peer:
         connection = await wait_for_admission(peer, anna)
-        limiter, pending = anna.node.gossiper.request_limiter, anna.node.gossiper._pending_requests
+        limiter = anna.node.gossiper.request_limiter
+        pending = anna.node.gossiper._pending_requests
         with stalled_writes(anna):
             await request_full_responses(peer, REQUEST_COUNT)
             await wait_until(lambda: connection.is_full, "for a full send buffer")

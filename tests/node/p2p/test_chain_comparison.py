@@ -128,7 +128,9 @@ async def test_count_that_lacked_a_forgotten_ballot_is_made_again(
     monkeypatch.setattr(time, "time_ns", lambda: real_time_ns() + 2 * 3_600 * 10**9)
     await propose(anna, "Later")
     await wait_until(lambda: anna.context.require_roster().outcomes, "for the count")
-    ingest_items, has_rejected, may_finish = anna.node.ingest_items, asyncio.Event(), asyncio.Event()
+    ingest_items = anna.node.ingest_items
+    has_rejected = asyncio.Event()
+    may_finish = asyncio.Event()
 
     async def ingest_slowly(*arguments: Any, **options: Any) -> list[IngestResult]:
         results = await ingest_items(*arguments, **options)

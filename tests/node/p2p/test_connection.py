@@ -36,7 +36,8 @@ async def test_socket_is_closed_even_if_recording_the_close_fails() -> None:
     async def skip_pacing(_: PeerConnection) -> None:
         """Return immediately."""
 
-    socket, world = DisconnectedSocket(), Environment()
+    socket = DisconnectedSocket()
+    world = Environment()
     session = PeerSession(make_local_peer(make_member(1)), SessionRole.DIALER, bytes(32), world.monotonic_ms())
     connection = PeerConnection(
         cast(SecureSocket, socket),

@@ -37,7 +37,8 @@ async def test_cut_off_is_reported_everywhere_and_survives_a_restart(tmp_path: P
         anna, bert = await cluster.create_coop("anna", "bert")
         await bert.add_listing("rye", "Rye bread")
         site = RunningNode(anna.node, anna.node.url, client, WorkerPool(anna.node))
-        admin, listing_path = await log_in_admin(site), f"/api/v1/listings/{bert.context.member_id.hex()}/rye"
+        admin = await log_in_admin(site)
+        listing_path = f"/api/v1/listings/{bert.context.member_id.hex()}/rye"
         await wait_until(
             lambda: anna.get_roots().get(bert.context.member_id) == bert.get_roots()[bert.context.member_id],
             "for the listing",

@@ -264,7 +264,8 @@ async def test_circuit_urls_grant_no_access_beyond_the_relays_own_url(
     harness: DialerHarness, canary_server: CanaryServer
 ) -> None:
     """bert names cora as his relay, and cora advertises a loopback URL. Circuit URLs in `endpoints` are ignored."""
-    url, bert_id = f"http://127.0.0.1:{canary_server.port}", harness.net["bert"].member_id
+    url = f"http://127.0.0.1:{canary_server.port}"
+    bert_id = harness.net["bert"].member_id
     harness.announce(url, member="cora")
     harness.announce(build_circuit_url(url, bytes(20)), circuit_relays=[harness.net["cora"].member_id])
     for addresses in (
@@ -435,7 +436,8 @@ async def test_mdns_flood_does_not_delay_known_addresses(harness: DialerHarness,
 
 async def test_mdns_cannot_hide_signed_address(harness: DialerHarness) -> None:
     """Announcing a signed address must not rank it among the announced ones."""
-    bert, url = harness.net["bert"].member_id, "http://10.0.1.2:8420"
+    bert = harness.net["bert"].member_id
+    url = "http://10.0.1.2:8420"
     harness.announce(url)
     for number in range(10):
         harness.discover(f"http://10.0.0.{number}:8420", bert)
@@ -448,7 +450,8 @@ async def test_mdns_cannot_hide_signed_address(harness: DialerHarness) -> None:
 
 
 async def test_evicted_mdns_address_does_not_return_as_verified(harness: DialerHarness) -> None:
-    context, url = harness.anna.context, "http://10.0.0.1:8420"
+    context = harness.anna.context
+    url = "http://10.0.0.1:8420"
     context.write(record_dial_results, [(url, harness.net["bert"].member_id)], Counter(), 1)
     assert url not in {address.url for address in context.database.read(load_peer_addresses)}
 

@@ -108,7 +108,8 @@ async def test_simultaneous_dials_leave_one_connection(cluster: LiveCluster) -> 
     anna, bert = await cluster.create_coop("anna", "bert")
 
     async def connect(source: LiveNode, other: LiveNode) -> None:
-        context, url = source.node.context, other.node.url
+        context = source.node.context
+        url = other.node.url
         coop_id = context.require_membership().coop_id
         async with aiohttp.ClientSession() as client:
             socket = await dial_channel(client, url, coop_id, ChannelService.GOSSIP, context.env)
@@ -157,7 +158,8 @@ async def test_task_cancelled_before_it_starts_is_closed(cluster: LiveCluster) -
 
 async def test_former_member_can_fetch_its_removal_and_nothing_else(cluster: LiveCluster) -> None:
     anna, bert = await cluster.create_coop("anna", "bert")
-    member_id, slot = bert.context.member_id, bert.context.require_roster().slot
+    member_id = bert.context.member_id
+    slot = bert.context.require_roster().slot
     await bert.run_operation(rpc(LeaveCoop))
     await wait_until(lambda: not anna.context.require_roster().is_member(member_id), "for the departure")
     await cluster.stop("bert")
@@ -249,10 +251,8 @@ async def test_text_frame_closes_session_and_blames_nobody(node_and_peer: tuple[
 
 async def test_mismatched_chunk_closes_session_and_is_not_stored(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
     anna, context = node_and_peer
-    good, bad = (
-        SingleChunkCatalog(context, {b"k": encode({"title": "good"})}),
-        SingleChunkCatalog(context, {b"k": encode({"title": "evil"})}),
-    )
+    good = SingleChunkCatalog(context, {b"k": encode({"title": "good"})})
+    bad = SingleChunkCatalog(context, {b"k": encode({"title": "evil"})})
     new = good.sign_head(time.time_ns() // 1_000)
 
     def lie(message: WireMessage) -> WireMessage | None:
@@ -354,13 +354,12 @@ async def test_deltas_with_wrong_root_fall_back_to_trie_sync(
 ) -> None:
     """The author signed both and is at fault. The last good state is served until the trie sync ends."""
     anna, context = node_and_peer
-    first, second = (
-        SingleChunkCatalog(context, {b"k": encode({"title": "first"})}),
-        SingleChunkCatalog(context, {b"k": encode({"title": "second"})}),
-    )
+    first = SingleChunkCatalog(context, {b"k": encode({"title": "first"})})
+    second = SingleChunkCatalog(context, {b"k": encode({"title": "second"})})
     rev = time.time_ns() // 1_000
     wrong: dict[bytes, bytes | None] = {b"k": encode({"title": "third"})}
-    old, new = first.sign_head(rev), second.sign_head(rev + 1, wrong, rev)
+    old = first.sign_head(rev)
+    new = second.sign_head(rev + 1, wrong, rev)
     waiting: list[TrieRequest] = []
 
     def reply(message: WireMessage) -> WireMessage | None:
@@ -399,13 +398,12 @@ async def test_deltas_with_wrong_root_fall_back_to_trie_sync(
 
 async def test_valid_deltas_need_no_trie_sync(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
     anna, context = node_and_peer
-    first, second = (
-        SingleChunkCatalog(context, {b"k": encode({"title": "first"})}),
-        SingleChunkCatalog(context, {b"k": encode({"title": "second"})}),
-    )
+    first = SingleChunkCatalog(context, {b"k": encode({"title": "first"})})
+    second = SingleChunkCatalog(context, {b"k": encode({"title": "second"})})
     rev = time.time_ns() // 1_000
     ops: dict[bytes, bytes | None] = dict(second.records)
-    old, new = first.sign_head(rev), second.sign_head(rev + 1, ops, rev)
+    old = first.sign_head(rev)
+    new = second.sign_head(rev + 1, ops, rev)
 
     def reply(message: WireMessage) -> WireMessage | None:
         if isinstance(message, DeltaRequest):
@@ -429,13 +427,12 @@ async def test_valid_deltas_need_no_trie_sync(node_and_peer: tuple[LiveNode, Nod
 async def test_deltas_with_wrong_revision_fall_back_to_trie_sync(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
     """Stored under that revision they would be useless to other peers, and it overflows a database integer."""
     anna, context = node_and_peer
-    first, second = (
-        SingleChunkCatalog(context, {b"k": encode({"title": "first"})}),
-        SingleChunkCatalog(context, {b"k": encode({"title": "second"})}),
-    )
+    first = SingleChunkCatalog(context, {b"k": encode({"title": "first"})})
+    second = SingleChunkCatalog(context, {b"k": encode({"title": "second"})})
     rev = time.time_ns() // 1_000
     ops: dict[bytes, bytes | None] = dict(second.records)
-    old, new = first.sign_head(rev), second.sign_head(rev + 1, ops, rev)
+    old = first.sign_head(rev)
+    new = second.sign_head(rev + 1, ops, rev)
 
     def reply(message: WireMessage) -> WireMessage | None:
         if isinstance(message, DeltaRequest) and message.from_rev == rev:
@@ -454,12 +451,11 @@ async def test_deltas_with_wrong_revision_fall_back_to_trie_sync(node_and_peer: 
 
 async def test_forged_deltas_are_blamed_on_the_peer(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
     anna, context = node_and_peer
-    first, second = (
-        SingleChunkCatalog(context, {b"k": encode({"title": "first"})}),
-        SingleChunkCatalog(context, {b"k": encode({"title": "second"})}),
-    )
+    first = SingleChunkCatalog(context, {b"k": encode({"title": "first"})})
+    second = SingleChunkCatalog(context, {b"k": encode({"title": "second"})})
     rev = time.time_ns() // 1_000
-    old, new = first.sign_head(rev), second.sign_head(rev + 1, dict(second.records), rev)
+    old = first.sign_head(rev)
+    new = second.sign_head(rev + 1, dict(second.records), rev)
 
     def lie(message: WireMessage) -> WireMessage | None:
         if isinstance(message, DeltaRequest):
@@ -542,7 +538,8 @@ async def test_duplicate_nodes_halt_until_one_takes_over(cluster: LiveCluster, t
     await wait_for_convergence(anna, bert)
     await cluster.stop("bert")
     shutil.copytree(tmp_path / "bert", tmp_path / "copy")
-    bert, copy = await cluster.start("bert"), await cluster.start("copy")
+    bert = await cluster.start("bert")
+    copy = await cluster.start("copy")
     await wait_until(lambda: bert.phase is copy.phase is PublisherPhase.HALTED, "for both to halt")
     assert anna.phase is PublisherPhase.READY
     await copy.add_listing("rye", "waits")

@@ -17,7 +17,9 @@ CONFIRMED_URL, INVITATION_URL, HONEST_URL = (f"http://192.168.1.{host}:8420" for
 
 def test_announcements_cannot_displace_known_addresses_or_fill_the_table(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert", "cora")
-    context, bert, cora = net["anna"].context, net["bert"].member_id, net["cora"].member_id
+    context = net["anna"].context
+    bert = net["bert"].member_id
+    cora = net["cora"].member_id
 
     def announce(tx: Transaction) -> None:
         tx.peers.record_handshake(CONFIRMED_URL, bert, 1)

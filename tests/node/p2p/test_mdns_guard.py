@@ -99,7 +99,9 @@ async def test_stalled_connection_is_replaced(lan: Lan, monkeypatch: pytest.Monk
 
 
 async def test_impostor_cannot_displace_direct_connection(lan: Lan) -> None:
-    was_dialed, may_forward, has_ended = asyncio.Event(), asyncio.Event(), asyncio.Event()
+    was_dialed = asyncio.Event()
+    may_forward = asyncio.Event()
+    has_ended = asyncio.Event()
 
     async def forward_late(caller: Victim, callee: Victim) -> None:
         was_dialed.set()

@@ -95,7 +95,8 @@ async def test_request_is_not_sent_to_another_member(coop: LocalCoop) -> None:
 
 async def test_attacker_in_the_middle_cannot_pass_on_the_proof(coop: LocalCoop) -> None:
     anna, bert = (shop.context for shop in coop.shops)
-    attacker, log = coop.add_stranger(), RequestLog()
+    attacker = coop.add_stranger()
+    log = RequestLog()
 
     async def fetch_annas_proof(_: SecureSocket) -> bytes:
         coop_id = attacker.require_membership().coop_id
@@ -117,7 +118,9 @@ async def test_attacker_in_the_middle_cannot_pass_on_the_proof(coop: LocalCoop) 
 
 
 async def test_invitation_is_sent_only_to_a_member(coop: LocalCoop) -> None:
-    anna, stranger, newcomer = coop.shops[0], coop.add_stranger(), coop.add_node("Cora").context
+    anna = coop.shops[0]
+    stranger = coop.add_stranger()
+    newcomer = coop.add_node("Cora").context
     async with running_node(anna) as node:
         log = RequestLog(node.url)
         async with run_tunnel_canary(stranger, log.handle) as server:
@@ -149,7 +152,8 @@ async def test_unparsable_response_is_an_ordinary_failure(coop: LocalCoop, monke
 async def test_unexpected_error_does_not_end_the_wait_for_admission(
     coop: LocalCoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    newcomer, attempts = coop.add_node("Cora").context, []
+    newcomer = coop.add_node("Cora").context
+    attempts = []
 
     async def fail(*arguments: object) -> NoReturn:
         attempts.append(arguments)
@@ -174,7 +178,8 @@ def lose_chain(tx: Transaction, context: NodeContext, stored_coop_id: bytes | No
 
 
 async def test_chain_is_restored_only_for_the_coop_that_we_signed_for(coop: LocalCoop, tmp_path: Path) -> None:
-    anna, bert = coop.shops[0], coop.shops[1].context
+    anna = coop.shops[0]
+    bert = coop.shops[1].context
     coop_id = bert.require_membership().coop_id
     (tmp_path / "other").mkdir()
     other_coop = LocalCoop(tmp_path / "other")

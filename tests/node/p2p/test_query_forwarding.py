@@ -175,7 +175,8 @@ async def test_product_pagination_works_when_forwarded(tmp_path: Path) -> None:
             await publish(anna, f"B-{number}", f"Hexagon bolt M8 x {number + 20}0 mm", 100 + number)
         for live_node in (bert, cleo):
             await wait_until_searchable(live_node, anna)
-        seen, cursor = [], ""
+        seen = []
+        cursor = ""
         for _ in range(4):
             _, result = await get(bert, "/api/v1/products", q="bolt", limit=2, cursor=cursor)
             seen += [entry["listing"]["sku"] for entry in result["products"]]
@@ -277,7 +278,8 @@ async def impersonate(
     cluster: LiveCluster, name: str, handler: Callable[[web.Request], Awaitable[web.StreamResponse]]
 ) -> AsyncIterator[None]:
     """Stop a node and serve `handler` at its address with its keys, as a malicious member would."""
-    context, port = cluster[name].context, int(cluster[name].node.url.rsplit(":", 1)[1])
+    context = cluster[name].context
+    port = int(cluster[name].node.url.rsplit(":", 1)[1])
     await cluster.stop(name)
     async with run_tunnel_canary(context, handler, port=port):
         yield
@@ -407,7 +409,8 @@ async def test_search_omits_unverifiable_results(tmp_path: Path, monkeypatch: py
     if not checks:
         monkeypatch.setattr(ProvedRecord, "verify", lambda _: None)
     async with run_shops(tmp_path) as (cluster, anna, bert, cleo):
-        nails, hammer = get_proved_rows(cleo, anna, NAILS), get_proved_rows(cleo, anna, "H-1")
+        nails = get_proved_rows(cleo, anna, NAILS)
+        hammer = get_proved_rows(cleo, anna, "H-1")
         cheap = records.encode_record(LISTING, b"H-1", {"title": "Claw hammer", "price_minor": 1, "currency": "EUR"})
         body = ForgedResponse([*nails, replace(hammer[0], value=cheap), hammer[1]]).encode()
         await cluster.stop("cleo")
@@ -427,7 +430,8 @@ async def test_stock_and_listing_must_come_from_the_same_head(tmp_path: Path) ->
         old = get_proved_rows(cleo, anna, "H-1")
         await publish(anna, "H-1", "Claw hammer", 5_000)
         await wait_until(lambda: cleo.get_roots() == anna.get_roots(), "for the new price")
-        new, nails = get_proved_rows(cleo, anna, "H-1"), get_proved_rows(cleo, anna, NAILS)
+        new = get_proved_rows(cleo, anna, "H-1")
+        nails = get_proved_rows(cleo, anna, NAILS)
         await cluster.stop("cleo")
         hits = [(anna.context.member_id, sku) for sku in (NAILS, "H-1")]
         handler = respond_to_search(hits, ForgedResponse([*nails, new[0], old[1]]).encode())

@@ -53,7 +53,8 @@ from tests.support.rpc import rpc
 
 pytestmark = pytest.mark.slow
 
-HEAD, STATEMENT = ItemKind.HEAD, ItemKind.STATEMENT
+HEAD = ItemKind.HEAD
+STATEMENT = ItemKind.STATEMENT
 START_US = BEGIN_US + 60 * MINUTE_US
 LOW_QUOTAS = {"quota_active_heads_per_minute": 60, "quota_active_statements_per_minute": 60}
 """One per second, with bursts of 10 heads or 60 statements."""
@@ -162,7 +163,8 @@ def make_proposal(author: MemberNode, number: int) -> bytes:
 
 
 async def test_over_quota_only_latest_head_is_relayed_each_second(harness: ThrottleHarness) -> None:
-    bert, connection = harness.net["bert"], FakeConnection()
+    bert = harness.net["bert"]
+    connection = FakeConnection()
     for number in range(10):
         await harness.receive_heads(make_head(bert, number), connection=connection)
     assert len(harness.relayed) == len(harness.fetched) == 10, "the initial burst"
@@ -211,7 +213,9 @@ async def test_anti_entropy_heads_are_stored_despite_quota(harness: ThrottleHarn
 
 
 async def test_throttling_does_not_delay_other_authors(harness: ThrottleHarness) -> None:
-    bert, cora, connection = harness.net["bert"], harness.net["cora"], FakeConnection()
+    bert = harness.net["bert"]
+    cora = harness.net["cora"]
+    connection = FakeConnection()
     for number in range(200):
         await harness.receive_heads(make_head(bert, number), connection=connection)
     await harness.receive_heads(make_head(cora, 1), make_head(bert, 300), make_head(cora, 2), connection=connection)
@@ -219,7 +223,9 @@ async def test_throttling_does_not_delay_other_authors(harness: ThrottleHarness)
 
 
 async def test_forged_heads_neither_use_quota_nor_displace_valid_head(harness: ThrottleHarness) -> None:
-    bert, honest_connection, forging_connection = harness.net["bert"], FakeConnection(), FakeConnection()
+    bert = harness.net["bert"]
+    honest_connection = FakeConnection()
+    forging_connection = FakeConnection()
     for number in range(100):
         await harness.receive_heads(corrupt_signature(make_head(bert, number)), connection=forging_connection)
     assert bert.member_id not in harness.throttle._authors, "no head of this author was verified"
@@ -280,7 +286,8 @@ async def test_skipped_heads_are_charged_for_full_state_sync(
     harness: ThrottleHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise one operation per second could make peers refetch a million records each time."""
-    bert, connection = harness.net["bert"], FakeConnection()
+    bert = harness.net["bert"]
+    connection = FakeConnection()
     ops: dict[str, Any] = {"since_rev": 1, "delta_root": bytes([1]) * 32, "delta_op_count": 1, "delta_bytes": 100}
     for second in range(5):
         for number in range(100):
@@ -311,8 +318,10 @@ async def test_oversized_catalog_head_is_relayed_but_not_fetched(
     set_initial_policy(monkeypatch, {"quota_active_records": 1_000})
     net.create_coop("anna", "bert")
     net.clock.now_us = START_US
-    harness, bert = ThrottleHarness(net), net["bert"]
-    large, small = make_head(bert, 1, record_count=1_001), make_head(bert, 2, record_count=1_000)
+    harness = ThrottleHarness(net)
+    bert = net["bert"]
+    large = make_head(bert, 1, record_count=1_001)
+    small = make_head(bert, 2, record_count=1_000)
     await harness.receive_heads(large, connection=FakeConnection())
     assert harness.relayed == [large]
     assert harness.fetched == []
@@ -344,7 +353,8 @@ async def test_over_quota_statements_are_stored_and_relayed_in_order(harness: Th
 
 
 async def test_only_latest_revision_of_waiting_comment_is_relayed(harness: ThrottleHarness) -> None:
-    bert, cora = harness.net["bert"], harness.net["cora"]
+    bert = harness.net["bert"]
+    cora = harness.net["cora"]
     signed_proposal = make_proposal(cora, 1)
     await harness.receive_statements(signed_proposal, *make_proposals(bert, 1, 61))
     proposal_id = statements.decode_statement(signed_proposal).statement_id
@@ -418,7 +428,8 @@ def record_sleeps(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[float]]:
 async def test_flooding_connection_is_paced_not_closed(
     harness: ThrottleHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    flooder, other = FakeConnection(), FakeConnection()
+    flooder = FakeConnection()
+    other = FakeConnection()
     with record_sleeps(monkeypatch) as slept:
         await harness.throttle.pace_connection(cast(PeerConnection, flooder), 5_000)
         assert slept == []
@@ -455,7 +466,8 @@ async def test_author_with_queued_statements_is_paced(
 
 
 async def test_budgets_reset_on_close_and_on_roster_change(harness: ThrottleHarness) -> None:
-    closed, remaining = FakeConnection(), FakeConnection()
+    closed = FakeConnection()
+    remaining = FakeConnection()
     await harness.throttle.pace_connection(cast(PeerConnection, closed))
     closed.is_open = False
     await harness.throttle.pace_connection(cast(PeerConnection, remaining))
@@ -470,7 +482,8 @@ async def test_budgets_reset_on_close_and_on_roster_change(harness: ThrottleHarn
 def test_own_over_quota_edits_are_batched_into_one_head(net: InMemoryCoop, low_quotas: None) -> None:
     net.create_coop("anna", "bert")
     net.clock.now_us = START_US
-    anna, bert = net["anna"], net["bert"]
+    anna = net["anna"]
+    bert = net["bert"]
     net.sent.clear()
     for number in range(40):
         net.publish_listings("anna", {f"sku-{number}": "new"})
@@ -590,7 +603,8 @@ async def test_oversized_catalog_is_not_requested_and_is_reported(
     anna, bert = await cluster.create_coop("anna", "bert")
     await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for convergence")
     await wait_until(lambda: anna.get_roots() == bert.get_roots(), "for the catalogs")
-    author, before = bert.context.member_id, anna.get_roots()[bert.context.member_id]
+    author = bert.context.member_id
+    before = anna.get_roots()[bert.context.member_id]
     await cluster.stop("bert")
     context, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
     large = SingleChunkCatalog(context, {b"%d" % number: encode({"title": "x"}) for number in range(1_001)})
@@ -626,7 +640,8 @@ async def test_status_lists_throttled_and_banned_peers(cluster: LiveCluster, low
     )
     anna.node.peer_bans.ban_peer(connection, "it sent a head with a forged signature")
     status = await peer_status.get_restrictions(anna.node)
-    [throttled], [banned] = status.throttled, status.banned
+    [throttled] = status.throttled
+    [banned] = status.banned
     assert (throttled.name, throttled.kind) == ("bert", "heads")
     assert "exceeded the co-op's publishing limit (60 publications per minute" in throttled.text
     assert banned.text == "The node of cora is blocked for another 60 min: it sent a head with a forged signature."

@@ -29,10 +29,8 @@ def test_out_of_range_cursor_is_treated_as_past_the_end(net: InMemoryCoop) -> No
     net.create_coop("anna")
     context = net["anna"].context
     nonce = context.database.read(lambda tx: tx.meta.get("store_nonce")) or b""
-    post_commit, blocks = (
-        send_request(net, ChangesRequest(1, nonce, MAX_INT, bytes(32))),
-        send_request(net, BlocksRequest(1, MAX_INT)),
-    )
+    post_commit = send_request(net, ChangesRequest(1, nonce, MAX_INT, bytes(32)))
+    blocks = send_request(net, BlocksRequest(1, MAX_INT))
     assert isinstance(post_commit, ChangesResponse)
     assert (post_commit.heads, post_commit.statements, post_commit.has_more) == ([], [], False)
     assert isinstance(blocks, BlocksResponse)

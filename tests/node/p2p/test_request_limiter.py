@@ -193,7 +193,8 @@ async def test_rejections_expire_after_their_retry_delay() -> None:
 
 async def test_slow_receiver_does_not_hold_a_slot() -> None:
     harness = LimiterHarness(concurrency=1)
-    slow, quick = FakeConnection("slow"), FakeConnection("quick")
+    slow = FakeConnection("slow")
+    quick = FakeConnection("quick")
     harness.submit(slow, 2)
     await harness.settle()
     slow.writable.clear()  # the first response filled the send buffer while the second is queued

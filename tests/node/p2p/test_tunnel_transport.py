@@ -55,7 +55,8 @@ class RecordingProtocol(asyncio.Protocol):
 
 
 def connect() -> tuple[QueueSocket, RecordingProtocol, TunnelTransport, asyncio.Task[None]]:
-    socket, protocol = QueueSocket(), RecordingProtocol()
+    socket = QueueSocket()
+    protocol = RecordingProtocol()
     transport = TunnelTransport(cast(SecureSocket, socket), protocol)
     return socket, protocol, transport, asyncio.create_task(transport.run())
 

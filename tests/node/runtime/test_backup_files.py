@@ -51,7 +51,8 @@ def create_old_backup(net: InMemoryCoop, passphrase: str | None = None) -> Path:
 
 def restore_backup(net: InMemoryCoop, file: Path, passphrase: str | None = None) -> restore.RestoreResult:
     net.clock.tick()
-    data_dir, env = net.get_data_dir("anna"), make_environment(net.clock, f"restore {net.clock.now_us}")
+    data_dir = net.get_data_dir("anna")
+    env = make_environment(net.clock, f"restore {net.clock.now_us}")
     if file.name.startswith("old"):
         return restore.restore_old_file(file, passphrase, data_dir, env)
     return restore_file(file, get_sheet("anna"), data_dir, env)

@@ -66,7 +66,8 @@ async def test_every_state_is_reported_on_the_pages_and_in_the_metrics(
                 scenario.apply(site.node, patch)
                 report = await connectivity.get_report(site.node)
                 page = " ".join(parse_page(await admin.get("/admin/health")).text.split())
-                dashboard, metrics = parse_page(await admin.get("/admin")).text, (await site.get("/metrics")).text
+                dashboard = parse_page(await admin.get("/admin")).text
+                metrics = (await site.get("/metrics")).text
             failed = [finding for finding in report.findings if finding.severity == "error"]
             assert [f"{finding.topic}.{finding.code}" for finding in failed] == errors, name
             assert all(finding.advice or "`coopnode coop join`" in str(finding.text) for finding in failed), name

@@ -84,7 +84,8 @@ class BackedUpShop:
         await self.anna.node.continuous_backup.run_round()
 
     async def rotate_key(self, sheet: str | None) -> str:
-        rotated, anna_id = await self.anna.node.execute(RotateKey(sheet)), self.anna.context.member_id
+        rotated = await self.anna.node.execute(RotateKey(sheet))
+        anna_id = self.anna.context.member_id
         await wait_until(
             lambda: all(
                 live.context.require_membership().roster.members[anna_id].key
@@ -176,7 +177,8 @@ def configure(live: LiveNode, **settings: Any) -> None:
 
 
 async def test_sheet_restores_every_table_and_image_but_no_other_catalog(shop: BackedUpShop) -> None:
-    anna, bert = shop.anna, shop.cluster.nodes["bert"]
+    anna = shop.anna
+    bert = shop.cluster.nodes["bert"]
     assert shop.get_report().findings[0].code == "no_copy"
     await anna.node.write(lambda tx: tx.connection.execute("CREATE TABLE new (a, b, PRIMARY KEY (a)) WITHOUT ROWID"))
     await anna.add_listing("1", "Rye bread")
@@ -212,7 +214,8 @@ async def test_sheet_restores_every_table_and_image_but_no_other_catalog(shop: B
 @pytest.mark.parametrize("fault", ["old", "truncated", "forged"])
 async def test_one_good_holder_is_enough_and_none_is_believed(shop: BackedUpShop, fault: str) -> None:
     await shop.save(b"old")
-    size, old_ms = shop.list_held()[0].stat().st_size, Environment().now_ms()
+    size = shop.list_held()[0].stat().st_size
+    old_ms = Environment().now_ms()
     await shop.save(b"new")
     data = shop.list_held()[0].read_bytes()
     damaged = {"old": data[:size], "truncated": data[:-1], "forged": data[:-8] + bytes(100)}[fault]
@@ -302,7 +305,8 @@ async def test_old_machine_cannot_undo_a_restore(shop: BackedUpShop) -> None:
 
 @pytest.mark.parametrize("source", ["sheet", "file"])
 async def test_restore_to_before_a_theft_undoes_prices_but_not_sales(shop: BackedUpShop, source: str) -> None:
-    anna, bert = shop.anna, shop.cluster["bert"]
+    anna = shop.anna
+    bert = shop.cluster["bert"]
     stream = StreamId(anna.context.member_id, 0)
 
     async def offer(sku: str, price_minor: int, quantity: int) -> None:
@@ -346,7 +350,8 @@ async def test_restore_to_before_a_theft_undoes_prices_but_not_sales(shop: Backe
 
 async def test_thief_cannot_displace_backups_but_they_expire(shop: BackedUpShop) -> None:
     await shop.save(b"good")
-    theft_ms, originals = Environment().now_ms() + 1, shop.list_held()
+    theft_ms = Environment().now_ms() + 1
+    originals = shop.list_held()
     shop.advance_clocks(14)
     await shop.save(b"ruined")
     bert = shop.cluster.nodes["bert"]
@@ -423,7 +428,8 @@ async def test_holder_keeps_the_last_backup_while_its_owner_asks_for_it(
 ) -> None:
     """An owner who is halted writes nothing, like one who has moved to other holders, but keeps asking."""
     await shop.save(b"last")
-    bert, anna_id = shop.cluster.nodes["bert"], shop.anna.context.member_id
+    bert = shop.cluster.nodes["bert"]
+    anna_id = shop.anna.context.member_id
     directory = holder.get_directory(bert.data_dir, anna_id)
     real_time_ns = time.time_ns
     for days in (16, 32, 48):
@@ -618,7 +624,8 @@ async def test_thief_can_neither_backdate_changes_nor_crowd_out_the_recovery(
     shop.advance_clocks(1)
     shop.anna.context.env = Environment(now_ms=lambda: theft_ms - 1)
     await shop.save(b"ruined")
-    bert, anna_id = shop.cluster.nodes["bert"].context, shop.anna.context.member_id
+    bert = shop.cluster.nodes["bert"].context
+    anna_id = shop.anna.context.member_id
     for number in range(1, 10):
         holder.append(bert, anna_id, format_name(0, number, b"junk"), 0, b"junk")
     await shop.restore(before_ms=theft_ms)
@@ -630,7 +637,8 @@ async def test_thief_can_neither_backdate_changes_nor_crowd_out_the_recovery(
 
 
 async def test_tenant_neither_relies_on_its_host_nor_holds_backups(shop: BackedUpShop) -> None:
-    bert, cora = shop.cluster.nodes["bert"], shop.cluster.nodes["cora"]
+    bert = shop.cluster.nodes["bert"]
+    cora = shop.cluster.nodes["cora"]
     for tenant in (shop.anna, cora):
         configure(tenant, hosted_by=bert.node.url)
     await shop.save(b"first")
@@ -667,7 +675,8 @@ async def test_coop_of_one_uses_its_own_storage(tmp_path: Path, request: pytest.
     location = request.getfixturevalue("s3_url") if setting == "backup_s3_url" else str(tmp_path)
     async with run_cluster(tmp_path) as cluster:
         [anna] = await cluster.create_coop("anna", settings={"anna": {setting: location}})
-        shop, note = BackedUpShop(cluster, anna), os.urandom(700_000)
+        shop = BackedUpShop(cluster, anna)
+        note = os.urandom(700_000)
         for value, days in ((b"first", 15), (b"second", 0), (note, 0)):
             await shop.save(value)
             shop.advance_clocks(days)

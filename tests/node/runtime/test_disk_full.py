@@ -73,7 +73,8 @@ def test_os_errors_in_transaction_become_disk_errors(tmp_path: Path, code: int, 
 
 @pytest.mark.on_file
 async def test_node_catches_up_with_peers_after_disk_recovers(tmp_path: Path) -> None:
-    database, caught_up = open_database(tmp_path / "node.db"), asyncio.Event()
+    database = open_database(tmp_path / "node.db")
+    caught_up = asyncio.Event()
 
     class FakePeers:
         def get_connections(self) -> dict[bytes, str]:
@@ -108,7 +109,8 @@ async def test_ingest_callers_get_results_if_post_commit_fails(
 ) -> None:
     """The batch is already committed. A connection left waiting for its result would never be read again."""
     net.create_coop("anna")
-    node, calls = NodeRuntime(net["anna"].context), []
+    node = NodeRuntime(net["anna"].context)
+    calls = []
 
     async def follow(*_: object, **_how: object) -> None:
         calls.append(1)

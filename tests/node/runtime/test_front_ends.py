@@ -49,7 +49,8 @@ def market(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[OrderEnv
 
 async def test_audit_name_and_sensitivity_are_the_same_in_every_front_end(market: OrderEnvironment) -> None:
     async with serve_shop(market, "till") as shop:
-        node, owner = shop.server.node, await start_session(shop.server, "", is_fresh=True)
+        node = shop.server.node
+        owner = await start_session(shop.server, "", is_fresh=True)
         dispatch = ControlOperations(node, ShutdownController()).dispatch
         await shop.add_token("erp", role="catalog")
         await dispatch("tax.set", {"destination": "FR", "percent": "20"})
@@ -67,7 +68,8 @@ async def test_audit_name_and_sensitivity_are_the_same_in_every_front_end(market
 async def test_operation_needs_its_permission_and_fresh_authentication(market: OrderEnvironment) -> None:
     actor = Actor(AuditChannel.WEB, "ben", {Permission.SETTINGS_WRITE}, is_fresh=True)
     async with serve_shop(market, "till") as shop:
-        node, request = shop.server.node, RevokeApiToken("till")
+        node = shop.server.node
+        request = RevokeApiToken("till")
         with pytest.raises(PermissionDeniedError):
             await node.execute_as(actor, request)
         with pytest.raises(StaleAuthenticationError):
@@ -80,7 +82,8 @@ async def test_operation_needs_its_permission_and_fresh_authentication(market: O
 
 async def test_http_route_yields_endpoint_openapi_entry_and_client_call(market: OrderEnvironment) -> None:
     async with serve_shop(market) as shop:
-        client, other = AdminClient(shop.server.url, shop.token), await shop.add_token("erp", role="catalog")
+        client = AdminClient(shop.server.url, shop.token)
+        other = await shop.add_token("erp", role="catalog")
         await asyncio.to_thread(client.execute, SetTaxRate("FR", "20"))
         assert (await shop.call("PUT /tax-rates/FR", {"percent": "1"}, token=other)).status == 403
         assert (await shop.call("PUT /tax-rates/FR", {})).status == 400

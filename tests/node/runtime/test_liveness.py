@@ -328,7 +328,8 @@ async def create_settled_coop(cluster: LiveCluster, *names: str) -> LiveNode:
     """Create a co-op in which every node knows that all are tellers, and return the founder's node."""
     shops = await cluster.create_coop(*names)
     await wait_until(lambda: all(len(shop.context.require_membership().roster.tellers) == len(names) for shop in shops))
-    read, topic = shops[0].context.database.read, statements.CONTACT.encode()
+    read = shops[0].context.database.read
+    topic = statements.CONTACT.encode()
     await wait_until(lambda: len(read(lambda tx: tx.gossip_items.list_by_topic(topic))) == len(names), "for the names")
     await wait_for_connections(shops[0], len(names) - 1)
     return shops[0]
@@ -340,10 +341,8 @@ async def wait_for_connections(shop: LiveNode, count: int) -> None:
 
 @asynccontextmanager
 async def open_cli(shop: LiveNode, tmp_path: Path) -> AsyncIterator[NodeCli]:
-    control, cli = (
-        ControlServer(shop.node, lambda: ControlOperations(shop.node, ShutdownController())),
-        NodeCli(tmp_path),
-    )
+    control = ControlServer(shop.node, lambda: ControlOperations(shop.node, ShutdownController()))
+    cli = NodeCli(tmp_path)
     cli.home = shop.data_dir.path
     await control.start(shop.data_dir)
     try:

@@ -303,7 +303,8 @@ def test_guest_keeps_the_link_to_an_order_with_another_seller(
 
 @pytest.mark.parametrize("is_erased_here", [False, True])
 def test_link_that_either_copy_has_revoked_stays_revoked(market: OrderEnvironment, *, is_erased_here: bool) -> None:
-    net, token = market.net, "the guest's token"
+    net = market.net
+    token = "the guest's token"
     draft = checkout.SellerOrderDraft(net["anna"].member_id, (("flour", 3),), PriceLimit(100_000, "EUR", "parcel"))
     net.run_operation("anna", checkout.check_out, token, [draft], {**CUSTOMER, "email": "guest@example.org"}, {})
     shutil.rmtree(net.path / "image")

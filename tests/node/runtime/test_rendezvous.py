@@ -46,7 +46,8 @@ class WaitingRestore:
         self.progress: list[Message] = []
         self._searches: set[search.HolderSearch] = set()
         self._skipped_ms = 0
-        ask, clock = search.HolderSearch.ask, Environment().monotonic_ms
+        ask = search.HolderSearch.ask
+        clock = Environment().monotonic_ms
 
         async def record_search(holder_search: search.HolderSearch, *args: Any) -> None:
             self._searches.add(holder_search)

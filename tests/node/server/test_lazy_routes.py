@@ -40,7 +40,8 @@ async def test_group_is_created_once_and_only_for_its_paths() -> None:
 
 
 async def test_no_route_is_outside_its_group_or_shadowed_by_an_earlier_group() -> None:
-    lazy, eager = create_app(Mock(services=[], read=AsyncMock(return_value=True))).router, web.UrlDispatcher()
+    lazy = create_app(Mock(services=[], read=AsyncMock(return_value=True))).router
+    eager = web.UrlDispatcher()
     for resource in dict.fromkeys(route.resource for route in lazy.routes()):
         assert resource is not None
         eager.register_resource(resource)
@@ -65,7 +66,8 @@ async def test_group_is_loaded_once_and_off_the_event_loop() -> None:
 
 
 async def test_loading_hands_the_gil_back_quickly_and_can_be_retried() -> None:
-    intervals, usual = [], sys.getswitchinterval()
+    intervals = []
+    usual = sys.getswitchinterval()
 
     def load() -> str:
         intervals.append(sys.getswitchinterval())

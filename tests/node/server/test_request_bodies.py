@@ -36,7 +36,8 @@ async def split_into_bytes(data: bytes) -> AsyncIterator[bytes]:
 
 
 async def test_requests_over_a_limit_are_refused(tmp_path: Path) -> None:
-    nested, upload = nest_in_mime(HttpInput("POST", ""), "related", 300, 100_000), encode_upload(b"flour;2")
+    nested = nest_in_mime(HttpInput("POST", ""), "related", 300, 100_000)
+    upload = encode_upload(b"flour;2")
     with closing(LocalCoop(tmp_path)) as coop:
         async with running_node(coop.create("Mill")[0]) as shop:
             await shop.node.write(lambda tx: tx.modules.enable(get_modules()["punchout"]))
@@ -64,19 +65,17 @@ async def test_requests_over_a_limit_are_refused(tmp_path: Path) -> None:
                 response = await shop.request("POST", path, data=data, headers={"Content-Type": content_type})
                 assert expected in response.text, (path, content_type)
             assert (await shop.get("/", headers={f"X-{number}": "a" * 8_000 for number in range(5)})).status == 431
-            report, odd_requests = (
-                AttackReport(),
-                [
-                    HttpInput("GET", "/", headers={"Expect": "\udcff"}),
-                    HttpInput(
-                        "POST",
-                        "/list/plan",
-                        cookies=(("other", "\udcff"),),
-                        content_type=FORM,
-                        body=b"text=flour&near=52.5,13.4&optimize=1",
-                    ),
-                ],
-            )
+            report = AttackReport()
+            odd_requests = [
+                HttpInput("GET", "/", headers={"Expect": "\udcff"}),
+                HttpInput(
+                    "POST",
+                    "/list/plan",
+                    cookies=(("other", "\udcff"),),
+                    content_type=FORM,
+                    body=b"text=flour&near=52.5,13.4&optimize=1",
+                ),
+            ]
             await asyncio.to_thread(HostileClient(shop.url, report).send_all, odd_requests)
             assert report.statuses == {417: 1, 200: 1}
 

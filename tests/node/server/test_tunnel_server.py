@@ -158,7 +158,8 @@ async def test_rejected_tunnel_is_freed_without_the_garbage_collector(
     anna: RunningNode, request: pytest.FixtureRequest
 ) -> None:
     """Reference cycles would let anyone who dials pile up garbage, whose collection pauses the node."""
-    handlers, served = anna.node.channel_listener.handlers, weakref.WeakSet[SecureSocket]()
+    handlers = anna.node.channel_listener.handlers
+    served = weakref.WeakSet[SecureSocket]()
     serve = handlers[ChannelService.HTTP]
 
     async def record_and_serve(socket: SecureSocket, origin: ConnectionOrigin) -> None:

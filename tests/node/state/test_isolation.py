@@ -125,13 +125,15 @@ def test_endless_consensus_step_is_reported_while_the_shop_publishes(
 
 @pytest.mark.parametrize("is_offline", [False, True], ids=["finalized here", "received"])
 def test_final_block_is_kept_through_a_restart_and_retried(net: InMemoryCoop, is_offline: bool) -> None:
-    dora, slot = net["dora"].member_id, net["dora"].slot
+    dora = net["dora"].member_id
+    slot = net["dora"].slot
     net.offline = {"dora"} if is_offline else set()
     with failing(statement_pruning, "prune_statements", lambda *args: args[-1] == dora):
         run_poll(net, {"anna": "yes"})
         net.fetch_blocks("dora", "anna")
         net.stop("dora")
-        context, net.offline = net.start("dora").context, {"dora"}
+        context = net.start("dora").context
+        net.offline = {"dora"}
         advance_time(net, 1)
     (job,) = context.database.read(lambda tx: tx.jobs.list_failing(9))
     assert (job.kind, net["dora"].slot) == ("block", slot)
@@ -145,9 +147,11 @@ def test_final_block_is_kept_through_a_restart_and_retried(net: InMemoryCoop, is
 
 
 def test_message_that_cannot_be_encrypted_delays_no_other(market: OrderEnvironment) -> None:
-    net, calls = market.net, iter([True])
+    net = market.net
+    calls = iter([True])
     with failing(outbox, "_encrypt_message", lambda *_: next(calls, False)):
-        stuck, later = market.buy(), market.buy()
+        stuck = market.buy()
+        later = market.buy()
     assert market.view_order("bert", later)["status"] == "accepted"
     assert get_failures(net["bert"].context) == {("outbox", net["anna"].member_id)}
     net.clock.tick(1)
@@ -156,7 +160,8 @@ def test_message_that_cannot_be_encrypted_delays_no_other(market: OrderEnvironme
 
 
 def test_failing_thread_delays_no_other_timer(market: OrderEnvironment) -> None:
-    context, threads = market.net["anna"].context, [bytes.fromhex(market.buy()) for _ in range(2)]
+    context = market.net["anna"].context
+    threads = [bytes.fromhex(market.buy()) for _ in range(2)]
     for due_ms, thread_id in enumerate(threads, 1):
         context.write(lambda tx, *timer: tx.messages.set_timer(*timer), thread_id, "order", due_ms)
     with failing(handlers, "_index_order", lambda _, thread_id, *__: thread_id == threads[0]):
@@ -180,7 +185,8 @@ def test_failing_part_of_periodic_work_delays_no_other(market: OrderEnvironment)
 
 async def test_failing_incoming_message_is_reported_and_not_acknowledged(market: OrderEnvironment) -> None:
     market.post.is_lost = lambda *_: True
-    stuck, _ = bytes.fromhex(market.buy()), market.buy()
+    stuck = bytes.fromhex(market.buy())
+    _ = market.buy()
     envelopes = list(dict.fromkeys(data for _, _, data in market.post.sent))
     async with serve_member(market.net, "anna") as shop:
         with failing(handlers, "_index_order", lambda _, thread_id, *__: thread_id == stuck):

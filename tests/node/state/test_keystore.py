@@ -238,7 +238,9 @@ def test_passphrase_encryption_detects_dropped_and_reordered_chunks() -> None:
     file = keystore.encrypt_with_passphrase("secret", data, b"label", bytes)
     assert keystore.decrypt_with_passphrase("secret", memoryview(file), b"label") == data
     middle = (len(file) + 16) // 2
-    salt, first, last = file[:16], file[16:middle], file[middle:]
+    salt = file[:16]
+    first = file[16:middle]
+    last = file[middle:]
     for damaged in (salt, salt + first, salt + last, salt + last + first):
         with pytest.raises(keystore.SecretDecryptionError):
             keystore.decrypt_with_passphrase("secret", memoryview(damaged), b"label")

@@ -250,7 +250,8 @@ def test_mismatched_mark_is_treated_as_restore(trio: InMemoryCoop, how: str) -> 
         content.update({"store_nonce": "00" * 8} if how == "another nonce" else {"rev": content["rev"] + 1})
         path.write_text(json.dumps(content))
     trio.start("anna")
-    nonce, bert = get_store_nonce(trio, "anna"), trio["bert"].member_id
+    nonce = get_store_nonce(trio, "anna")
+    bert = trio["bert"].member_id
     assert trio["anna"].context.database.read(lambda tx: tx.peers.get_cursor(bert)) is None
     assert nonce is not None
     assert nonce.hex() != content["store_nonce"], "peers' cursors for this database are invalidated"

@@ -146,7 +146,8 @@ class RestoreMachine(RuleBasedStateMachine):
     def ready_node_agrees_with_peer(self) -> None:
         if not self.net.members:
             return
-        anna, bert = self.net["anna"], self.net["bert"]
+        anna = self.net["anna"]
+        bert = self.net["bert"]
         assert anna.phase is PublisherPhase.READY
         assert {sku: anna.get_titles().get(sku) for sku in self.expected_public} == self.expected_public
         private = get_private_records(anna, anna)

@@ -21,7 +21,8 @@ def tasks(monkeypatch: pytest.MonkeyPatch) -> TaskSupervisor:
 
 @pytest.mark.parametrize("is_contained", [False, True])
 async def test_third_failed_round_in_a_row_stalls_until_one_succeeds(tasks: TaskSupervisor, is_contained: bool) -> None:
-    divisors, verdicts = [0, 0, 1, 0, 0, 0, 1, 1], []
+    divisors = [0, 0, 1, 0, 0, 0, 1, 1]
+    verdicts = []
 
     async def work() -> None:
         while divisors:
@@ -38,7 +39,8 @@ async def test_third_failed_round_in_a_row_stalls_until_one_succeeds(tasks: Task
 async def test_long_round_stalls_but_a_long_wait_does_not(
     tasks: TaskSupervisor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    now_s, step = 0.0, asyncio.Event()
+    now_s = 0.0
+    step = asyncio.Event()
     monkeypatch.setattr(asyncio.get_running_loop(), "time", lambda: now_s)
 
     async def hang() -> None:
@@ -65,7 +67,8 @@ async def test_long_round_stalls_but_a_long_wait_does_not(
 
 
 async def test_full_disk_is_waited_out_and_a_corrupt_database_is_fatal(tasks: TaskSupervisor) -> None:
-    corrupt, fatal = StorageError("corrupt"), list[StorageError]()
+    corrupt = StorageError("corrupt")
+    fatal = list[StorageError]()
     errors = [*[StorageUnavailableError("full")] * 5, corrupt]
     tasks.on_fatal_error = fatal.append
 

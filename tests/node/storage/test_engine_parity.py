@@ -94,7 +94,8 @@ def list_table_methods(tx: Transaction) -> dict[str, Callable[..., Any]]:
 
 def random_value(kind: Any, rng: random.Random) -> Any:
     """Return a random value of the given type."""
-    origin, type_args = typing.get_origin(kind), typing.get_args(kind)
+    origin = typing.get_origin(kind)
+    type_args = typing.get_args(kind)
     if kind is date:
         return date(2027, 1, rng.randint(1, 3))
     if origin in (typing.Union, types.UnionType):
@@ -160,7 +161,9 @@ def call_method(store: Database, name: str, arguments: dict[str, Any]) -> Any:
 @pytest.mark.parametrize("seed", range(2))
 def test_sqlite_and_postgres_return_same_results(tmp_path: Path, seed: int) -> None:
     stores = (open_database(tmp_path / "node.db"), postgres.get_server().open_database(tmp_path / "hub"))
-    rng, all_methods, successes = random.Random(seed), stores[0].read(list_table_methods), Counter[str]()
+    rng = random.Random(seed)
+    all_methods = stores[0].read(list_table_methods)
+    successes = Counter[str]()
     for step in range(5 * STEPS):
         # Some methods succeed only with an existing key, which can take more steps to hit.
         if step >= STEPS and all(successes[name] for name in all_methods):

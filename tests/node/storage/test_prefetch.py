@@ -28,7 +28,8 @@ def test_prefetched_records_match_individual_reads(
     tmp_path: Path, engine: str, room: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(chunk_cache.ChunkCache.__init__, "__defaults__", (room,))
-    db, rng = open_database(tmp_path / "node.db"), random.Random(3)
+    db = open_database(tmp_path / "node.db")
+    rng = random.Random(3)
 
     def write_records(tx: Transaction, member_id: bytes, listings: dict[str, bytes | None]) -> None:
         stream_state = tx.catalogs.get_or_create_stream(StreamId(member_id, 0))
@@ -73,7 +74,8 @@ def test_chunk_with_other_layout_is_read_in_full(tmp_path: Path, monkeypatch: py
 
     monkeypatch.setattr(chunk_cache.ChunkCache.__init__, "__defaults__", (0,))
     monkeypatch.setattr(chunks, "encode_chunk", write_as_single_block)
-    db, stream = open_database(tmp_path / "node.db"), StreamId(MEMBERS[0], 0)
+    db = open_database(tmp_path / "node.db")
+    stream = StreamId(MEMBERS[0], 0)
     listings = {sku.encode(): random.Random(sku).randbytes(300) for sku in SKUS[:900]}
 
     def write_records(tx: Transaction) -> None:

@@ -20,11 +20,13 @@ WRITES = (
 
 
 def test_results_follow_writes_rollbacks_and_other_connections(tmp_path: Path) -> None:
-    rng, statements = random.Random(1), list[str]()
+    rng = random.Random(1)
+    statements = list[str]()
     db, other = (sqlite3.connect(tmp_path / "db", isolation_level=None, factory=CachingConnection) for _ in range(2))
 
     def write(connection: sqlite3.Connection) -> None:
-        sql, values = rng.choice(WRITES).format(rng.choice("ab")), (rng.randrange(6),)
+        sql = rng.choice(WRITES).format(rng.choice("ab"))
+        values = (rng.randrange(6),)
         if (choice := rng.random()) < 0.5:
             connection.execute(sql, values) if choice < 0.25 else connection.executemany(sql, [values])
 

@@ -37,7 +37,8 @@ def test_staged_and_late_edits_are_all_published(net: InMemoryCoop, monkeypatch:
     monkeypatch.setattr(collections, "CHUNK_ENTRIES", 38)
     monkeypatch.setattr(collections, "MERGE_ENTRIES", 20)
     net.create_coop("anna")
-    context, rng = net["anna"].context, random.Random(5)
+    context = net["anna"].context
+    rng = random.Random(5)
     stream = context.publisher.stream
 
     def edit(tx: Transaction, count: int, key_count: int, deleted_share: float) -> None:
@@ -70,7 +71,8 @@ def test_staged_and_late_edits_are_all_published(net: InMemoryCoop, monkeypatch:
             assert state.all_summaries[LISTING] == expected.all_summaries[LISTING]
             assert list(tx.catalogs.iter_records(stream, LISTING)) == list(tx.catalogs.iter_records(REFERENCE, LISTING))
             assert (published.head.state_root, tx.catalogs.get_staged_mark(state)) == (state.root, (0, 0))
-            after, removed = dict(tx.catalogs.iter_records(stream, LISTING)), set(published.changed[LISTING].removed)
+            after = dict(tx.catalogs.iter_records(stream, LISTING))
+            removed = set(published.changed[LISTING].removed)
             assert removed & (before.keys() | after.keys()) == before.keys() - after.keys()
 
     def count_garbage(tx: Transaction) -> list[int]:

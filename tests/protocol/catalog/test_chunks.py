@@ -53,8 +53,10 @@ def test_single_record_is_read_from_its_segment_of_a_large_chunk() -> None:
 
 def test_forged_segment_is_not_trusted() -> None:
     """An attacker can compress a chunk so that a segment, read alone, differs from the whole chunk."""
-    key, value = b"key", b"value"
-    digest, end = sha256(value).digest(), b"\0\0\xff\xff"
+    key = b"key"
+    value = b"value"
+    digest = sha256(value).digest()
+    end = b"\0\0\xff\xff"
     assert chunks.read_chunk_value(end + _pack_segment([key, value]), key, digest, 0.0) == value
     for segment in (
         _pack_segment([key, b"other"]),

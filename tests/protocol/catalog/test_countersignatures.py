@@ -15,13 +15,13 @@ from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import RejectionReason
 from tests.protocol.builders import FAST_SETTINGS, raises_rejection
 
-ANNA, BERT, CARA = b"a" * 20, b"b" * 20, b"c" * 20
+ANNA = b"a" * 20
+BERT = b"b" * 20
+CARA = b"c" * 20
 MEMBER_IDS = [bytes([number]) * 20 for number in range(40)]
 ROW = (GUIDE, b"welcome/en/1", encode({"title": "Welcome"}))
-MARK, OTHER_MARK = (
-    countersignatures.compute_record_digest(*ROW),
-    countersignatures.compute_record_digest(GUIDE, b"2", b""),
-)
+MARK = countersignatures.compute_record_digest(*ROW)
+OTHER_MARK = countersignatures.compute_record_digest(GUIDE, b"2", b"")
 
 
 def make_countersignature(author_id: bytes, at_ms: int, *marks: bytes, office: str = "editor") -> WitnessList:
@@ -116,7 +116,8 @@ def test_list_with_malformed_value_is_rejected() -> None:
 
 
 def test_archived_record_round_trips_and_is_bound_to_its_key() -> None:
-    key, value = countersignatures.make_copy_key(ANNA, MARK), encode(countersignatures.make_record_copy(ROW))
+    key = countersignatures.make_copy_key(ANNA, MARK)
+    value = encode(countersignatures.make_record_copy(ROW))
     assert countersignatures.decode_record_copy(ANNA, key, value) == ROW
     with raises_rejection(RejectionReason.RECORD_KEY):
         countersignatures.decode_record_copy(ANNA, countersignatures.make_copy_key(ANNA, OTHER_MARK), value)

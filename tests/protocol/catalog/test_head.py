@@ -160,7 +160,8 @@ def test_two_heads_of_one_version_are_equivocation_and_lower_id_wins() -> None:
     for new, current in ((low, high), (high, low)):
         with raises_rejection(RejectionReason.EQUIVOCATION):
             head.check_head_supersedes(new, current)
-    winner, loser = low.signed.to_bytes(), high.signed.to_bytes()
+    winner = low.signed.to_bytes()
+    loser = high.signed.to_bytes()
     assert rank_conflicting([winner, loser]) == rank_conflicting([loser, winner, winner]) == [winner, loser]
 
 

@@ -15,7 +15,8 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from tests.protocol.builders import FAST_SETTINGS, raises_rejection
 
-ANNA, BERT = b"a" * 20, b"b" * 20
+ANNA = b"a" * 20
+BERT = b"b" * 20
 TERMS = {ANNA: [(100, 200), (400, 500)], BERT: [(150, 10**9)]}
 GUIDE_PAGE = {"title": "Welcome", "text": "Come in.\n"}
 

@@ -183,7 +183,8 @@ def test_empty_collection_cannot_pad_a_proof() -> None:
 def test_inconsistent_node_counts_are_rejected_even_if_signed(count: int, size: int, is_valid: bool) -> None:
     key, value = make_listing(7)
     leaf = trie.make_entry(key, value)
-    node, siblings = trie.summarize_entries(leaf, 1).hash, [derive_bytes(index) for index in range(4)]
+    node = trie.summarize_entries(leaf, 1).hash
+    siblings = [derive_bytes(index) for index in range(4)]
     for height, sibling in enumerate(siblings):
         pair = (sibling, node) if int(hash_key_hex(key)[0], 16) >> height & 1 else (node, sibling)
         node = trie.hash_pair(*pair) if height < 3 else trie.hash_node_halves(count, size, *pair)
@@ -227,10 +228,8 @@ def make_million_record_proof(depth: int, entries: int) -> tuple[bytes, bytes, b
 
     The levels are synthesized around one leaf with `entries` entries at `depth`; every sibling node is full.
     """
-    key, value = (
-        make_listing(7)[0],
-        encode({"title": "T" * 60, "text": "x" * 200, "price_minor": 100, "currency": "EUR"}),
-    )
+    key = make_listing(7)[0]
+    value = encode({"title": "T" * 60, "text": "x" * 200, "price_minor": 100, "currency": "EUR"})
     prefix = hash_key_hex(key)[:depth]
     leaf = [trie.make_entry(key, value)]
     leaf += [
@@ -241,7 +240,8 @@ def make_million_record_proof(depth: int, entries: int) -> tuple[bytes, bytes, b
     node = trie.summarize_entries(packed, depth)
     summaries: dict[str, trie.SubtreeSummary] = {prefix: node}
     for level in range(depth - 1, -1, -1):
-        own, rest = int(prefix[level], 16), max(10**6 // 16**level, node.count + 16) - node.count
+        own = int(prefix[level], 16)
+        rest = max(10**6 // 16**level, node.count + 16) - node.count
         shares = [rest // 15 + (index < rest % 15) for index in range(15)]
         children = [
             trie.SubtreeSummary(share, share * 500, derive_bytes(f"{level} {n}")) for n, share in enumerate(shares)

@@ -15,7 +15,8 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.limits import MAX_PROVED_BYTES, MAX_PROVED_ROWS
 from tests.protocol.builders import MemoryCatalog, make_listing, make_listings, make_member, raises_rejection
 
-ANNA, BERT = make_member(1), make_member(2)
+ANNA = make_member(1)
+BERT = make_member(2)
 ANNA_CATALOG = MemoryCatalog({"listing": make_listings(300), "stock": {b"sku-1\0": b"\x80"}})
 BERT_CATALOG = MemoryCatalog({"listing": {b"theirs": b"\x80"}})
 KEY, VALUE = make_listing(7)

@@ -45,7 +45,8 @@ REQUEST_SEQUENCES = st.lists(st.tuples(st.integers(0, 5_000), st.integers(1, 300
 @given(per_minute=st.integers(1, 10_000), burst=st.integers(1, 200), requests=REQUEST_SEQUENCES)
 def test_throughput_never_exceeds_rate_plus_burst(per_minute: int, burst: int, requests: list[tuple[int, int]]) -> None:
     """This holds for every time window, because debt is repaid before anything else passes."""
-    bucket, now_ms = TokenBucket(per_minute, burst, 0), 0
+    bucket = TokenBucket(per_minute, burst, 0)
+    now_ms = 0
     passed: list[tuple[int, int]] = []
     for pause_ms, cost in requests:
         now_ms += pause_ms
@@ -61,7 +62,8 @@ def test_throughput_never_exceeds_rate_plus_burst(per_minute: int, burst: int, r
 @FAST_SETTINGS
 @given(per_minute=st.integers(1, 10_000), burst=st.integers(1, 200), costs=st.lists(st.integers(1, 1_000), max_size=20))
 def test_request_passes_after_the_reported_wait(per_minute: int, burst: int, costs: list[int]) -> None:
-    bucket, now_ms = TokenBucket(per_minute, burst, 0), 0
+    bucket = TokenBucket(per_minute, burst, 0)
+    now_ms = 0
     for cost in costs:
         wait_ms = bucket.try_consume(now_ms, cost)
         if wait_ms:
@@ -159,7 +161,8 @@ def test_default_quota_allows_performance_targets() -> None:
 
 @pytest.mark.batch
 def test_member_at_100_times_quota_is_throttled_to_quota() -> None:
-    account, passed = AuthorRateLimiter(ACTIVE_QUOTA, 0), 0
+    account = AuthorRateLimiter(ACTIVE_QUOTA, 0)
+    passed = 0
     attempts = 100 * ACTIVE_QUOTA.heads_per_minute
     for number in range(attempts):
         passed += account.try_consume(number * MINUTE_MS // attempts, QuotaCost(heads=1)) == 0

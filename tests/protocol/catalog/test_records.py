@@ -15,7 +15,8 @@ from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
 from tests.protocol.builders import FAST_SETTINGS, raises_rejection
 
-KEY, VALUE = RejectionReason.RECORD_KEY, RejectionReason.RECORD_VALUE
+KEY = RejectionReason.RECORD_KEY
+VALUE = RejectionReason.RECORD_VALUE
 
 VALID_RECORDS: list[tuple[str, bytes, dict[str, Any]]] = [
     ("listing", b"apple", {"title": "Apple"}),

@@ -38,7 +38,8 @@ def reference_summary(records: Records, prefix: str = "") -> tuple[int, int, byt
         if high - low == 1:
             return children[f"{low:x}"]
         middle = (low + high) // 2
-        left, right = hash_range(low, middle), hash_range(middle, high)
+        left = hash_range(low, middle)
+        right = hash_range(middle, high)
         return bytes(32) if left == right == bytes(32) else sha256(b"\x03" + left + right)
 
     left, right = hash_range(0, 8), hash_range(8, 16)
@@ -202,14 +203,16 @@ def test_joining_leaf_sized_children_is_an_error() -> None:
 
 
 def test_leaf_pair_and_node_hashes_are_domain_separated() -> None:
-    left, right = derive_bytes("left"), derive_bytes("right")
+    left = derive_bytes("left")
+    right = derive_bytes("right")
     assert len({trie.hash_pair(left, right), trie.hash_node_halves(1, 1, left, right), sha256(left + right)}) == 3
     assert trie.hash_pair(EMPTY_HASH, EMPTY_HASH) == EMPTY_HASH
     assert trie.hash_pair(left, EMPTY_HASH) != trie.hash_pair(EMPTY_HASH, left)
 
 
 def test_state_lists_only_non_empty_collections() -> None:
-    first, second = SubtreeSummary(1, 2, derive_bytes("one")), SubtreeSummary(3, 4, derive_bytes("other"))
+    first = SubtreeSummary(1, 2, derive_bytes("one"))
+    second = SubtreeSummary(3, 4, derive_bytes("other"))
     body = trie.encode_state_body({"stock": second, "listing": first, "policy": EMPTY_SUMMARY})
     assert body == encode([["listing", 1, 2, first.hash], ["stock", 3, 4, second.hash]])
     assert trie.compute_state_root({"stock": second, "listing": first}) == sha256(b"\x04" + body)

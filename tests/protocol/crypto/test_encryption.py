@@ -15,7 +15,9 @@ from tests.protocol.builders import COOP, derive_bytes, make_member, raises_reje
 
 VECTORS = Path(__file__).parents[3].parent / "shared" / "vectors" / "hpke-rfc9180"
 ANNA, BERT, CLEO = (make_member(number).member_id for number in (1, 2, 3))
-CONTENT_KEY, RECIPIENT_KEY, MESSAGE_ID = derive_bytes("content key"), derive_bytes("mail key"), derive_bytes("letter")
+CONTENT_KEY = derive_bytes("content key")
+RECIPIENT_KEY = derive_bytes("mail key")
+MESSAGE_ID = derive_bytes("letter")
 RECIPIENT_PUBLIC_KEY = encryption.derive_encryption_public_key(RECIPIENT_KEY)
 INFO = encryption.build_hpke_info(COOP, ANNA, BERT, MESSAGE_ID)
 
@@ -53,10 +55,8 @@ def test_wrapping_rejects_low_order_or_malformed_public_key(point: bytes) -> Non
 
 
 def test_corrupted_ciphertext_fails_to_decrypt() -> None:
-    wrapped, ciphertext = (
-        encryption.wrap_key(CONTENT_KEY, RECIPIENT_PUBLIC_KEY, INFO),
-        encryption.encrypt_content(b"hello", MESSAGE_ID, CONTENT_KEY),
-    )
+    wrapped = encryption.wrap_key(CONTENT_KEY, RECIPIENT_PUBLIC_KEY, INFO)
+    ciphertext = encryption.encrypt_content(b"hello", MESSAGE_ID, CONTENT_KEY)
     assert encryption.decrypt_content(ciphertext, MESSAGE_ID, CONTENT_KEY) == b"hello"
     for bad in (bytes(32) + wrapped[32:], wrapped[:-1], wrapped[:10], bytes(80)):
         with raises_rejection(RejectionReason.DECRYPTION_FAILED):

@@ -61,7 +61,8 @@ def test_published_vectors() -> None:
 @pytest.mark.parametrize("point", SMALL_ORDER_POINTS, ids=range(len(SMALL_ORDER_POINTS)))
 def test_small_order_key_is_rejected_by_both_sides(point: int, top_bit: int) -> None:
     key = (point | top_bit).to_bytes(32, "little")
-    initiator, responder = make_handshake("initiator"), make_handshake("responder")
+    initiator = make_handshake("initiator")
+    responder = make_handshake("responder")
     responder.read_request(key)
     with raises_rejection(RejectionReason.BAD_KEY):
         responder.write_response(b"")
@@ -81,14 +82,16 @@ def test_handshake_message_length_is_bounded() -> None:
 
 @pytest.mark.parametrize("counter", [1, 2**32, 2**64 - 2])
 def test_large_counters_match_noiseprotocol(counter: int) -> None:
-    cipher, other = CipherState(KEY), ChaCha20Cipher()
+    cipher = CipherState(KEY)
+    other = ChaCha20Cipher()
     other.initialize(KEY)
     cipher.counter = counter
     assert cipher.encrypt(b"bread", b"header") == other.encrypt(KEY, counter, b"header", b"bread")
 
 
 def test_exhausted_counter_is_never_used_or_wrapped() -> None:
-    sender, receiver = CipherState(KEY), CipherState(KEY)
+    sender = CipherState(KEY)
+    receiver = CipherState(KEY)
     sender.counter = receiver.counter = 2**64 - 2
     last = sender.encrypt(b"last")
     assert receiver.decrypt(last) == b"last"
@@ -101,7 +104,8 @@ def test_exhausted_counter_is_never_used_or_wrapped() -> None:
 
 def test_failed_decryption_does_not_advance_the_counter() -> None:
     """Noise section 5.1."""
-    ciphertext, receiver = CipherState(KEY).encrypt(b"bread", b"header"), CipherState(KEY)
+    ciphertext = CipherState(KEY).encrypt(b"bread", b"header")
+    receiver = CipherState(KEY)
     with raises_rejection(RejectionReason.DECRYPTION_FAILED):
         receiver.decrypt(ciphertext, b"other header")
     assert receiver.decrypt(ciphertext, b"header") == b"bread"

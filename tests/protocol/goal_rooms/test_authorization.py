@@ -100,7 +100,8 @@ def test_key_change_within_old_key_epochs_excludes_nothing() -> None:
 def test_repeated_key_change_keeps_previously_seen_entries() -> None:
     """A thief of the second key cannot exclude entries signed with the first."""
     replica = make_full_room()
-    thief, late = copy_replica(replica), copy_replica(replica)
+    thief = copy_replica(replica)
+    late = copy_replica(replica)
     own = replica.write_entry(SELLER, COMMENT)
     replica.write_entry(SELLER, NEW_KEY, epoch=NEXT_KEY_EPOCH)
     thief.write_entry(SELLER, NEW_KEY, epoch=NEXT_KEY_EPOCH)

@@ -154,7 +154,8 @@ def test_empty_or_overlong_decimal_is_rejected() -> None:
 
 
 def test_only_comments_count_as_discussion() -> None:
-    comment, other = {"type": "comment", "text": "Hello"}, {"type": "leave", "reason": ""}
+    comment = {"type": "comment", "text": "Hello"}
+    other = {"type": "leave", "reason": ""}
     assert changes.is_chat_only([comment, comment])
     assert not changes.is_chat_only([comment, other])
     assert not changes.is_chat_only([{"text": "Hello"}])

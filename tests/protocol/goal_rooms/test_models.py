@@ -19,7 +19,8 @@ def test_participants_are_present_until_they_leave() -> None:
         None,
         [BUYER],
     )
-    departed, expert = room.participants[SELLER], room.get_active_participant(EXPERT)
+    departed = room.participants[SELLER]
+    expert = room.get_active_participant(EXPERT)
     assert (departed.is_active, departed.leave_reason, departed.role) == (False, "Too far", RoomRole.SELLER)
     assert expert is not None
     assert expert.is_active

@@ -10,7 +10,8 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.goal_rooms import rfq_response
 from tests.protocol.builders import raises_rejection
 
-ANNA, BERT = b"a" * 20, b"b" * 20
+ANNA = b"a" * 20
+BERT = b"b" * 20
 BODY: dict[str, Any] = {"rfq": "rye", "kind": "offer", "text": "200 kg\nby Friday", "skus": ["rye-25"]}
 
 

@@ -17,7 +17,8 @@ from coopnode.protocol.messaging.messages import make_party_id
 from tests.protocol.builders import COOP, OTHER_COOP, MemberSigner, make_member, raises_rejection
 from tests.protocol.governance.test_state_proofs import RecordingCoop, make_chain
 
-ANNA, BERT = make_member(4), make_member(1)
+ANNA = make_member(4)
+BERT = make_member(1)
 FIELDS: dict[str, Any] = {
     "buyer": make_party_id(ANNA.member_id),
     "epoch": 0,

@@ -43,14 +43,13 @@ def test_participants_can_read_all_entries() -> None:
 
 def test_earlier_comments_can_be_hidden_from_new_participant() -> None:
     replica = make_room((SELLER, "seller"))
-    before, proposal = (
-        replica.write_entry(SELLER, COMMENT),
-        replica.write_entry(SELLER, {"type": "propose", "terms": {"goal": "a", "metrics": []}}),
-    )
+    before = replica.write_entry(SELLER, COMMENT)
+    proposal = replica.write_entry(SELLER, {"type": "propose", "terms": {"goal": "a", "metrics": []}})
     offline = copy_replica(replica)
     invite_expert(replica, EXPERT, "no_chat")
     invite_expert(replica, OTHER, "all")
-    concurrent, after = offline.write_entry(SELLER, COMMENT), replica.write_entry(SELLER, COMMENT)
+    concurrent = offline.write_entry(SELLER, COMMENT)
+    after = replica.write_entry(SELLER, COMMENT)
     replica.merge(offline)
     assert [get_visibility(replica, EXPERT, written) for written in (before, proposal, concurrent, after)] == [
         *(EntryVisibility.HEADER_ONLY, EntryVisibility.FULL, EntryVisibility.HEADER_ONLY, EntryVisibility.FULL)

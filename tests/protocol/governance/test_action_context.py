@@ -95,10 +95,8 @@ def test_recorded_identity_overrides_gossiped_identity(
 ) -> None:
     harness, keys, member_id = rekeyed_coop
     gossiped = BlockContext({member_id: keys.resolve()}.get)
-    frozen, settled = (
-        gossiped.get_identity(member_id),
-        gossiped.with_block_identities(harness.state).get_identity(member_id),
-    )
+    frozen = gossiped.get_identity(member_id)
+    settled = gossiped.with_block_identities(harness.state).get_identity(member_id)
     assert frozen is not None
     assert settled is not None
     assert (frozen.is_frozen, settled.is_frozen) == (True, False)

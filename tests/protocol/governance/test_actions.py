@@ -56,10 +56,8 @@ def test_action_sees_effects_of_earlier_actions() -> None:
     harness = make_coop(2, {"charter": [0, 1_000, [0, 1], [1, 2], 0]}, poll_extension_ms=0)
     poll = harness.open_poll("set_parameter", name="admission", value="vote")
     harness.now_ms = poll.closes_at_ms
-    count, admission = (
-        harness.make_count_action(poll, harness.make_ballots(poll, "yy")),
-        harness.make_admit_action(make_member(50)),
-    )
+    count = harness.make_count_action(poll, harness.make_ballots(poll, "yy"))
+    admission = harness.make_admit_action(make_member(50))
     with raises_rejection(RejectionReason.BAD_ACTION):
         harness.commit_block(count, admission)
     assert harness.commit_block(admission, count).is_member(make_member(50).member_id)

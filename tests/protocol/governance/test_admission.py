@@ -176,14 +176,16 @@ def test_existing_or_expelled_member_cannot_be_admitted() -> None:
 
 
 def test_invitation_from_another_coop_is_rejected() -> None:
-    harness, other = make_coop(1), make_coop(2)
+    harness = make_coop(1)
+    other = make_coop(2)
     foreign = other.make_invitation(harness.members[0])
     with raises_rejection(RejectionReason.BAD_SIGNATURE):
         harness.commit_block(harness.make_admit_action(APPLICANT, foreign))
 
 
 def test_newcomer_is_admitted_with_latest_key() -> None:
-    harness, keys = make_coop(1), IdentityScenario("A1 -> A2")
+    harness = make_coop(1)
+    keys = IdentityScenario("A1 -> A2")
     applicant = keys.member_at("A2")
     entry = harness.commit_block(harness.make_admit_action(applicant)).members[applicant.member_id]
     assert (entry.epoch, entry.key, entry.identity_id) == (
@@ -279,7 +281,8 @@ def test_waiting_period_is_30_days_capped_by_coop_age() -> None:
 
 def test_first_member_joining_a_sole_founder_votes_immediately() -> None:
     harness = make_coop(1)
-    first, second = make_member(50), make_member(51)
+    first = make_member(50)
+    second = make_member(51)
     harness.advance_clock(days=300).admit(first)
     assert harness.state.is_active(first.member_id)
     harness.advance_clock(days=2).admit(second)

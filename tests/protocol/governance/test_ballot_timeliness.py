@@ -123,10 +123,8 @@ def make_scenario(*lists: str) -> ClosedPoll:
     Ballot 1 reached all honest tellers in time, ballot 5 only the first. Ballot 3 was signed after the close by a
     dishonest voter, with a revision between the other two.
     """
-    first, fifth = (
-        BallotRef(derive_bytes(1), b"voter", (0, 1)),
-        BallotRef(derive_bytes(5), b"voter", (0, 5), (derive_bytes(1),)),
-    )
+    first = BallotRef(derive_bytes(1), b"voter", (0, 1))
+    fifth = BallotRef(derive_bytes(5), b"voter", (0, 5), (derive_bytes(1),))
     late = BallotRef(derive_bytes(3), b"voter", (0, 3))
     timely = [(first, frozenset({0, 1, 2})), (fifth, frozenset({0}))]
     listed = [(entry, reached) for entry, reached in timely if str(entry.order[1]) in "".join(lists)]
@@ -180,7 +178,8 @@ def test_mutated_rule_admits_late_ballot_or_loses_timely_one(
 @FAST_SETTINGS
 @given(closed_polls(), st.randoms(use_true_random=False))
 def test_selection_is_order_independent(poll: ClosedPoll, rng: Any) -> None:
-    lists, ballots = list(poll.lists), list(poll.ballots.items())
+    lists = list(poll.lists)
+    ballots = list(poll.ballots.items())
     chosen = ballot_timeliness.select_ballots(lists, dict(ballots), poll.tellers)
     rng.shuffle(lists)
     rng.shuffle(ballots)
@@ -264,7 +263,8 @@ def test_selection_scales_to_many_ballots_from_one_voter() -> None:
 
 
 def test_ballot_root_hashes_ids_in_voter_order() -> None:
-    zoe, abe = make_ballot("a", "zoe", 1), make_ballot("z", "abe", 1)
+    zoe = make_ballot("a", "zoe", 1)
+    abe = make_ballot("z", "abe", 1)
     assert ballot_timeliness.hash_ballots([zoe, abe]) == hashlib.sha256(derive_bytes("z") + derive_bytes("a")).digest()
     assert ballot_timeliness.hash_ballots([]) == hashlib.sha256(b"").digest()
 
@@ -346,7 +346,9 @@ def test_largest_part_fits_in_a_statement() -> None:
 
 
 def test_long_list_is_sent_as_delta_to_nearest_base() -> None:
-    plain, far, near = make_ids(0, 700), make_ids(10, 700), [*make_ids(3, 700), derive_bytes("another")]
+    plain = make_ids(0, 700)
+    far = make_ids(10, 700)
+    near = [*make_ids(3, 700), derive_bytes("another")]
     bases = [ballot_timeliness.make_ballot_list(entry) for entry in (far, near, make_ids(5_000, 5_400))]
     published = [
         sign_list(TELLERS[0], near),
@@ -378,7 +380,8 @@ def test_list_without_similar_base_is_sent_in_full() -> None:
 
 
 def test_later_list_replaces_earlier_one() -> None:
-    long, short = sign_list(TELLERS[0], make_ids(0, 1_100)), sign_list(TELLERS[0], make_ids(5, 10), revision=2)
+    long = sign_list(TELLERS[0], make_ids(0, 1_100))
+    short = sign_list(TELLERS[0], make_ids(5, 10), revision=2)
     expected = {TELLERS[0].member_id: ballot_timeliness.make_ballot_list(make_ids(5, 10))}
     assert (
         ballot_timeliness.assemble_ballot_lists(long + short, TELLER_IDS)
@@ -394,7 +397,8 @@ def test_later_list_replaces_earlier_one() -> None:
 
 
 def test_conflicting_lists_resolve_deterministically() -> None:
-    first, second = sign_list(TELLERS[0], make_ids(0, 1)), sign_list(TELLERS[0], make_ids(1, 2))
+    first = sign_list(TELLERS[0], make_ids(0, 1))
+    second = sign_list(TELLERS[0], make_ids(1, 2))
     winner = max(first + second, key=lambda statement: statement.statement_id)
     collected = ballot_timeliness.assemble_ballot_lists(first + second, TELLER_IDS)
     assert collected == ballot_timeliness.assemble_ballot_lists(second + first, TELLER_IDS)

@@ -117,7 +117,8 @@ def test_block_time_may_be_at_most_a_day_behind() -> None:
 @pytest.mark.parametrize("founders", range(1, 9))
 def test_finalization_needs_exactly_a_quorum_of_final_votes(founders: int) -> None:
     harness = make_coop(founders)
-    block, needed = harness.make_block(), quorum_size(len(harness.state.tellers))
+    block = harness.make_block()
+    needed = quorum_size(len(harness.state.tellers))
     with raises_rejection(RejectionReason.NOT_ENOUGH_FINALS):
         harness.apply_certificate(
             replace(harness.make_certificate(block), finals=harness.make_certificate(block).finals[: needed - 1])
@@ -289,7 +290,8 @@ def test_any_two_majorities_share_a_member(size: int) -> None:
 
 def test_one_confirmation_cannot_serve_two_groups() -> None:
     harness = make_coop(5)
-    left, right = harness.make_confirmations(harness.members[:3]), harness.make_confirmations(harness.members[2:])
+    left = harness.make_confirmations(harness.members[:3])
+    right = harness.make_confirmations(harness.members[2:])
     with raises_rejection(RejectionReason.NOT_ENOUGH_FINALS):
         finalize_reconvened_block(harness.advance_clock(days=30), [left[-1], *right[1:]])
     assert reconvene.is_double_confirmation(left[-1], right[0])
@@ -363,10 +365,8 @@ def test_reconvened_members_finalize_an_accepted_block() -> None:
     unfinished = harness.make_block(harness.make_open_action(harness.make_proposal()))
     state = harness.validate_block(unfinished)
     calls = harness.make_confirmations(harness.members[:3], parent=unfinished.block_id)
-    before, harness.state = (
-        harness.state,
-        reconvene.apply_calls(state, calls, harness.advance_clock(days=14).now_ms, harness.identities.get),
-    )
+    before = harness.state
+    harness.state = reconvene.apply_calls(state, calls, harness.advance_clock(days=14).now_ms, harness.identities.get)
     certificate = harness.make_certificate(unfinished, harness.make_block(), calls=calls)
     incomplete = harness.make_certificate(unfinished, calls=calls)
     harness.state = before
@@ -383,7 +383,8 @@ def test_only_unknown_blocks_are_taken_from_certificate() -> None:
     harness = make_coop(4)
     first = harness.make_block()
     second = harness.make_block(parent_state=harness.validate_block(first))
-    full, prefix = harness.make_certificate(first, second), harness.make_certificate(first)
+    full = harness.make_certificate(first, second)
+    prefix = harness.make_certificate(first)
     assert block_validation.trim_certificate(full, harness.state) is full
     harness.apply_certificate(prefix)
     rest = block_validation.trim_certificate(full, harness.state)
@@ -407,7 +408,8 @@ def test_empty_blocks_after_teller_change_are_not_new() -> None:
 
 def test_leader_cannot_shrink_the_electorate_and_reconvene_alone() -> None:
     harness = make_coop(5).advance_clock(days=40)
-    before, leader = harness.state, harness.get_leader()
+    before = harness.state
+    leader = harness.get_leader()
     others = sorted(set(before.tellers) - {leader.member_id})
     unsigned = harness.make_block({"kind": "silent", "members": others, "dormant": True})
     harness.state = harness.validate_block(unsigned)

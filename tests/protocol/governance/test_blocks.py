@@ -141,7 +141,8 @@ def test_identity_statement_order_does_not_matter() -> None:
 
 
 def test_identities_of_several_members_are_reduced_separately() -> None:
-    first, other = IdentityScenario("A1 -> A2 -> A3"), IdentityScenario("B1 -> B2, B1 -> B3")
+    first = IdentityScenario("A1 -> A2 -> A3")
+    other = IdentityScenario("B1 -> B2, B1 -> B3")
     log = [statement.signed.to_bytes() for statement in (*other.statements.values(), *first.statements.values())]
     identities = blocks.resolve_identities(log[::-1] + log)
     assert [
@@ -202,10 +203,8 @@ def test_certificate_round_trips_with_sorted_votes() -> None:
 def test_certificate_parts_must_have_the_right_kinds() -> None:
     harness = make_coop(2)
     block = harness.make_block()
-    final, call = (
-        harness.sign_final(block, harness.members[0]),
-        harness.sign_statement(harness.members[0], "reconvene", parent=harness.coop_id, updated_at_ms=1, group=b""),
-    )
+    final = harness.sign_final(block, harness.members[0])
+    call = harness.sign_statement(harness.members[0], "reconvene", parent=harness.coop_id, updated_at_ms=1, group=b"")
     parts = [[to_wire(block.statement)], [to_wire(final)], [to_wire(call)]]
     assert blocks.decode_certificate(encode(parts)).calls == (call,)
     for index in range(3):

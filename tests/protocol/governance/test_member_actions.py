@@ -357,7 +357,8 @@ def test_later_identity_fork_does_not_invalidate_finalized_block() -> None:
 
 def test_rename_keeps_the_latest_four_names_and_cannot_be_replayed() -> None:
     harness = make_coop(4)
-    who, renames = harness.members[0], []
+    who = harness.members[0]
+    renames = []
     for name in "ABCDE":
         renames.append(make_member_action(harness, who, "rename", name=name))
         harness.commit_block(renames[-1])

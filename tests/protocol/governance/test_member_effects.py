@@ -103,7 +103,8 @@ def make_pending_expulsion(founders: int = 4) -> tuple[CoopHarness, MemberSigner
 
 def test_expulsion_has_notice_vote_and_appeal_periods() -> None:
     harness = make_coop(4)
-    target, started_ms = harness.members[0], harness.now_ms
+    target = harness.members[0]
+    started_ms = harness.now_ms
     poll = harness.open_poll("expel", proposer=harness.members[1], member=target.member_id)
     assert poll.opens_at_ms == started_ms + 21 * DAY_MS
     harness.count_poll(poll, "yyyy")
@@ -240,7 +241,8 @@ def test_expelled_member_is_reinstated_as_newcomer() -> None:
 
 
 def test_reinstating_an_associate_makes_them_a_newcomer() -> None:
-    harness, target = make_coop(3), make_member(50)
+    harness = make_coop(3)
+    target = make_member(50)
     harness.commit_block(harness.make_admit_action(target, associate=True))
     harness.enact("suspend", member=target.member_id, for_ms=90 * DAY_MS)
     harness.enact("reinstate", member=target.member_id)

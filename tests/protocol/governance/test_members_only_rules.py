@@ -23,7 +23,8 @@ def test_unknown_effect_counts_as_personal() -> None:
 def test_poll_is_public_only_if_publicity_preceded_the_proposal_and_the_opening_block() -> None:
     coop = make_coop(2)
     proposal = coop.make_proposal()
-    before, written_ms = coop.state, proposal.revision // 1_000
+    before = coop.state
+    written_ms = proposal.revision // 1_000
     after = coop.commit_block(coop.make_open_action(proposal))
 
     def with_publicity(state: CoopState, since_ms: int) -> CoopState:

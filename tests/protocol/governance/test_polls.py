@@ -102,7 +102,8 @@ def test_poll_without_voters_never_reaches_quorum() -> None:
 
 def test_latest_ballot_of_a_voter_counts() -> None:
     voter = VOTERS[0]
-    first, second = make_ballot(voter, "yes"), make_ballot(voter, "no", revision=2)
+    first = make_ballot(voter, "yes")
+    second = make_ballot(voter, "no", revision=2)
     after_a_restore = make_ballot(voter, "abstain", revision=1, epoch=1)
     assert get_yes_no_counts(polls.tally_ballots(MOTION, [first, second])) == (0, 1)
     assert polls.tally_ballots(MOTION, [after_a_restore, second, first]).count.abstain == 1
@@ -226,7 +227,8 @@ def test_every_real_tally_passes_validation(case: Any, drawn: st.DataObject) -> 
 
 # Outcomes
 
-EARLY_MS, CLOSES_MS = MOTION.closes_at_ms - MOTION.extension_ms, MOTION.closes_at_ms
+EARLY_MS = MOTION.closes_at_ms - MOTION.extension_ms
+CLOSES_MS = MOTION.closes_at_ms
 QUORATE = with_rule("1/4")  # Two of seven.
 
 

@@ -17,13 +17,15 @@ def test_member_who_never_starts_is_no_obstacle_to_reconvening() -> None:
 
 
 def test_active_members_serve_if_none_is_ready() -> None:
-    harness, joiner = make_coop(1, wait_ms=0), make_member(50)
+    harness = make_coop(1, wait_ms=0)
+    joiner = make_member(50)
     harness.admit(joiner)
     assert harness.commit_block(make_member_action(harness, harness.members[0], "leave")).tellers == (joiner.member_id,)
 
 
 def test_readiness_cannot_be_replayed_after_silence() -> None:
-    harness, joiner = make_coop(1, wait_ms=0), make_member(50)
+    harness = make_coop(1, wait_ms=0)
+    joiner = make_member(50)
     harness.admit(joiner)
     offer = harness.make_ready_action(joiner)
     harness.commit_block(offer)

@@ -22,7 +22,8 @@ from coopnode.protocol.governance.statements import SignedStatement
 from tests.protocol.builders import CoopHarness, derive_bytes, make_coop, make_member, raises_rejection
 from tests.support.lying_trustee import falsify
 
-BAD_ACTION, WRONG_COUNT = RejectionReason.BAD_ACTION, RejectionReason.WRONG_COUNT
+BAD_ACTION = RejectionReason.BAD_ACTION
+WRONG_COUNT = RejectionReason.WRONG_COUNT
 
 
 class SecretPollHarness:
@@ -52,7 +53,8 @@ class SecretPollHarness:
         return message
 
     def make_messages(self, *, silent: tuple[bytes, ...] = (), liar: bytes = b"") -> dict[bytes, SignedStatement]:
-        step, messages = self.step, {}
+        step = self.step
+        messages = {}
         for author in sorted(set(trustees.list_participants(step.secret, self.coop.state)).difference(silent)):
             if step.secret.step is SecretStep.DECRYPT:
                 data = step.make_decryption(self.shares[author], self.ballots)
@@ -158,7 +160,8 @@ def test_empty_approval_is_a_vote_against_in_an_election() -> None:
     coop = make_coop(5)
     fields = {"office": "board", "candidates": [coop.state.active[0]], "term_ms": DAY_MS}
     run = SecretPollHarness(coop, "elect", method="approval", options=["a"], **fields).count([0], [], [], "abstain")
-    poll, action = run.poll, run.make_action()
+    poll = run.poll
+    action = run.make_action()
     assert action["totals"] == [1, 1]
     coop.commit_block(action)
     assert coop.get_poll_result(poll) is PollResult.REJECTED
@@ -254,7 +257,8 @@ def test_false_counts_are_rejected() -> None:
 
 def test_undecrypted_vote_is_held_again_with_a_new_key() -> None:
     run = SecretPollHarness().count("yes", "no")
-    old_ballot, silent = run.ballots[0], run.step.secret.trustees[2:]
+    old_ballot = run.ballots[0]
+    silent = run.step.secret.trustees[2:]
     run.coop.commit_block(run.make_action(silent=silent))
     assert (run.step.secret.excluded, run.poll.count_index) == (silent, 1)
     with raises_rejection(RejectionReason.UNKNOWN_PROPOSAL):
@@ -267,7 +271,8 @@ def test_undecrypted_vote_is_held_again_with_a_new_key() -> None:
 
 def test_ballot_must_be_encrypted_exactly_if_the_poll_is_secret() -> None:
     run = SecretPollHarness().run_until(SecretStep.VOTE)
-    ballot, open_poll = run.make_ballot(0, "yes"), structs.replace(run.poll, secret=None)
+    ballot = run.make_ballot(0, "yes")
+    open_poll = structs.replace(run.poll, secret=None)
     for poll, changes in ((run.poll, {"choice": "yes"}), (run.poll, {"reason": "No"}), (open_poll, {"choice": "yes"})):
         with raises_rejection(RejectionReason.WRONG_CHOICE):
             polls.check_ballot(structs.replace(ballot, fields=ballot.fields | changes), poll)
@@ -280,7 +285,8 @@ def test_which_trustee_messages_are_kept() -> None:
     run = SecretPollHarness()
     messages = run.make_messages()
     run.coop.commit_block(run.step.build_action(messages, is_overdue=False) or {})
-    author, open_id = run.poll.voters[0], run.coop.open_poll().poll_id
+    author = run.poll.voters[0]
+    open_id = run.coop.open_poll().poll_id
     for message in (messages[author], run.sign_message(author, b"any")):
         trustees.check_message(message, run.coop.state)
     rejected = [

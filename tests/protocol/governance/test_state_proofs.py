@@ -98,7 +98,8 @@ def chain() -> RecordingCoop:
 
 def test_state_is_verified_from_coop_id_alone(chain: RecordingCoop) -> None:
     state = chain.commit_block()
-    newcomer, stranger = make_member(5).member_id, derive_bytes("nobody")[:20]
+    newcomer = make_member(5).member_id
+    stranger = derive_bytes("nobody")[:20]
     verified = chain.verify_proof(
         chain.make_tellers_step(0),
         chain.make_step(-1, MEMBER_PREFIX + newcomer, MEMBER_PREFIX + stranger, FEE, b"policy/none"),
@@ -174,7 +175,8 @@ def test_line_from_another_state_is_rejected(chain: RecordingCoop) -> None:
     leave_statement = chain.sign_statement(make_member(5), LEAVE, slot=chain.state.slot, reason="")
     key = MEMBER_PREFIX + make_member(5).member_id
     chain.commit_block({"kind": "leave", "statement": to_wire(leave_statement)})
-    old, new = chain.make_step(0, key), chain.make_step(1, key)
+    old = chain.make_step(0, key)
+    new = chain.make_step(1, key)
     assert chain.verify_proof(chain.make_tellers_step(0), new).entries[key] != chain.verify_proof(old).entries[key]
     with raises_rejection(RejectionReason.PROOF_MISMATCH):
         chain.verify_proof(chain.make_tellers_step(0), structs.replace(new, entries=old.entries))
@@ -184,7 +186,8 @@ def test_line_from_another_state_is_rejected(chain: RecordingCoop) -> None:
 def test_proof_requires_quorum_of_distinct_known_tellers(signers: int) -> None:
     chain = make_chain(4)
     chain.commit_block()
-    (certificate, state), lines = chain.history[0], state_proofs.prove_entries(chain.state, [FEE])
+    (certificate, state) = chain.history[0]
+    lines = state_proofs.prove_entries(chain.state, [FEE])
     partial = StateProofStep(replace(certificate, finals=certificate.finals[:signers]), lines)
     if signers == 3:
         assert chain.verify_proof(partial).slot == state.slot
@@ -306,11 +309,9 @@ def test_malformed_steps_are_rejected(chain: RecordingCoop, steps: list[Any]) ->
 
 def rotate_signing_key(holder: MemberSigner, *, by: bytes | None = None) -> tuple[MemberSigner, IdentityStatement]:
     """Rotate a member's signing key, signed by their rotation key or by the unauthorized key `by`."""
-    before, seed, signer = (
-        holder.identity.log[-1],
-        derive_bytes(f"next {holder.seed.hex()}"),
-        by or holder.rotation_seed,
-    )
+    before = holder.identity.log[-1]
+    seed = derive_bytes(f"next {holder.seed.hex()}")
+    signer = by or holder.rotation_seed
     body = identity.encode_identity_body(
         seq=before.seq + 1,
         prev=before.statement_id,
@@ -376,10 +377,8 @@ def test_replaced_key_does_not_count_once_new_key_is_recorded(by_new_key: bool, 
     new, statement = rotate_signing_key(old)
     chain.identities[old.member_id] = new.identity
     chain.commit_block({"kind": "key", "member": old.member_id, "log": [to_wire(statement)]})
-    recorded, block = (
-        chain.make_step(0, MEMBER_PREFIX + old.member_id),
-        chain.advance_clock(1).make_block(signer=chain.get_leader()),
-    )
+    recorded = chain.make_step(0, MEMBER_PREFIX + old.member_id)
+    block = chain.advance_clock(1).make_block(signer=chain.get_leader())
     signer = new if by_new_key else old
     certificate = FinalityCertificate(
         (block,),

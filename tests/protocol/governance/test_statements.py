@@ -21,7 +21,8 @@ from tests.protocol.builders import (
     raises_rejection,
 )
 
-AUTHOR, OTHER = make_member(1), make_member(2)
+AUTHOR = make_member(1)
+OTHER = make_member(2)
 HASH = derive_bytes("some object")
 
 CONSENSUS_FIELDS = {"teller_epoch": 0, "slot": 1}
@@ -297,18 +298,17 @@ def test_slots_are_unique_per_kind_and_author() -> None:
 
 
 def test_changed_proposal_is_detected_as_equivocation() -> None:
-    first, second = make_statement("proposal"), make_statement("proposal", title="Another title")
+    first = make_statement("proposal")
+    second = make_statement("proposal", title="Another title")
     assert first.slot == second.slot
     with raises_rejection(RejectionReason.EQUIVOCATION):
         statements.check_statement_supersedes(second, first)
 
 
 def test_highest_epoch_then_revision_wins() -> None:
-    old, later, newest = (
-        make_statement("ballot"),
-        make_statement("ballot", revision=2),
-        make_statement("ballot", epoch=1),
-    )
+    old = make_statement("ballot")
+    later = make_statement("ballot", revision=2)
+    newest = make_statement("ballot", epoch=1)
     statements.check_statement_supersedes(old, None)
     statements.check_statement_supersedes(later, old)
     statements.check_statement_supersedes(newest, later)

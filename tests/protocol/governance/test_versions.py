@@ -102,7 +102,8 @@ def test_activation_needs_two_thirds(members: int, upgraded: int) -> None:
 
 
 def test_full_policy_does_not_prevent_activation() -> None:
-    coop, entry = make_coop(), PolicyEntry(1, 0, 0)
+    coop = make_coop()
+    entry = PolicyEntry(1, 0, 0)
     coop.state = replace(coop.state, policy_entries=dict.fromkeys(map(str, range(MAX_POLICY_PARAMETERS)), entry))
     assert activate(coop).state.rules_version == 2
 

@@ -21,7 +21,8 @@ from coopnode.protocol.messaging.envelopes import ENVELOPE, FETCH, RECEIPT, Mess
 from tests.protocol.builders import COOP, OTHER_COOP, derive_bytes, make_member, raises_rejection
 from tests.protocol.messaging.test_messages import PRIVATE_PART, make_message
 
-ANNA, BERT = make_member(1), make_member(2)
+ANNA = make_member(1)
+BERT = make_member(2)
 RECIPIENT_KEY = derive_bytes("mail key")
 MESSAGE = make_message(private=PRIVATE_PART)
 
@@ -71,7 +72,8 @@ def test_envelope_hides_message_from_relay() -> None:
 
 
 def test_envelope_with_mismatched_message_id_is_rejected() -> None:
-    claimed_id, actual = MESSAGE.message_id, make_message(number=1)
+    claimed_id = MESSAGE.message_id
+    actual = make_message(number=1)
     key = derive_bytes("content key")
     bound_to = encryption.build_hpke_info(COOP, ANNA.member_id, BERT.member_id, claimed_id)
     wrapped = encryption.wrap_key(key, encryption.derive_encryption_public_key(RECIPIENT_KEY), bound_to)

@@ -18,9 +18,12 @@ from coopnode.protocol.messaging.messages import DirectMessage
 from tests.conformance.reference import messaging
 from tests.protocol.builders import COOP, FAST_SETTINGS, OTHER_COOP, derive_bytes, make_member, raises_rejection
 
-ANNA, BERT = make_member(1), make_member(2)
-A, B = messages.make_party_id(ANNA.member_id), messages.make_party_id(BERT.member_id)
-THREAD_ID, SALT = derive_bytes("thread")[:16], derive_bytes("salt")[:16]
+ANNA = make_member(1)
+BERT = make_member(2)
+A = messages.make_party_id(ANNA.member_id)
+B = messages.make_party_id(BERT.member_id)
+THREAD_ID = derive_bytes("thread")[:16]
+SALT = derive_bytes("salt")[:16]
 
 
 def make_message(

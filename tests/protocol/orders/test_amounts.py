@@ -60,7 +60,8 @@ def scale(value: int | str | Decimal, percent: int) -> int | str:
 
 def try_amendment(harness: OrderHarness, step: str, number: int, percent: int, consents: bool) -> None:
     line = harness.order.lines[number]
-    price, addition = get_price(line.quoted), {**line.quoted, "sku": "B", "weight_tolerance_bp": 1_000}
+    price = get_price(line.quoted)
+    addition = {**line.quoted, "sku": "B", "weight_tolerance_bp": 1_000}
     changed = scale(price["unit_price_minor"], percent)
     bodies: dict[str, Any] = {
         "add": {"additions": [addition]},
@@ -79,7 +80,8 @@ def try_amendment(harness: OrderHarness, step: str, number: int, percent: int, c
 
 def run_step(harness: OrderHarness, step: str, choice: int, percent: int | None, flag: bool) -> None:
     order = harness.order
-    number, fields = choice % len(order.lines), dict[str, Any]()
+    number = choice % len(order.lines)
+    fields = dict[str, Any]()
     if step in AMENDMENTS:
         try_amendment(harness, step, number, percent or 100, flag)
         return
@@ -105,7 +107,8 @@ def test_documents_payments_and_fee_add_up(
     lines: list[dict[str, Any]], method: dict[str, Any], steps: list[tuple[str, int, int | None, bool]]
 ) -> None:
     """The expected values come from the reference implementation, which computes in exact fractions."""
-    harness, issued = OrderHarness(), dict[str, OrderTotal]()
+    harness = OrderHarness()
+    issued = dict[str, OrderTotal]()
     harness.place_order([line | {"weight_tolerance_bp": 1_000} for line in lines], method)
     for step in steps:
         run_step(harness, *step)

@@ -27,7 +27,8 @@ TYPES_BY_VALIDATOR = {
 
 
 def assert_matches(hint: Any, validator: FieldValidator, path: str) -> None:
-    factory, arguments = validator.__qualname__.partition(".")[0], getclosurevars(validator).nonlocals
+    factory = validator.__qualname__.partition(".")[0]
+    arguments = getclosurevars(validator).nonlocals
     if factory == "_map_schema":
         fields = arguments["required"] | arguments["optional"]
         hints = get_type_hints(hint) if is_typeddict(hint) else dict.fromkeys(fields, get_args(hint)[1])
@@ -46,7 +47,8 @@ def assert_matches(hint: Any, validator: FieldValidator, path: str) -> None:
 
 @pytest.mark.parametrize("body_type", [RequestBody, QuoteBody, EventBody])
 def test_type_matches_the_validators_of_its_events(body_type: type) -> None:
-    hints, validated = get_type_hints(body_type), {"event"}
+    hints = get_type_hints(body_type)
+    validated = {"event"}
     for kind, (required, optional) in EVENT_SCHEMAS.items():
         if OWN_TYPES.get(kind, EventBody) is body_type:
             for name, validator in (required | optional).items():

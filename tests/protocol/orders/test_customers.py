@@ -13,7 +13,11 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from tests.protocol.order_harness import BUYER, SELLER, OrderHarness
 
-SEED, COOP_ID, HOME_ID, SELLER_ID, OTHER_ID = b"k" * 32, b"c" * 32, BUYER[:20], SELLER[:20], b"o" * 20
+SEED = b"k" * 32
+COOP_ID = b"c" * 32
+HOME_ID = BUYER[:20]
+SELLER_ID = SELLER[:20]
+OTHER_ID = b"o" * 20
 KEY = bytes(SigningKey(SEED).verify_key)
 
 

@@ -174,7 +174,8 @@ def test_organizer_cannot_widen_the_tolerance(quantity: Any, tolerance_bp: int, 
 
 
 def test_only_weighed_goods_are_divided_finely_or_grow_with_the_delivery() -> None:
-    counted, weighed = make_product(bought_pieces=4), make_product(listing={"weight_tolerance_bp": 1_000})
+    counted = make_product(bought_pieces=4)
+    weighed = make_product(listing={"weight_tolerance_bp": 1_000})
     assert (counted.division_step, weighed.division_step) == (1, Decimal("0.001"))
     assert group_buys.add_final_weight(counted, [1, 2]) == [1, 2]
 

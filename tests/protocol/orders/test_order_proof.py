@@ -17,8 +17,10 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from tests.protocol.builders import OTHER_COOP, MemberSigner, make_member, raises_rejection
 from tests.protocol.governance.test_state_proofs import RecordingCoop, make_chain
 
-ANNA, BERT = make_member(4), make_member(1)
-BUYER, SELLER = make_party_id(ANNA.member_id, 1), make_party_id(BERT.member_id)
+ANNA = make_member(4)
+BERT = make_member(1)
+BUYER = make_party_id(ANNA.member_id, 1)
+SELLER = make_party_id(BERT.member_id)
 QUOTE: dict[str, Any] = {
     "currency": "EUR",
     "lines": [{"sku": "flour", "title": "Flour", "quantity": 2, "unit_price_minor": 250}],

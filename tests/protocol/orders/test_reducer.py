@@ -349,7 +349,8 @@ def test_event_can_be_checked_before_sending(accepted_order: OrderHarness) -> No
 
 # Every transition in every status
 
-BY_BUYER, BY_SELLER = OrderSide.BUYER, OrderSide.SELLER
+BY_BUYER = OrderSide.BUYER
+BY_SELLER = OrderSide.SELLER
 PATHS_TO_STATUS: dict[OrderStatus, list[tuple[OrderSide, str]]] = {
     OrderStatus.NEW: [],
     OrderStatus.REQUESTED: [(BY_BUYER, "request_quote")],
@@ -427,7 +428,8 @@ HAPPY_PATH = [
 @FAST_SETTINGS
 @given(st.sampled_from([1, 3, 4, 4, 4]), EVENT_SEQUENCES)
 def test_random_events_keep_invariants_and_match_reference(prefix_length: int, events: list[Any]) -> None:
-    order, reference = OrderState(BUYER, SELLER), orders.new_order()
+    order = OrderState(BUYER, SELLER)
+    reference = orders.new_order()
     for number, (side, event, random_fields) in enumerate(
         [*((*scripted, {}) for scripted in HAPPY_PATH[:prefix_length]), *events]
     ):
@@ -439,7 +441,8 @@ def test_random_events_keep_invariants_and_match_reference(prefix_length: int, e
         message = make_message(BUYER if side is BY_BUYER else SELLER, body, number=number)
         order = order_reducer.apply_message(order, message)
         try:
-            reference, reason = orders.apply_event(reference, side.value, body, message.message_id), None
+            reference = orders.apply_event(reference, side.value, body, message.message_id)
+            reason = None
         except RejectionError as error:
             reason = error.reason
         assert order.history[-1].reason == reason, (side, body)

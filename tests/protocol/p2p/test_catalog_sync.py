@@ -109,7 +109,8 @@ def select_collections(*names: str) -> CollectionFilter:
 
 
 def test_partial_sync_fetches_selection_and_keeps_other_summaries() -> None:
-    target, replica = make_author_catalog(), MemoryCatalog()
+    target = make_author_catalog()
+    replica = MemoryCatalog()
     sync = TrieSync(target.sign_head(AUTHOR), {}, replica.summary, select_collections("stock", "policy"))
     requested: list[str] = []
 
@@ -166,7 +167,8 @@ def test_outdated_replica_catches_up(number: int, nodes_above: int) -> None:
 def test_any_replica_syncs_to_any_state_with_partial_responses(
     theirs: dict[bytes, bytes], ours: dict[bytes, bytes], max_items: int
 ) -> None:
-    target, replica = MemoryCatalog({"listing": theirs}), MemoryCatalog({"listing": ours, "stock": ours})
+    target = MemoryCatalog({"listing": theirs})
+    replica = MemoryCatalog({"listing": ours, "stock": ours})
     run_sync(
         replica.start_sync(target.sign_head(AUTHOR)),
         replica,
@@ -195,7 +197,8 @@ def test_requests_are_limited_in_prefixes_and_records() -> None:
     # One trie level has 4,096 small subtrees, which take 16 requests.
     replica = MemoryCatalog()
     large = MemoryCatalog({"listing": {b"%d" % index: b"" for index in range(6000)}})
-    max_prefixes, max_records = 0, 0
+    max_prefixes = 0
+    max_records = 0
 
     def serve(request: TrieRequest) -> TrieResponse:
         nonlocal max_prefixes, max_records
@@ -250,7 +253,8 @@ def test_interrupted_sync_resumes() -> None:
         return make_author_catalog().serve(request, nodes_above=100)
 
     run_sync(MemoryCatalog().start_sync(make_author_catalog().sign_head(AUTHOR)), MemoryCatalog(), serve)
-    full_sync_count, served = served, 0
+    full_sync_count = served
+    served = 0
     sync = replica.start_sync(make_author_catalog().sign_head(AUTHOR))
     while sum(map(len, replica.collections.values())) < 2500:
         for request in sync.next_requests():
@@ -408,8 +412,10 @@ def test_forged_child_counts_do_not_implicate_honest_peers() -> None:
     root = next(request for request in sync.next_requests() if request.collection == "listing")
 
     def shift(rows: list[list[Any]]) -> None:
-        rows[0][0], rows[1][0] = rows[0][0] - 5, rows[1][0] + 5
-        rows[2][0], rows[3][0] = 1, rows[2][0] + rows[3][0] - 1
+        rows[0][0] = rows[0][0] - 5
+        rows[1][0] = rows[1][0] + 5
+        rows[2][0] = 1
+        rows[3][0] = rows[2][0] + rows[3][0] - 1
 
     assert sync.receive(root, tamper_with_node(shift)(root, make_author_catalog().serve(root))) == []
     while requests := sync.next_requests():

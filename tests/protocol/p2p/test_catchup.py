@@ -22,7 +22,8 @@ from coopnode.protocol.p2p.messages import (
 )
 from tests.protocol.builders import derive_bytes, raises_rejection
 
-NONCE, OTHER = b"8 bytes!", b"another!"
+NONCE = b"8 bytes!"
+OTHER = b"another!"
 SALT = derive_bytes("salt")[:16]
 FRONTIER = derive_bytes("frontier")
 

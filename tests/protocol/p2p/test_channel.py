@@ -24,7 +24,8 @@ from tests.protocol.builders import (
 
 # `noiseprotocol` warns whenever it is given a fixed ephemeral key.
 pytestmark = pytest.mark.filterwarnings("ignore:One of ephemeral keypairs is already set")
-DIALER_KEY, LISTENER_KEY = derive_bytes("dialer's ephemeral key"), derive_bytes("listener's ephemeral key")
+DIALER_KEY = derive_bytes("dialer's ephemeral key")
+LISTENER_KEY = derive_bytes("listener's ephemeral key")
 PIECE_BYTES = 65_519
 BOUNDARY_LENGTHS = (0, 1, 65_514, 65_515, 65_516, 131_034, 131_035, MAX_MESSAGE_BYTES)
 
@@ -52,7 +53,8 @@ def connect_to_noiseprotocol(
     own_role: SessionRole = SessionRole.LISTENER, service: ChannelService = ChannelService.GOSSIP
 ) -> tuple[SecureChannel, NoiseConnection, NoiseConnection]:
     """Return our channel, its peer, and a twin that has our role and key and so must produce our bytes."""
-    dialer, listener = start_noiseprotocol(SessionRole.DIALER), start_noiseprotocol(SessionRole.LISTENER)
+    dialer = start_noiseprotocol(SessionRole.DIALER)
+    listener = start_noiseprotocol(SessionRole.LISTENER)
     request = bytes(dialer.write_message(service.value.encode("ascii")))
     listener.read_message(request)
     response = bytes(listener.write_message())
@@ -132,10 +134,8 @@ def test_plaintext_dialer_is_rejected() -> None:
 
 
 def test_response_with_payload_is_rejected() -> None:
-    initiator, peer = (
-        ChannelInitiator(COOP, ChannelService.GOSSIP, DIALER_KEY),
-        start_noiseprotocol(SessionRole.LISTENER),
-    )
+    initiator = ChannelInitiator(COOP, ChannelService.GOSSIP, DIALER_KEY)
+    peer = start_noiseprotocol(SessionRole.LISTENER)
     peer.read_message(initiator.request)
     with raises_rejection(RejectionReason.TRAILING):
         initiator.finish(bytes(peer.write_message(b"x")))

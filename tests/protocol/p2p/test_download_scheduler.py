@@ -241,7 +241,8 @@ def test_request_window_shrinks_for_slow_peer_and_recovers() -> None:
     scheduler.add_peer("anna")
     advance_to_chunks(scheduler, sync)
     scheduler.add_peer("anna")
-    counts, sizes = [], []
+    counts = []
+    sizes = []
     for took_ms in (
         SLOW_RESPONSE_MS + 1,
         SLOW_RESPONSE_MS + 1,

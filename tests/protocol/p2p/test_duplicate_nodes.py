@@ -13,7 +13,8 @@ from coopnode.protocol.p2p import duplicate_nodes
 from coopnode.protocol.p2p.session import HANDSHAKE_DOMAIN, LocalPeer, PeerSession, SessionRole
 from tests.protocol.builders import COOP, OTHER_COOP, make_member, raises_rejection
 
-ALICE, BOB = make_member(1), make_member(2)
+ALICE = make_member(1)
+BOB = make_member(2)
 TRANSCRIPT_TAIL = [[ALICE.member_id, b"instance"], [BOB.member_id, b"of a two"], bytes(32)]
 """Both sides and the handshake hash."""
 

@@ -66,7 +66,8 @@ def encode_unchecked(message: WireMessage, **changes: Any) -> bytes:
 
 
 def test_full_node_status_omits_mode_field() -> None:
-    full, light = messages.StatusMessage(7, HASH, SHORT, []), messages.StatusMessage(7, HASH, SHORT, [], 0, "light")
+    full = messages.StatusMessage(7, HASH, SHORT, [])
+    light = messages.StatusMessage(7, HASH, SHORT, [], 0, "light")
     assert messages.encode_wire_message(full) == msgpack.packb([10, 7, HASH, SHORT, [], 0])
     assert messages.encode_wire_message(light) == msgpack.packb([10, 7, HASH, SHORT, [], 0, "light"])
     assert messages.decode_wire_message(messages.encode_wire_message(light)) == light
@@ -110,7 +111,8 @@ def test_every_field_is_type_checked(message: WireMessage) -> None:
             messages.decode_wire_message(encode_unchecked(message, **{spec.name: {"a": 1.5}}))
 
 
-SHAPE, RANGE = RejectionReason.WRONG_SHAPE, RejectionReason.OUT_OF_RANGE
+SHAPE = RejectionReason.WRONG_SHAPE
+RANGE = RejectionReason.OUT_OF_RANGE
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,8 @@ from coopnode.protocol.p2p.overlay import OverlayConnection
 from coopnode.protocol.p2p.plumtree import LinkStats
 from tests.protocol.builders import derive_bytes
 
-OUTBOUND, INBOUND = OverlayConnection(is_outbound=True), OverlayConnection(is_outbound=False)
+OUTBOUND = OverlayConnection(is_outbound=True)
+INBOUND = OverlayConnection(is_outbound=False)
 
 
 def make_member_ids(count: int) -> list[bytes]:
@@ -42,7 +43,8 @@ def test_up_to_twelve_nodes_form_full_mesh(number: int) -> None:
 
 def test_larger_coops_connect_to_random_sample() -> None:
     member_ids = make_member_ids(13)
-    me, others = member_ids[0], sorted(member_ids[1:])
+    me = member_ids[0]
+    others = sorted(member_ids[1:])
     assert overlay.select_peers_to_dial(me, member_ids, {}, reverse_order) == others[::-1][:MIN_OUTBOUND_CONNECTIONS]
     two = dict.fromkeys(others[:2], OUTBOUND)
     assert (
@@ -62,7 +64,8 @@ def test_larger_coops_connect_to_random_sample() -> None:
 
 def test_some_connections_are_always_outbound() -> None:
     member_ids = make_member_ids(40)
-    me, others = member_ids[0], sorted(member_ids[1:])
+    me = member_ids[0]
+    others = sorted(member_ids[1:])
     connected = dict.fromkeys(others[:20], INBOUND)
     assert len(overlay.select_peers_to_dial(me, member_ids, connected, reverse_order)) == MIN_OUTBOUND_CONNECTIONS
     connected[others[0]] = OUTBOUND
@@ -71,7 +74,8 @@ def test_some_connections_are_always_outbound() -> None:
 
 def test_only_dialable_peers_are_chosen() -> None:
     member_ids = make_member_ids(40)
-    me, others = member_ids[0], sorted(member_ids[1:])
+    me = member_ids[0]
+    others = sorted(member_ids[1:])
     dialable = {others[3], others[5], b"a stranger"}
     assert overlay.select_peers_to_dial(me, member_ids, {}, reverse_order, dialable) == [others[5], others[3]]
     assert overlay.select_peers_to_dial(me, member_ids, {others[5]: OUTBOUND}, reverse_order, dialable) == [others[3]]
@@ -80,7 +84,8 @@ def test_only_dialable_peers_are_chosen() -> None:
 
 def test_silent_peer_is_replaced_and_not_redialed() -> None:
     member_ids = make_member_ids(40)
-    me, others = member_ids[0], sorted(member_ids[1:])
+    me = member_ids[0]
+    others = sorted(member_ids[1:])
     connected = dict.fromkeys(others[:MIN_CONNECTIONS], OUTBOUND) | {
         others[0]: OverlayConnection(is_outbound=True, is_unresponsive=True)
     }
@@ -109,7 +114,8 @@ def test_sampled_overlay_is_connected() -> None:
         for other in overlay.select_peers_to_dial(member_id, member_ids, connections[member_id], shuffle):
             connections[member_id][other] = OUTBOUND
             connections[other].setdefault(member_id, INBOUND)
-    reached, frontier = {member_ids[0]}, [member_ids[0]]
+    reached = {member_ids[0]}
+    frontier = [member_ids[0]]
     while frontier:
         neighbors = connections[frontier.pop()].keys() - reached
         reached |= neighbors

@@ -506,7 +506,8 @@ def test_reoffered_item_is_cached_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """An item invalidated by a key change can become valid again; its cache space must not be counted twice."""
     monkeypatch.setattr(plumtree, "MAX_RECENT_BYTES", 3 * 70)
     tree = make_lazy_broadcast("a")
-    older, newer = make_item(0), make_item(0, make_item_bytes(5050))
+    older = make_item(0)
+    newer = make_item(0, make_item_bytes(5050))
     for version in (older, newer, older, older, newer, older):
         tree.broadcast(version, "elsewhere", 0)
     for number in range(1, 4):
@@ -714,7 +715,8 @@ class SimulatedGossipNetwork:
     def connect(self, first: int, second: int) -> None:
         for node in (first, second):
             if node not in self.nodes:
-                self.nodes[node], self.stored_ids[node] = PlumtreeBroadcast(), set()
+                self.nodes[node] = PlumtreeBroadcast()
+                self.stored_ids[node] = set()
         self.delays_ms[first, second] = self.delays_ms[second, first] = self.rng.randrange(20, 90)
         self.nodes[first].add_connection(second, b"%d" % second, self.now_ms)
         self.nodes[second].add_connection(first, b"%d" % first, self.now_ms)
@@ -828,7 +830,8 @@ def break_tree(net: SimulatedGossipNetwork) -> None:
 
 
 def is_connected(net: SimulatedGossipNetwork) -> bool:
-    reached, frontier = {0}, [0]
+    reached = {0}
+    frontier = [0]
     while frontier:
         node = frontier.pop()
         neighbors = {peer for source, peer in net.delays_ms if source == node} - reached

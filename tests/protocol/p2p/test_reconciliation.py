@@ -47,7 +47,8 @@ def make_honest_responder(stored: Sequence[bytes]) -> Responder:
 
 
 def run_exchange(ours: Iterable[bytes], peer: Responder, salt: bytes = SALT) -> ExchangeResult:
-    reconciler, result = SetReconciler(ours, salt), ExchangeResult()
+    reconciler = SetReconciler(ours, salt)
+    result = ExchangeResult()
     while requests := reconciler.next_requests():
         result.rounds += 1
         for request in requests:

@@ -66,7 +66,8 @@ from tests.protocol.builders import (
 )
 from tests.protocol.p2p.test_messages import EXAMPLES
 
-ALICE, BOB = make_member(1), make_member(2)
+ALICE = make_member(1)
+BOB = make_member(2)
 
 
 def drain_sent(session: PeerSession) -> list[messages.WireMessage]:
@@ -208,7 +209,8 @@ def test_proof_cannot_be_reflected() -> None:
 
 def test_proof_cannot_be_relayed_by_man_in_the_middle() -> None:
     """The attacker forwards a third member's Hello under its own name, which must fail even on one channel."""
-    middle, victim = make_member(9), make_member(3)
+    middle = make_member(9)
+    victim = make_member(3)
     to_middle = PeerSession(make_local_peer(ALICE), SessionRole.DIALER, derive_bytes("channel"), 0)
     at_victim = PeerSession(make_local_peer(victim), SessionRole.LISTENER, derive_bytes("channel"), 0)
     hello = drain_sent(to_middle)[0]

@@ -22,7 +22,8 @@ from coopnode.protocol.treasury.sales_reports import NO_ENTRY, AccountEntry, Bil
 from tests.protocol.builders import COOP, derive_bytes, raises_rejection
 from tests.protocol.order_harness import BUYER, SELLER, START_MS, OrderHarness
 
-SELLER_ID, BUYER_ID = SELLER[:-1], BUYER[:-1]
+SELLER_ID = SELLER[:-1]
+BUYER_ID = BUYER[:-1]
 TRADE = (202701, "EUR", SELLER_ID, BUYER_ID)
 ANVIL = {"sku": "anvil", "title": "Anvil", "quantity": 1, "unit_price_minor": 100_000}
 PICKUP = {"name": "pickup", "kind": "pickup", "fee_minor": 0}

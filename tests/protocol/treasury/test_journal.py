@@ -34,7 +34,8 @@ def test_reversal_voids_a_payment_once_and_cannot_be_reversed() -> None:
     def reverse(key: bytes, at_ms: int) -> dict[str, Any]:
         return {"kind": "reversal", "at_ms": at_ms, "reverses": derive_entry_id(author, key), "description": "typo"}
 
-    author, gift = b"t" * 20, {"kind": "contribution", "at_ms": 1, "amount_minor": 5, "currency": "EUR"}
+    author = b"t" * 20
+    gift = {"kind": "contribution", "at_ms": 1, "amount_minor": 5, "currency": "EUR"}
     account = {"kind": "bank_account", "at_ms": 2, "name": "Co-op", "iban": "X" * 22, "bic": ""}
     values = {
         b"a": gift,
@@ -62,7 +63,8 @@ def test_totals_are_per_currency_and_fees_per_member() -> None:
     assert journal.summarize_journal(rows, "CHF").balance_minor == -10
 
 
-DECEMBER_MS, JANUARY_MS = 1_797_000_000_000, 1_800_000_000_000
+DECEMBER_MS = 1_797_000_000_000
+JANUARY_MS = 1_800_000_000_000
 
 
 def test_payments_count_toward_the_year_they_are_for() -> None:

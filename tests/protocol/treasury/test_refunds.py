@@ -52,7 +52,8 @@ class Order:
 
 def place_referred_order(price_minor: int, mark: str = "", *, is_billed: bool = True) -> OrderHarness:
     """Two pieces with a commission of 10 %, ready for pickup."""
-    harness, line = OrderHarness(), {"sku": "x", "title": "X", "quantity": 2, "unit_price_minor": price_minor}
+    harness = OrderHarness()
+    line = {"sku": "x", "title": "X", "quantity": 2, "unit_price_minor": price_minor}
     referrer = {"member": BUYER[:20], "storefront": "blog"}
     harness.place_order(
         [line | {"commission_bp": 1_000}],
@@ -240,7 +241,8 @@ EVENTS: list[tuple[OrderSide, str, dict[str, Any]]] = [
 def test_colluding_keeper_and_buyer_earn_only_on_what_an_honest_seller_keeps(
     *, events: list[tuple[OrderSide, str, dict[str, Any]]], is_billed: bool, days: int
 ) -> None:
-    harness, cash_minor = place_referred_order(5_000, is_billed=is_billed), 0
+    harness = place_referred_order(5_000, is_billed=is_billed)
+    cash_minor = 0
     for side, kind, fields in events:
         if harness.send(side, kind, **fields) is None and side is OrderSide.SELLER:
             cash_minor += fields.get("amount_minor", 0) * (-1 if kind == "refund" else 1)

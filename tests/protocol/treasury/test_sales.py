@@ -79,7 +79,8 @@ def test_fee_follows_the_voted_rate() -> None:
 
 
 def test_backdated_quote_does_not_change_fee_date() -> None:
-    harness, lookups = OrderHarness(), []
+    harness = OrderHarness()
+    lookups = []
     harness.place_order([FLOUR], PARCEL)
     harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     harness.send(OrderSide.BUYER, "receive")

@@ -71,7 +71,8 @@ def test_honest_accounts_agree_and_add_up(sales: list[RecognizedSale]) -> None:
 
 
 def test_sale_omitted_by_the_seller_is_disputed() -> None:
-    first, second = make_sale(1, ANNA, BERT), make_sale(2, ANNA, BERT, 9_000)
+    first = make_sale(1, ANNA, BERT)
+    second = make_sale(2, ANNA, BERT, 9_000)
     ledgers = make_ledgers(first, second)
     ledgers[ANNA] = sales_reports.build_account(ANNA, [first])
     settlement = reconcile_accounts(ledgers)
@@ -238,7 +239,8 @@ def test_buyer_inventing_share_fees_is_reported() -> None:
 
 
 def test_unrelated_returns_do_not_create_share_fees() -> None:
-    before, returned = make_sale(1, ANNA, BERT, 5_000), make_sale(2, ANNA, BERT, -5_000)
+    before = make_sale(1, ANNA, BERT, 5_000)
+    returned = make_sale(2, ANNA, BERT, -5_000)
     returned = structs.replace(returned, at_ms=NOVEMBER_MS + 31 * DAY_MS)
     sales = [before, returned, make_group_purchase(3, ANNA, BERT, month=1), make_share_sale(4, BERT, CARA, month=1)]
     assert reconcile_accounts(make_ledgers(*sales)).totals[BERT, "EUR"].fee_minor == 0

@@ -139,7 +139,8 @@ def test_central_billing_is_off_until_voted_for() -> None:
 
 
 def test_buyer_cannot_omit_a_charge_and_collect_its_reversal() -> None:
-    seller, buyer = b"s" * 20, b"b" * 20
+    seller = b"s" * 20
+    buyer = b"b" * 20
     accounts = {
         seller: {
             AccountKey(202611, "EUR", buyer): AccountEntry(billed_sales=BilledAmounts(900, 0)),

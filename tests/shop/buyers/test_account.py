@@ -23,8 +23,10 @@ from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
 pytestmark = pytest.mark.slow
 
-GIL, EVE = "gil@example.org", "eve@example.org"
-MINUTE_MS, DAY_MS = 60_000, 86_400_000
+GIL = "gil@example.org"
+EVE = "eve@example.org"
+MINUTE_MS = 60_000
+DAY_MS = 86_400_000
 ADDRESS = {
     "shipping_name": "Gil at work",
     "shipping_street": "Quay 1",
@@ -64,7 +66,8 @@ async def get_checkout_values(browser: BuyerBrowser, query: str = "") -> dict[st
 
 
 async def test_link_works_once_and_only_by_a_click(coop: LocalCoop, shop: RunningNode) -> None:
-    gil, scanner = BuyerBrowser(shop), BuyerBrowser(shop)
+    gil = BuyerBrowser(shop)
+    scanner = BuyerBrowser(shop)
     link = await gil.request_link("Gil@Example.org", "//evil.example")
     token = link.rpartition("/")[2]
     assert token not in redact_text(f"GET {link}")
@@ -118,8 +121,10 @@ async def test_site_without_email_says_what_to_do(coop: LocalCoop) -> None:
 
 
 async def test_account_takes_over_only_its_own_orders(coop: LocalCoop, shop: RunningNode) -> None:
-    laptop, phone = BuyerBrowser(shop), BuyerBrowser(shop)
-    own, other = await buy_flour(laptop, GIL), await buy_flour(laptop, EVE)
+    laptop = BuyerBrowser(shop)
+    phone = BuyerBrowser(shop)
+    own = await buy_flour(laptop, GIL)
+    other = await buy_flour(laptop, EVE)
     await laptop.sign_in(GIL)
     await phone.sign_in(GIL)
     assert await list_order_paths(laptop) == [own, other]
@@ -161,7 +166,9 @@ async def test_only_the_accounts_own_address_needs_no_confirmation(shop: Running
 
 
 async def test_addresses_and_lists_belong_to_one_account(shop: RunningNode) -> None:
-    gil, eve, encoded = BuyerBrowser(shop), BuyerBrowser(shop), encode_list_link(ShoppingList("2 kg flour\nsoap"))
+    gil = BuyerBrowser(shop)
+    eve = BuyerBrowser(shop)
+    encoded = encode_list_link(ShoppingList("2 kg flour\nsoap"))
     assert hidden_fields(parse_page(await gil.post("/account/lists/new", {"list": encoded})))["next"].endswith(encoded)
     await gil.sign_in(GIL)
     await eve.sign_in(EVE)
@@ -185,7 +192,9 @@ async def test_addresses_and_lists_belong_to_one_account(shop: RunningNode) -> N
 
 
 async def test_choice_for_a_list_line_is_remembered_for_one_account(shop: RunningNode) -> None:
-    gil, eve, form = BuyerBrowser(shop), BuyerBrowser(shop), {"text": "zorbled flour"}
+    gil = BuyerBrowser(shop)
+    eve = BuyerBrowser(shop)
+    form = {"text": "zorbled flour"}
     await gil.sign_in(GIL)
     await eve.sign_in(EVE)
     number = (await gil.post("/list", form)).text.partition('name="pick0" value="')[2].partition('"')[0]
@@ -195,7 +204,8 @@ async def test_choice_for_a_list_line_is_remembered_for_one_account(shop: Runnin
 
 
 async def test_forms_need_the_token_and_sensitive_ones_a_recent_sign_in(coop: LocalCoop, shop: RunningNode) -> None:
-    gil, phone = BuyerBrowser(shop), BuyerBrowser(shop)
+    gil = BuyerBrowser(shop)
+    phone = BuyerBrowser(shop)
     await gil.sign_in(GIL)
     await phone.sign_in(GIL)
     assert (await gil.post("/account/delete", {"form": "0" * 64})).status == 403

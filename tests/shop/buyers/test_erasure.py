@@ -31,7 +31,8 @@ USED_TABLES = ("jobs", "idempotency_keys", "audit_log", "listing_reports", "noti
 
 
 async def act_as_guest(node: RunningNode) -> None:
-    guest, members = GuestBrowser(node), await member_ids(node)
+    guest = GuestBrowser(node)
+    members = await member_ids(node)
     await guest.get(f"/search?q={MARK}&near={MARK}")
     await guest.add_to_cart((members["The Mill"], "w1", 2))
     order_path = (await guest.check_out(email=EMAIL, **CUSTOMER)).headers["Location"].partition("?")[0]

@@ -22,7 +22,9 @@ from tests.support.guest_browser import member_ids
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode, running_node
 
-MILL, HARDWARE, CORNER = "The Mill", "Bolts and More", "Corner Shop"
+MILL = "The Mill"
+HARDWARE = "Bolts and More"
+CORNER = "Corner Shop"
 ORDER_TOKEN = "A" * 28
 
 
@@ -127,7 +129,8 @@ async def test_duplicate_confirmation_orders_once(shop: RunningNode) -> None:
 
 async def test_shipping_requires_an_address(shop: RunningNode) -> None:
     await shop.perform(rpc(SetShippingMethod), name="parcel", fee_minor=100, currency="EUR")
-    members, max_total = await member_ids(shop), {"minor": 1_000, "currency": "EUR"}
+    members = await member_ids(shop)
+    max_total = {"minor": 1_000, "currency": "EUR"}
     (pickup_order,) = (await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1, max_total=max_total)))[
         "orders"
     ]

@@ -26,7 +26,8 @@ PATH = "/cart/checkout"
 
 async def open_checkout(shop: RunningNode, *lines: tuple[str, int]) -> tuple[GuestBrowser, dict[str, str]]:
     """Return a guest with the mill's products in their cart, and their completed form."""
-    guest, mill = GuestBrowser(shop), (await member_ids(shop))[MILL]
+    guest = GuestBrowser(shop)
+    mill = (await member_ids(shop))[MILL]
     await guest.add_to_cart(*((mill, sku, quantity) for sku, quantity in lines))
     return guest, hidden_fields(await guest.page(PATH)) | CUSTOMER
 
@@ -125,7 +126,8 @@ async def test_double_click_on_the_last_items_orders_once(shop: RunningNode) -> 
 
 async def test_review_names_each_contract_partner(shop: RunningNode) -> None:
     await shop.perform(rpc(SetLegalText), kind="terms", language="de", text="AGB")
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2), (members["Corner Shop"], "tin", 6))
     page = await guest.page(PATH)
     for text in ("Sold by The Mill", "Sold by Corner Shop", "not published legal", "Order with obligation to pay"):
@@ -159,7 +161,9 @@ async def test_pickup_day_is_chosen_at_checkout_and_asked_again_when_it_has_clos
 async def test_order_for_an_unavailable_day_is_placed_for_another_on_its_page(shop: RunningNode) -> None:
     await shop.perform(rpc(SetDeliveryDays), method="pick-up", weekdays=[6], time_zone="UTC")
     day = (await shop.perform(rpc(ListDeliveryDays)))["schedules"][0]["days"][1]["date"]
-    context, token, guest = shop.node.context, "x" * 28, GuestBrowser(shop)
+    context = shop.node.context
+    token = "x" * 28
+    guest = GuestBrowser(shop)
     draft = SellerOrderDraft(
         context.member_id, (("w1", 2),), PriceLimit(320, "EUR", "pick-up"), delivery_date="2020-01-04"
     )
@@ -174,7 +178,9 @@ async def test_order_for_an_unavailable_day_is_placed_for_another_on_its_page(sh
 
 async def test_discount_code_in_the_cart_and_after_it_is_used_up(shop: RunningNode) -> None:
     await shop.perform(rpc(SetDiscountCode), code="SPRING", amount="1", max_uses=1)
-    mill, guests, forms = (await member_ids(shop))[MILL], [GuestBrowser(shop), GuestBrowser(shop)], []
+    mill = (await member_ids(shop))[MILL]
+    guests = [GuestBrowser(shop), GuestBrowser(shop)]
+    forms = []
     for guest in guests:
         cart = {"item": f"{mill}:1:w1", "quantity": "2"}
         refused = await guest.post("/cart/update", cart | {"discount_code": "winter"})

@@ -62,12 +62,15 @@ async def get_order(shop: RunningNode) -> Any:
 
 
 async def test_digital_product_needs_no_delivery(shop: RunningNode) -> None:
-    admin, guest, mill = await add_products(shop), GuestBrowser(shop), (await member_ids(shop))[MILL]
+    admin = await add_products(shop)
+    guest = GuestBrowser(shop)
+    mill = (await member_ids(shop))[MILL]
     await guest.add_to_cart((mill, "lesson", 1))
     pages = [await guest.page(path) for path in (f"/listing/{mill}/lesson", "/cart", "/cart/checkout")]
     assert all("No shipping needed" in page.text for page in pages)
     placed = await guest.post("/cart/checkout", hidden_fields(pages[-1]) | {"name": "Gil Guest"})
-    order, path = await get_order(shop), placed.headers["Location"]
+    order = await get_order(shop)
+    path = placed.headers["Location"]
     assert (order["status"], order["total"]["minor"]) == ("accepted", 11_900)
     pages += [await guest.page(path), parse_page(await admin.get(f"/admin/orders/{order['id']}?side=seller"))]
     assert "Mark as delivered" in pages[-1].text
@@ -81,7 +84,9 @@ async def test_digital_product_needs_no_delivery(shop: RunningNode) -> None:
 
 
 async def test_only_physical_goods_count_towards_shipping(shop: RunningNode) -> None:
-    admin, guest, mill = await add_products(shop), GuestBrowser(shop), (await member_ids(shop))[MILL]
+    admin = await add_products(shop)
+    guest = GuestBrowser(shop)
+    mill = (await member_ids(shop))[MILL]
     await shop.perform(rpc(SetShippingMethod), name="post", fee_minor=1, free_from_minor=5_000, currency="EUR")
     await guest.post(
         "/cart", [("add", f"{mill}:1:lesson"), ("add", f"{mill}:1:bowl"), ("shipping_method", f"{mill}:post")]
@@ -95,7 +100,8 @@ async def test_only_physical_goods_count_towards_shipping(shop: RunningNode) -> 
 
 async def test_digital_goods_are_taxed_at_the_buyers_address(shop: RunningNode) -> None:
     await add_products(shop)
-    guest, mill = GuestBrowser(shop), (await member_ids(shop))[MILL]
+    guest = GuestBrowser(shop)
+    mill = (await member_ids(shop))[MILL]
     await shop.perform(rpc(SetTaxRate), destination="FR", percent="20")
     await guest.add_to_cart((mill, "lesson", 1), (mill, "advice", 1))
     form = hidden_fields(await guest.page("/cart/checkout")) | {"name": "Gil Guest"}

@@ -132,7 +132,8 @@ def test_quote_matches_estimate(post: FakeTransport) -> None:
         currency="EUR",
         within_m=5_000,
     )
-    cart, where = make_cart(net, ("anna", "flour", 7), ("anna", "rolls", 5)), {"place": LOCATION}
+    cart = make_cart(net, ("anna", "flour", 7), ("anna", "rolls", 5))
+    where = {"place": LOCATION}
     (part,) = estimate_cart(net, cart, where)
     share = SellerOrderDraft(net["anna"].member_id, (("flour", 7), ("rolls", 5)), None)
     post.execute(

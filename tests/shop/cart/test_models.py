@@ -14,7 +14,8 @@ from coopnode.shop.cart import models as cart_models
 from coopnode.shop.cart.models import MAX_CART_ITEMS, MAX_ITEM_QUANTITY, CartItem, ShoppingCart
 from tests.support.members import HYPOTHESIS_SETTINGS
 
-ANNA, BERT = b"a" * 20, b"b" * 20
+ANNA = b"a" * 20
+BERT = b"b" * 20
 
 
 def encode_payload(text: str) -> str:

@@ -26,7 +26,9 @@ from tests.support.web_harness import RunningNode, running_node
 
 pytestmark = pytest.mark.slow
 
-MILL, HARDWARE, CORNER = "The Mill", "Bolts and More", "Corner Shop"
+MILL = "The Mill"
+HARDWARE = "Bolts and More"
+CORNER = "Corner Shop"
 
 
 @pytest.fixture
@@ -40,7 +42,8 @@ async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator
 
 
 async def test_cart_is_stored_only_in_the_browser(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     assert "Your cart is empty" in (await guest.page("/cart")).text
     response = await guest.add_to_cart((members[MILL], "w1", 2), (members[CORNER], "tin", 6))
     assert (response.status, response.headers["Location"]) == (303, "/cart?done=added")
@@ -58,13 +61,15 @@ async def test_cart_is_stored_only_in_the_browser(shop: RunningNode) -> None:
 
 
 async def test_cart_cookie_is_scoped_to_the_cart_path(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     response = await guest.add_to_cart((members[MILL], "w1", 2))
     assert "Path=/cart" in response.headers["Set-Cookie"], "other pages must not receive the cookie"
 
 
 async def test_cart_can_be_updated(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2), (members[CORNER], "tin", 6), (members[HARDWARE], "soap", 1))
     rows = [str(field["value"]) for field in input_elements(await guest.page("/cart")) if field.get("name") == "item"]
     fields = [
@@ -80,7 +85,8 @@ async def test_cart_can_be_updated(shop: RunningNode) -> None:
 
 
 async def test_unavailable_items_show_alternative_sellers(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     await guest.add_to_cart((members[MILL], "rye", 1), (members[MILL], "w500", 30), (members[MILL], "rolls", 2))
     page = await guest.page("/cart")
     for expected in ("Sold out", "Only 20 left", "Minimum order: 5", "Available from other sellers: Corner Shop €0.85"):
@@ -97,7 +103,8 @@ async def test_shipping_methods_depend_on_buyer_location(shop: RunningNode) -> N
         within_m=5_000,
     )
     await shop.wait_for_index()
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 1))
     assert "delivers locally. Enter your postal code" in (await guest.page("/cart")).text
     for near, note in (("6010", "cannot tell how far away you are"), ("52.5, 13.4", "cannot ship this order")):
@@ -116,7 +123,8 @@ async def test_shipping_address_decides_local_delivery(shop: RunningNode, area: 
     await shop.node.write(
         lambda tx: tx.places.add([PlaceRow("6003", "CH", "6003", "Luzern", "", 470_000_000, 83_000_000)])
     )
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 1))
     await guest.post("/cart/update", {"item": f"{members[MILL]}:1:w1", "quantity": "1", "near": "6003"})
     form = (
@@ -132,7 +140,8 @@ async def test_shipping_address_decides_local_delivery(shop: RunningNode, area: 
 
 
 async def test_one_checkout_orders_from_all_shops(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2), (members[CORNER], "tin", 6), (members[MILL], "rye", 1))
     response = await guest.check_out()
     assert response.status == 303
@@ -152,9 +161,11 @@ async def test_one_checkout_orders_from_all_shops(shop: RunningNode) -> None:
 async def test_cross_origin_cart_and_checkout_posts_are_rejected(
     shop: RunningNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2))
-    form, evil = hidden_fields(await guest.page("/cart/checkout")) | CUSTOMER, {"Origin": "https://evil.example"}
+    form = hidden_fields(await guest.page("/cart/checkout")) | CUSTOMER
+    evil = {"Origin": "https://evil.example"}
     assert (await guest.post("/cart/checkout", form, **evil)).status == 403
     assert (await guest.post("/cart", {"add": f"{members[MILL]}:1:w25"}, **evil)).status == 403
     assert (await shop.perform(rpc(ListOrders)))["total"] == 0
@@ -164,7 +175,8 @@ async def test_cross_origin_cart_and_checkout_posts_are_rejected(
 
 async def test_orders_are_rate_limited_per_client(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(guest_quota, "get_client_key", lambda _: "192.0.2.1")
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     shop.node.context.config = replace(shop.node.context.config, guest_checkouts_per_hour=60)
     for _ in range(guest_quota.MIN_PER_CLIENT):
         await guest.buy((members[HARDWARE], "soap", 1))
@@ -178,7 +190,8 @@ async def test_orders_are_rate_limited_per_client(shop: RunningNode, monkeypatch
 async def test_abuse_of_goal_rooms_closes_neither_checkout_nor_rooms(
     shop: RunningNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     shop.node.context.config = replace(shop.node.context.config, guest_checkouts_per_hour=8)
 
     async def open_room(client: str) -> int:
@@ -192,7 +205,8 @@ async def test_abuse_of_goal_rooms_closes_neither_checkout_nor_rooms(
 
 
 async def test_guest_orders_respect_the_hourly_setting(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     context = shop.node.context
     context.config = replace(context.config, guest_checkouts_per_hour=1)
     await guest.buy((members[HARDWARE], "soap", 1))
@@ -205,7 +219,8 @@ async def test_guest_orders_respect_the_hourly_setting(shop: RunningNode) -> Non
 
 
 async def test_logged_in_member_orders_in_its_own_name(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     token = await shop.node.write(admin_sessions.create_session, shop.node.context.env, "test")
     guest.cookies[admin_sessions.get_session_cookie_name(shop.node.context.member_id)] = token
     await guest.add_to_cart((members[HARDWARE], "soap", 2), (members[MILL], "w1", 1))
@@ -226,7 +241,8 @@ async def test_logged_in_member_orders_in_its_own_name(shop: RunningNode) -> Non
 
 
 async def test_lists_and_plans_can_be_added_to_the_cart(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     matches = parse_page(await guest.post("/list", {"text": "2 kg wheat flour\nM8x40 bolts x 60\nprinter toner"}))
     added = [
         (str(field["name"]), str(field["value"])) for field in input_elements(matches) if field.get("name") == "add"
@@ -264,7 +280,8 @@ async def test_consolidated_delivery_is_offered_when_cheaper(tmp_path: Path, mon
     )
     coop.sync()
     async with running_node(mill) as shop:
-        guest, members = GuestBrowser(shop), await member_ids(shop)
+        guest = GuestBrowser(shop)
+        members = await member_ids(shop)
         await guest.add_to_cart((members[MILL], "w1", 1), (members[CORNER], "tin", 1))
         rows = [(f"{members[MILL]}:1:w1", "1"), (f"{members[CORNER]}:1:tin", "1")]
         fields = [
@@ -293,7 +310,8 @@ async def test_consolidated_delivery_is_offered_when_cheaper(tmp_path: Path, mon
 
 async def test_unreplicated_shop_is_asked_for_a_quote(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(CatalogReader, "is_remote", lambda *_: True)
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     await guest.add_to_cart((members[CORNER], "kept-elsewhere", 3))
     assert "The shop will send you a quote" in (await guest.page("/cart")).text
     page = await guest.page("/cart/checkout")

@@ -27,7 +27,9 @@ PRODUCTS = [
 
 
 async def test_buyer_sees_the_pricing_that_the_seller_entered(shop: RunningNode) -> None:
-    admin, guest, mill = await log_in_admin(shop), GuestBrowser(shop), (await member_ids(shop))[MILL]
+    admin = await log_in_admin(shop)
+    guest = GuestBrowser(shop)
+    mill = (await member_ids(shop))[MILL]
     for fields in PRODUCTS:
         response = await admin.post_form("/admin/stock/product", title=fields["sku0"], currency="EUR", **fields)
         assert response.status == 303, response.text
@@ -62,7 +64,9 @@ async def test_buyer_sees_the_pricing_that_the_seller_entered(shop: RunningNode)
 
 
 async def test_cart_shows_the_tax_of_the_destination(shop: RunningNode) -> None:
-    admin, guest, mill = await log_in_admin(shop), GuestBrowser(shop), (await member_ids(shop))[MILL]
+    admin = await log_in_admin(shop)
+    guest = GuestBrowser(shop)
+    mill = (await member_ids(shop))[MILL]
     await admin.post_form("/admin/stock/product", title="Chair", price0="200", currency="EUR", tax="0")
     await admin.post_form("/admin/shipping", name="Post", fee="5", countries="US", over0="2", rate0="8", is_net="1")
     invalid = await admin.post_form("/admin/taxes", destination="New York", percent="4")

@@ -25,7 +25,8 @@ from tests.support.companies import create_company
 from tests.support.guest_browser import GuestBrowser, hidden_fields, input_elements
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
 
-GTIN, EMAIL = "4006381333931", "admin@canteen.example"
+GTIN = "4006381333931"
+EMAIL = "admin@canteen.example"
 PRICE = {"price_minor": 1_234, "currency": "EUR"}
 
 
@@ -44,10 +45,12 @@ async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator
 
 
 async def sign_in_company(shop: RunningNode, email: str = EMAIL, price_list: str = "Canteens") -> BuyerBrowser:
-    context, browser = shop.node.context, BuyerBrowser(shop)
+    context = shop.node.context
+    browser = BuyerBrowser(shop)
 
     def open_account(tx: Transaction) -> None:
-        customer_id, own_id = create_company(tx, context, email)[0].customer_id, context.member_id
+        customer_id = create_company(tx, context, email)[0].customer_id
+        own_id = context.member_id
         tx.table(TradeAccountTable).save(
             TradeAccountRow(own_id, customer_id, own_id, "Canteen", "approved", price_list, "EUR")
         )
@@ -92,7 +95,8 @@ def test_unusable_text(text: str, error: str) -> None:
 
 
 async def test_guest_reviews_unknown_and_ambiguous_lines(shop: RunningNode) -> None:
-    guest, anna = GuestBrowser(shop), shop.node.context.member_id.hex()
+    guest = GuestBrowser(shop)
+    anna = shop.node.context.member_id.hex()
     text = f"fl-25 2\nFL-25 1\n0{GTIN} 4\n{GTIN};5;bert\nFL25 6\nnone 1\npen;many\n4.00638E+12;1\npen;1;nobody"
     page = parse_page(await guest.post("/quick-order", {"text": text}))
     found = list_fields(page, "add")
@@ -107,7 +111,8 @@ async def test_guest_reviews_unknown_and_ambiguous_lines(shop: RunningNode) -> N
 
 
 async def test_company_sees_its_prices_everywhere_and_nobody_else_does(shop: RunningNode) -> None:
-    admin, anna = await log_in_admin(shop), shop.node.context.member_id.hex()
+    admin = await log_in_admin(shop)
+    anna = shop.node.context.member_id.hex()
     origin = {"Cookie": admin.cookie, "Origin": shop.url}
     token = hidden_fields(parse_page(await admin.get("/admin/price-lists")))["form"]
     for content, status, expected in (
@@ -123,7 +128,8 @@ async def test_company_sees_its_prices_everywhere_and_nobody_else_does(shop: Run
             expected
             in parse_page(await shop.request("POST", "/admin/price-lists", data=form, headers=origin), status).text
         )
-    company, other = await sign_in_company(shop), await sign_in_company(shop, "x@other.example", "")
+    company = await sign_in_company(shop)
+    other = await sign_in_company(shop, "x@other.example", "")
     download = f"/account/company/prices.csv?seller={anna}&name=Canteens"
     product = next(str(link["href"]) for _, link in (await other.page("/?q=pen")).tags if "/product/" in str(link))
 
@@ -143,7 +149,8 @@ async def test_company_sees_its_prices_everywhere_and_nobody_else_does(shop: Run
 
 
 async def test_admin_edits_a_list_without_a_file(shop: RunningNode) -> None:
-    admin, path = await log_in_admin(shop), "/admin/price-lists"
+    admin = await log_in_admin(shop)
+    path = "/admin/price-lists"
     (bert,) = (await shop.node.execute(ListPriceLists())).candidates
     assert (await admin.post_form(path, name="A/B", currency="EUR")).status == 303
     assert "exists already" in (await admin.post_form(path, name="A/B", currency="EUR")).text

@@ -36,7 +36,8 @@ def set_discount(environment: OrderEnvironment, seller: str = "anna", **fields: 
 
 def get_member_price(environment: OrderEnvironment, tiers: list[list[int]] | None = None) -> Any:
     """Return the price of anna's flour as bert sees it."""
-    anna, context = environment.net["anna"].member_id.hex(), environment.net["bert"].context
+    anna = environment.net["anna"].member_id.hex()
+    context = environment.net["bert"].context
     listing: Any = {
         "member": anna,
         "sku": "flour",
@@ -48,10 +49,8 @@ def get_member_price(environment: OrderEnvironment, tiers: list[list[int]] | Non
 
 def estimate_unit_prices(environment: OrderEnvironment, quantity: int) -> dict[bool, str]:
     """Return the estimated unit price in bert's cart, keyed by whether the buyer is a member."""
-    context, cart = (
-        environment.net["bert"].context,
-        ShoppingCart().add_items([CartItem(environment.net["anna"].member_id, "flour", quantity)]),
-    )
+    context = environment.net["bert"].context
+    cart = ShoppingCart().add_items([CartItem(environment.net["anna"].member_id, "flour", quantity)])
 
     def get_unit_price(tx: Transaction, *, for_member: bool) -> str:
         (part,) = estimate.estimate_cart(tx, context, cart, {}, customer_id=context.member_id if for_member else None)
@@ -90,7 +89,8 @@ def test_reciprocal_discount_is_capped_at_what_the_buyer_offers(order_env: Order
 
 def test_former_member_gets_no_discount(order_env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
     set_discount(order_env)
-    bert, context = order_env.net["bert"].member_id, order_env.net["anna"].context
+    bert = order_env.net["bert"].member_id
+    context = order_env.net["anna"].context
     roster = type(context.require_membership().roster)
     monkeypatch.setattr(roster, "is_member", lambda _, member_id: member_id != bert)
     assert "discount_name" not in get_member_price(order_env)

@@ -79,7 +79,8 @@ async def test_seller_logo_survives_other_edits_until_it_is_removed(tmp_path: Pa
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
     async with running_node(anna) as node:
-        member, path = await log_in_admin(node), f"/members/{anna.context.member_id.hex()}"
+        member = await log_in_admin(node)
+        path = f"/members/{anna.context.member_id.hex()}"
         assert (await upload(member, "/admin/profile", draw_logo())).status == 303
         await member.post_form("/admin/profile", text="Bakers since 1990.")
         (logo,) = await list_logos(node, path)

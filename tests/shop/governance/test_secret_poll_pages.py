@@ -52,7 +52,8 @@ async def test_secret_fee_vote_from_commands_and_pages(
     waiting = anna.run_ok("vote", "propose", "Shall we?", "--secret").splitlines()[-1]
     advance_time(net, 3)
     async with serve_member(net) as node:
-        admin, path = await log_in_admin(node), f"/admin/votes/{poll}/export"
+        admin = await log_in_admin(node)
+        path = f"/admin/votes/{poll}/export"
         assert path in (await admin.get(f"/votes/{poll}")).text
         assert (await admin.get(path)).text == exported.read_text()
         assert (await node.get(path)).text != exported.read_text()

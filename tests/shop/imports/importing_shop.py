@@ -33,7 +33,8 @@ class ImportingShop:
 
     def __init__(self, net: InMemoryCoop) -> None:
         net.create_coop("anna")
-        self.net, self.context = net, net["anna"].context
+        self.net = net
+        self.context = net["anna"].context
         self.before_request: Callable[[RpcRequest[Any]], None] = lambda _: None
 
     def execute(self, request: RpcRequest[ResultT]) -> ResultT:
@@ -54,7 +55,8 @@ class ImportingShop:
 
     def import_rows(self, *rows: RowResult) -> ImportPreview:
         """Import what a reader might yield, without asking."""
-        now_ms, report = self.execute(BeginImport()).now_ms, ImportReport()
+        now_ms = self.execute(BeginImport()).now_ms
+        report = ImportReport()
         self.execute(AddImportRows(list(iter_valid_records(rows, report, now_ms))))
         assert report.bad_rows == []
         preview = self.execute(PreviewImport())

@@ -23,7 +23,8 @@ Row = tuple[str, bytes, bytes]
 
 
 def make_rows(sku: str, quantity: int, updated_at_ms: int, title: str = "Flour") -> list[Row]:
-    key, stock_key = records.make_listing_key(sku), records.make_stock_key(sku)
+    key = records.make_listing_key(sku)
+    stock_key = records.make_stock_key(sku)
     return [
         (LISTING, key, records.encode_record(LISTING, key, {"title": title})),
         (
@@ -54,7 +55,8 @@ class ImportingMember:
         return self.context.write(run)
 
     def get_stock(self, sku: str) -> dict[str, Any]:
-        key, stream = records.make_stock_key(sku), StreamId(self.context.member_id, STREAM_PUBLIC)
+        key = records.make_stock_key(sku)
+        stream = StreamId(self.context.member_id, STREAM_PUBLIC)
         value = self.context.database.read(lambda tx: tx.catalogs.get(stream, STOCK, key))
         return {} if value is None else records.decode_record(STOCK, key, value)
 

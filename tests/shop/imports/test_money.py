@@ -162,7 +162,8 @@ def test_quantity_round_trips(quantity_milli: int) -> None:
 
 @given(st.text())
 def test_any_text_is_a_valid_price_or_rejected(text: str) -> None:
-    message, price_minor = "", 0
+    message = ""
+    price_minor = 0
     try:
         price_minor = parse_price(text, "EUR")
     except ParseError as error:

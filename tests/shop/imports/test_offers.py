@@ -254,7 +254,8 @@ def test_terms_that_cannot_be_applied_raise_a_doubt(
     tmp_path: Path, name: str, old: bytes, new: bytes, doubt: str
 ) -> None:
     (tmp_path / name).write_bytes((EXAMPLES / name).read_bytes().replace(old, new))
-    original, changed = open_import_file(EXAMPLES / name), open_import_file(tmp_path / name)
+    original = open_import_file(EXAMPLES / name)
+    changed = open_import_file(tmp_path / name)
     assert len(list(original.rows)) == len(list(changed.rows))
     assert not list(original.context.doubts.values())
     assert [doubt in str(message) for message in changed.context.doubts.values()] == [True]

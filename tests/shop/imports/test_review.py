@@ -307,7 +307,8 @@ def test_sheet_names_and_cover_sheets_are_notes(shop: ImportingShop, tmp_path: P
         outcome = runner.run_import(shop.execute, shop.context.data_dir, path, runner.ImportOptions("EUR"), bool)
         return " ".join(map(str, outcome.questions))
 
-    path, header = tmp_path / "list.ods", ("sku", "title", "price")
+    path = tmp_path / "list.ods"
+    header = ("sku", "title", "price")
     for name in ("CHF", "Netto", "Fruit", "All", "TOP", "Fishing nets"):
         questions = confirm(write_ods(path, [], **{name: [header, ("A", "Tea", "4")]}))
         assert (name in questions) == (name in ("CHF", "Netto"))

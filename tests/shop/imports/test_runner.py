@@ -69,7 +69,8 @@ def test_partial_file_changes_only_its_fields_and_undo_restores_them(shop: Impor
     rng = random.Random(1)
     for _ in range(60):
         before = shop.get_listings(), shop.get_stock()
-        listings, stock = shop.get_listings(), shop.get_stock()
+        listings = shop.get_listings()
+        stock = shop.get_stock()
         columns = list(dict.fromkeys(["title", *rng.sample(sorted(COLUMNS), rng.randint(1, 4))]))
         lines = [",".join(["sku", *columns])]
         for sku in rng.sample(["A1", "A2"], rng.randint(1, 2)):
@@ -86,7 +87,8 @@ def test_partial_file_changes_only_its_fields_and_undo_restores_them(shop: Impor
 
 
 def test_row_without_title_updates_but_never_creates(shop: ImportingShop) -> None:
-    expected, price = shop.get_listings(), ListingRecord(price_minor=260, currency="EUR")
+    expected = shop.get_listings()
+    price = ListingRecord(price_minor=260, currency="EUR")
     expected["A1"] |= price
     preview = shop.import_rows(ImportedListing("A1", price), ImportedListing("B7", price))
     assert (preview.changed, preview.new, preview.unknown_examples) == (1, 0, ["B7"])
@@ -263,7 +265,8 @@ def test_interrupted_import_is_invisible_until_it_is_completed(
 ) -> None:
     for module in (plan, journal):
         monkeypatch.setattr(module, "BATCH_RECORDS", 5)
-    before, remaining = (shop.get_listings(), shop.get_stock()), iter(range(steps))
+    before = (shop.get_listings(), shop.get_stock())
+    remaining = iter(range(steps))
 
     def interrupt(request: RpcRequest[Any]) -> None:
         if isinstance(request, CommitImport):

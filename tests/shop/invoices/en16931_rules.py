@@ -48,7 +48,8 @@ def find_violations(document: str) -> list[str]:
     by_tax: defaultdict[TaxKey, Decimal] = defaultdict(Decimal)
     lines_sum = Decimal(0)
     for line in root.iterfind(lines[0], NS):
-        net, price = read_decimal(line, "cbc:LineExtensionAmount"), read_decimal(line, "cac:Price/cbc:PriceAmount")
+        net = read_decimal(line, "cbc:LineExtensionAmount")
+        price = read_decimal(line, "cac:Price/cbc:PriceAmount")
         allowances = line.findall("cac:AllowanceCharge", NS)
         allowance_total = sum(read_decimal(node, "cbc:Amount") for node in allowances)
         check("R120", round_amount(read_decimal(line, lines[1]) * price) - allowance_total == net)
@@ -61,7 +62,8 @@ def find_violations(document: str) -> list[str]:
         charges += read_decimal(node, "cbc:Amount")
         by_tax[_get_tax_key(node.find("cac:TaxCategory", NS))] += read_decimal(node, "cbc:Amount")
     tax = read_decimal(root, "cac:TaxTotal/cbc:TaxAmount")
-    net_total, gross = read_decimal(totals, "cbc:TaxExclusiveAmount"), read_decimal(totals, "cbc:TaxInclusiveAmount")
+    net_total = read_decimal(totals, "cbc:TaxExclusiveAmount")
+    gross = read_decimal(totals, "cbc:TaxInclusiveAmount")
     check("BR-CO-10", read_decimal(totals, "cbc:LineExtensionAmount") == lines_sum)
     check("BR-CO-12", read_decimal(totals, "cbc:ChargeTotalAmount") == charges)
     check("BR-CO-13", net_total == lines_sum + charges)
@@ -99,7 +101,9 @@ def _find_party_violations(root: Element, codes: set[str]) -> list[str]:
         schemes = root.iterfind(f"cac:Accounting{side}Party/cac:Party/cac:PartyTaxScheme", NS)
         return [scheme.findtext("cac:TaxScheme/cbc:ID", "", NS) for scheme in schemes]
 
-    seller, buyer, violations = get_tax_schemes("Supplier"), get_tax_schemes("Customer"), list[str]()
+    seller = get_tax_schemes("Supplier")
+    buyer = get_tax_schemes("Customer")
+    violations = list[str]()
     if codes & {"S", "Z", "E"} and not seller:
         violations.append("BR-S-02")
     if "O" in codes and (len(codes) > 1 or "VAT" in seller + buyer):
@@ -116,6 +120,7 @@ def _find_party_violations(root: Element, codes: set[str]) -> list[str]:
 
 def _get_tax_key(category: Element | None) -> TaxKey:
     assert category is not None
-    code, percent = category.findtext("cbc:ID", "", NS), category.findtext("cbc:Percent", "", NS)
+    code = category.findtext("cbc:ID", "", NS)
+    percent = category.findtext("cbc:Percent", "", NS)
     is_breakdown = category.find("cbc:TaxExemptionReasonCode", NS) is not None
     return code, "" if (code, percent, is_breakdown) == ("O", "0", True) else percent  # DE-R-014 wants that rate

@@ -260,7 +260,8 @@ async def test_month_end_issues_a_receipt_that_an_invoice_replaces(
     member: AdminSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delitem(CUSTOMER, "billing_address")
-    path, period = f"/admin/orders/{await create_order(member.node)}", "2020-01-01..2099-12-31"
+    path = f"/admin/orders/{await create_order(member.node)}"
+    period = "2020-01-01..2099-12-31"
     assert "Nothing is booked" in parse_page(await member.get("/admin/books")).text
     await member.post_form(path, action="confirm_payment", side="seller", paid_on="2020-01-31")
     await member.post_form(path, action="shipment", side="seller")

@@ -136,10 +136,8 @@ def test_invoice_outlives_erasure_until_its_retention_ends(
     shop: OrderEnvironment, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     order = buy_and_invoice(shop)
-    issued, end_ms = (
-        export_file(shop, name, order, "invoice"),
-        int(datetime(2038, 1, 1, tzinfo=UTC).timestamp() * 1_000),
-    )
+    issued = export_file(shop, name, order, "invoice")
+    end_ms = int(datetime(2038, 1, 1, tzinfo=UTC).timestamp() * 1_000)
     assert (
         shop.net.run_operation(name, rpc(EraseCustomerData), order=order, force=True)["invoices_kept_until_ms"]
         == end_ms

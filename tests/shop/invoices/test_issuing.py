@@ -121,7 +121,8 @@ def test_invalid_invoice_settings_are_rejected(
 
 
 def test_rejected_invoice_leaves_no_gap_in_numbering(order_env: OrderEnvironment) -> None:
-    order, other = order_env.buy(), order_env.buy()
+    order = order_env.buy()
+    other = order_env.buy()
     order_env.send_event("anna", order, "invoice", lines=[[0, 1]])
     with pytest.raises(InvalidInputError, match="5 exceeds the remaining quantity"):
         order_env.send_event("anna", order, "invoice", lines=[[0, 5]])

@@ -83,7 +83,8 @@ def invoiced_order() -> OrderHarness:
 
 def export_documents(scenario: OrderHarness) -> dict[str, str]:
     """Return the XML of every order document, keyed by file name."""
-    order, seller = scenario.order, parties.parse_party(COMPANY, member="ab" * 20)
+    order = scenario.order
+    seller = parties.parse_party(COMPANY, member="ab" * 20)
     both = builder.DocumentParties(
         seller, parties.parse_party(CUSTOMER, member="cd" * 20), parties.parse_party(CUSTOMER)
     )
@@ -195,7 +196,8 @@ def test_despatch_advice_lists_outstanding_quantities(invoiced_order: OrderHarne
 
 
 def test_invoice_and_credit_note_totals_are_consistent(invoiced_order: OrderHarness) -> None:
-    order, documents = invoiced_order.order, export_documents(invoiced_order)
+    order = invoiced_order.order
+    documents = export_documents(invoiced_order)
     for name, document in (
         ("invoice-2027-00001.xml", order.invoices[0]),
         ("credit-note-2027-00002.xml", order.credit_notes[0]),

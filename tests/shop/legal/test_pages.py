@@ -31,7 +31,8 @@ async def buy_flour(shop: RunningNode) -> tuple[GuestBrowser, str, dict[str, str
 
 
 async def test_texts_are_edited_shown_by_language_and_kept_with_orders(shop: RunningNode) -> None:
-    admin, mill = await log_in_admin(shop), (await member_ids(shop))[MILL]
+    admin = await log_in_admin(shop)
+    mill = (await member_ids(shop))[MILL]
     assert "has not published" in (await shop.get("/terms")).text
     draft = parse_page(await admin.get("/admin/legal?kind=terms&language=de&template=1")).text
     assert ("not legal advice" in draft, "Vertragspartner" in draft) == (True, True)
@@ -62,7 +63,8 @@ async def test_texts_are_edited_shown_by_language_and_kept_with_orders(shop: Run
 
 
 async def test_privacy_notice_follows_the_settings(shop: RunningNode) -> None:
-    text, context = parse_page(await shop.get("/privacy")).text, shop.node.context
+    text = parse_page(await shop.get("/privacy")).text
+    context = shop.node.context
     assert ("deleted 30 days after" in text, "sent through" in text) == (True, False)
     context.config = replace(
         context.config, guest_retention_days=45, smtp_server="mail.example:587", geocoder_url="https://geo.example/api"
@@ -94,14 +96,16 @@ async def test_withdrawal_from_the_order_page(shop: RunningNode) -> None:
     for expected in ("The customer withdrew from the contract on", "gil@example.org", "Send them one now", "€3.20"):
         assert expected in sale
 
-    api_path, event = f"orders/{order_path.rpartition('/')[2]}", {"order": order["id"], "action": "withdraw"}
+    api_path = f"orders/{order_path.rpartition('/')[2]}"
+    event = {"order": order["id"], "action": "withdraw"}
     for name, value in (("line", 0), ("lines", []), ("lines", [[7, 1]])):
         await post_json(shop, api_path, event | {"data": {name: value}}, 400)
     assert (await post_json(shop, api_path, event))["orders"][0]["status"] == "canceled"
 
 
 async def test_number_and_email_only_send_the_buyer_a_link(shop: RunningNode) -> None:
-    stranger, path = GuestBrowser(shop), "/cart/withdraw"
+    stranger = GuestBrowser(shop)
+    path = "/cart/withdraw"
     assert "writing to the seller" in (await stranger.page(path)).text, "this site sends no email yet"
     enable_email(shop)
     buyer, order_path, order = await buy_flour(shop)
@@ -133,7 +137,8 @@ async def test_number_and_email_only_send_the_buyer_a_link(shop: RunningNode) ->
 
 
 async def test_safety_information_goes_from_the_editor_to_the_product_page(shop: RunningNode) -> None:
-    admin, mill = await log_in_admin(shop), (await member_ids(shop))[MILL]
+    admin = await log_in_admin(shop)
+    mill = (await member_ids(shop))[MILL]
     details = {
         "manufacturer_contact": "Mill Ltd\r\nQuay 1",
         "safety_information": "Do not eat raw.",

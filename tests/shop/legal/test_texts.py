@@ -26,7 +26,8 @@ from tests.support.notifications import get_due_notifications
 from tests.support.order_environment import CUSTOMER, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
-TOKEN, EMAIL = "t" * 28, "clara@example.org"
+TOKEN = "t" * 28
+EMAIL = "clara@example.org"
 
 
 @pytest.fixture
@@ -43,7 +44,8 @@ def publish(market: OrderEnvironment, text: str, kind: str = "terms", language: 
 
 
 def read_order_texts(market: OrderEnvironment, name: str, order: str) -> list[str]:
-    seller_id, database = market.net["anna"].member_id, market.net[name].context.database
+    seller_id = market.net["anna"].member_id
+    database = market.net[name].context.database
     return [
         database.read(texts.load_version, seller_id, version["kind"], version["digest"]).text
         for version in market.view_order(name, order)["legal_texts"]

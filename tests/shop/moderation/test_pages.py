@@ -48,8 +48,10 @@ from tests.support.web_harness import HttpResponse, RunningNode
 
 pytestmark = pytest.mark.slow
 
-LISTING_MARKER, MEMBER_MARKER = "qqbanned", "zzbarred"
-GTIN, IMAGE_URL = "4006381333931", "https://bert.example/knife.jpg"
+LISTING_MARKER = "qqbanned"
+MEMBER_MARKER = "zzbarred"
+GTIN = "4006381333931"
+IMAGE_URL = "https://bert.example/knife.jpg"
 PRICE = {"price_minor": 900, "currency": "EUR"}
 KNIFE = PRICE | {
     "title": f"Knife {LISTING_MARKER}",
@@ -148,7 +150,8 @@ def evade(net: InMemoryCoop) -> None:
 
 async def crawl(node: RunningNode, net: InMemoryCoop) -> dict[str, bytes]:
     """Request every public GET route and the POST routes that read the catalog. No request contains a marker."""
-    bert, bodies = net["bert"].member_id.hex(), {}
+    bert = net["bert"].member_id.hex()
+    bodies = {}
     values = {
         "member": [bert, net["carl"].member_id.hex()],
         "sku": ["K-1", "K-2", "K-3", "F-1", "C-1"],
@@ -241,7 +244,8 @@ async def test_hiding_empties_a_running_site_and_can_be_undone(market: InMemoryC
 )
 async def test_no_public_route_shows_what_is_moderated(market: InMemoryCoop, decision: str) -> None:
     stock_all_pages(market)
-    bert, is_listing = market["bert"].member_id.hex(), decision.endswith("listing")
+    bert = market["bert"].member_id.hex()
+    is_listing = decision.endswith("listing")
     if decision == "hidden listing":
         market.run_operation("anna", rpc(HideTarget), member="bert", sku="K-1", reason="Recalled")
     elif decision == "suspended member":
@@ -347,7 +351,8 @@ async def send_report(node: RunningNode, net: InMemoryCoop, **fields: str) -> Ht
 
 
 async def test_report_reaches_the_operator_and_the_decision_reaches_the_reporter(market: InMemoryCoop) -> None:
-    context, bert = market["anna"].context, market["bert"].member_id.hex()
+    context = market["anna"].context
+    bert = market["bert"].member_id.hex()
     context.config = replace(
         context.config, smtp_server="127.0.0.1:1", email="anna@x.example", guest_checkouts_per_hour=0
     )
@@ -397,7 +402,8 @@ async def test_reports_are_validated_limited_and_expire(market: InMemoryCoop, mo
         assert [response.status for response in responses] == [303] * 10 + [429]
         assert (await node.request("POST", "/goal", data={})).status == 400, "other features have their own limits"
 
-        first, admin = responses[0].headers["Location"], await log_in_admin(node)
+        first = responses[0].headers["Location"]
+        admin = await log_in_admin(node)
         await admin.post_form("/admin/moderation/dismiss", report=first.split("/")[2][:8], reason="Not this model")
         assert "decided not to hide this listing. Not this model" in parse_page(await node.get(first)).text
         for days, remaining in ((29, 10), (2, 9), (150, 0)):

@@ -68,7 +68,8 @@ async def test_confirmation_has_contents_payment_and_the_terms_in_force(shop: Ru
 
 
 async def test_unconfirmed_address_gets_one_email_without_the_guests_text(coop: LocalCoop, shop: RunningNode) -> None:
-    guest, members = BuyerBrowser(shop), await member_ids(shop)
+    guest = BuyerBrowser(shop)
+    members = await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2), (members[CORNER], "tin", 6))
     response = await guest.check_out(email=GIL, name="Visit evil.example", shipping_street="evil.example 1")
     path = response.headers["Location"].partition("?")[0]

@@ -118,7 +118,8 @@ async def test_seller_is_notified_once_per_channel(
         await wait_until(lambda: len(inbox.received) == len(smtp.received) == 1)
         await let_scheduler_run(node)
     assert len(inbox.received) == len(smtp.received) == 1
-    body, email_message = inbox.notifications[0], smtp.received[0]
+    body = inbox.notifications[0]
+    email_message = smtp.received[0]
     assert (body["kind"], body["event"], body["order"], body["number"]) == ("order", "place_order", order, "2027-00001")
     assert (email_message["Subject"], email_message["To"]) == ("You have a new order: 2027-00001.", "anna@mill.example")
     assert f"/admin/orders/{order}" in email_message.get_content()
@@ -198,7 +199,8 @@ async def test_operator_can_send_test_notifications(market: OrderEnvironment, sm
 async def test_guest_gets_localized_updates_after_opting_in(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
     configure(market, "bert", **mail_settings(smtp))
     share = SellerOrderDraft(market.net["anna"].member_id, (("salt", 1),), PriceLimit(10_000, "EUR"))
-    customer, where = {"name": "Dora", "email": "dora@example.org"}, {"language": "de-CH"}
+    customer = {"name": "Dora", "email": "dora@example.org"}
+    where = {"language": "de-CH"}
     market.post.execute(
         "bert", checkout.check_out, access_token="28-signs", drafts=[share], customer=customer, destination=where
     )

@@ -44,7 +44,8 @@ async def running_reminders(net: InMemoryCoop, url: str) -> AsyncIterator[Runnin
 
 async def let_scheduler_run(node: RunningNode) -> None:
     """Wait until the scheduler has made a whole new pass over all sources on each channel, and its jobs have run."""
-    queue_due, finished = scheduler._queue_due, set()
+    queue_due = scheduler._queue_due
+    finished = set()
 
     async def record_pass(*arguments: Any) -> None:
         await queue_due(*arguments)
@@ -120,7 +121,8 @@ async def test_reminder_that_cannot_be_built_is_reported_and_delays_no_other(
     four_members: InMemoryCoop, inbox: WebhookInbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     bad, good = (open_poll(four_members, title=f"Fee {hours}", window_ms=hours * 3_600_000) for hours in (1, 2))
-    build, broken = scheduler._build_alert, {bad}
+    build = scheduler._build_alert
+    broken = {bad}
     monkeypatch.setattr(scheduler, "_build_alert", lambda *args: 1 / 0 if args[-1] in broken else build(*args))
     async with running_reminders(four_members, inbox.url) as node:
         await let_scheduler_run(node)

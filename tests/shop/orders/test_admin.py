@@ -223,10 +223,12 @@ async def test_saved_reply_prefills_the_message(anna: AdminSession, orders: list
 
 
 async def test_seller_sees_who_picks_up_the_order(market: OrderEnvironment) -> None:
-    hub, anna = market.net["bert"].member_id, market.net["anna"].member_id
+    hub = market.net["bert"].member_id
+    anna = market.net["anna"].member_id
 
     def request_quote(tx: Transaction, context: NodeContext) -> str:
-        mailbox, price_limit = MessageBox(tx, context), PriceLimit(10_000, "EUR", "pick-up", collector_id=hub)
+        mailbox = MessageBox(tx, context)
+        price_limit = PriceLimit(10_000, "EUR", "pick-up", collector_id=hub)
         thread_id = buyer_automation.request_quote(
             mailbox, anna, [("salt", 1)], {}, {}, b"b" * 16, price_limit=price_limit
         )
@@ -259,7 +261,8 @@ async def test_bulk_actions_name_the_orders_that_fail(anna: AdminSession, orders
 
 
 async def test_dashboard_sums_sales_by_period_and_currency(anna: AdminSession, orders: list[str]) -> None:
-    now_ms, day_ms = anna.node.node.context.env.now_ms(), 86_400_000
+    now_ms = anna.node.node.context.env.now_ms()
+    day_ms = 86_400_000
 
     def add_orders(tx: Transaction) -> None:
         template = tx.table(OrderTable).get(bytes.fromhex(orders[1]), "seller")

@@ -31,7 +31,8 @@ def sell_and_restore(
     shop: OrderEnvironment, *, is_theft: bool, method: Mapping[str, str] = THIEFS_TRANSFER
 ) -> tuple[str, str]:
     """Return an order from before anna's backup, and a later one that uses *method* and is partly paid."""
-    net, post = shop.net, shop.post
+    net = shop.net
+    post = shop.post
     earlier = shop.buy()
     net.back_up("anna", "backup")
     net.start("anna")

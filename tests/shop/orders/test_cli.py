@@ -180,11 +180,13 @@ def test_invalid_order_commands_are_reported(market: OrderEnvironment, args: tup
 
 
 def test_seller_amends_an_order_and_buyer_answers(market: OrderEnvironment) -> None:
-    order, other = market.buy(("flour", 4)), market.buy(("flour", 4))
+    order = market.buy(("flour", 4))
+    other = market.buy(("flour", 4))
     for name in (order, other):
         market.send_event("anna", name, "accept")
         market.post.execute("anna", rpc(AmendOrder), order=name, changes={"quantities": [["salt", 1]]})
-    anna, bert = open_offline_cli(market, "anna"), open_offline_cli(market, "bert")
+    anna = open_offline_cli(market, "anna")
+    bert = open_offline_cli(market, "bert")
     assert "Salt: 0 -> 1" in bert.invoke("order", "show", order).stdout
     assert bert.run_json("order", "accept-amendment", order, "--yes")["total"]["minor"] == 1_100
     assert bert.run_json("order", "reject-amendment", other)["total"]["minor"] == 1_000
@@ -201,7 +203,8 @@ def test_seller_amends_an_order_and_buyer_answers(market: OrderEnvironment) -> N
 
 
 def test_daily_work_in_the_terminal(tmp_path: Path) -> None:
-    shop, photo = NodeCli(tmp_path).init_node(), tmp_path / "loaf.heic"
+    shop = NodeCli(tmp_path).init_node()
+    photo = tmp_path / "loaf.heic"
     photo.write_bytes(base64.b64decode(get_phone_photo()))
     shop.run_json("stock", "add", "rye", "Rye", "--price", "5", "--image", str(photo))
     shop.run_json("stock", "sale", "rye", "4")
@@ -222,7 +225,8 @@ def test_daily_work_in_the_terminal(tmp_path: Path) -> None:
 def test_month_end_books_a_sale_without_an_address(market: OrderEnvironment, tmp_path: Path) -> None:
     market.send_event("anna", order := market.buy(customer={}), "accept")
     market.send_event("anna", order, "shipment")
-    anna, file = open_offline_cli(market, "anna"), tmp_path / "journal.csv"
+    anna = open_offline_cli(market, "anna")
+    file = tmp_path / "journal.csv"
     anna.run_json("order", "confirm-payment", order, "--date", "2020-05-31", "--method", "Cash")
     assert "coopnode books complete" in anna.invoke("books", "show", "2027").output
     assert len(anna.run_json("books", "complete", "2027")["numbers"]) == 1

@@ -106,7 +106,8 @@ def test_code_lowers_the_order_and_its_invoice(env: OrderEnvironment, terms: dic
 
 
 def test_code_is_paused_after_a_recovery_until_it_is_confirmed(env: OrderEnvironment) -> None:
-    key, context = add_code(env, percent="100"), env.net["anna"].context
+    key = add_code(env, percent="100")
+    context = env.net["anna"].context
     context.write(destinations.start_review, context, context.env)
     assert env.view_order("bert", env.buy(data={"discount_key": key}))["total"]["minor"] == 950
     paused = context.database.read(destinations.list_unconfirmed, context)
@@ -116,7 +117,8 @@ def test_code_is_paused_after_a_recovery_until_it_is_confirmed(env: OrderEnviron
 
 
 def test_catalog_reveals_a_code_only_to_who_knows_it(env: OrderEnvironment) -> None:
-    key, context = add_code(env, percent="10", last_day="2999-01-01"), env.net["anna"].context
+    key = add_code(env, percent="10", last_day="2999-01-01")
+    context = env.net["anna"].context
     [(name, value)] = context.write(get_own_records, context, "discount-code").items()
     assert b"SPRING" not in (name + value).upper()
     assert name.decode() == hashlib.sha256(key).hexdigest()
@@ -304,7 +306,8 @@ def test_sale_keeps_the_regular_price_and_its_tiers(env: OrderEnvironment) -> No
 
 
 def test_days_are_those_of_the_shops_zone() -> None:
-    zone, days = ZoneInfo("Europe/Berlin"), ("2027-03-28", "2027-03-28")
+    zone = ZoneInfo("Europe/Berlin")
+    days = ("2027-03-28", "2027-03-28")
     from_ms, until_ms = parse_period_ms(*days, zone, 0)
     assert until_ms - from_ms == 23 * 3_600_000  # summer time begins
     assert format_period(from_ms, until_ms, zone) == days

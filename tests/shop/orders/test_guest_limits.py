@@ -52,7 +52,8 @@ def order_as_guest(
     env: OrderEnvironment, quantity: int, *, host: str = "bert", sku: str = "ten", token: str = "", signed_in: str = ""
 ) -> str:
     """Order for pickup through the named member's site, and return the order's ID."""
-    token, context = token or next(_TOKENS), env.net[host].context
+    token = token or next(_TOKENS)
+    context = env.net[host].context
     draft = checkout.SellerOrderDraft(
         env.net["anna"].member_id, ((sku, quantity),), PriceLimit(10**9, "EUR", "pick-up")
     )
@@ -227,7 +228,8 @@ def test_buyer_cannot_use_up_the_sellers_messages(env: OrderEnvironment, monkeyp
     order = env.buy(("ten", 1), price_limit=None)
 
     def request_again(tx: Transaction, context: NodeContext) -> None:
-        mailbox, body = MessageBox(tx, context), {"event": "request_quote", "items": [["ten", 1]]}
+        mailbox = MessageBox(tx, context)
+        body = {"event": "request_quote", "items": [["ten", 1]]}
         mailbox.send("order", body, thread_id=bytes.fromhex(order), to=[make_party_id(env.net["anna"].member_id)])
 
     for status in ("quoted", "quoted", "rejected"):
@@ -296,7 +298,8 @@ def test_blocked_address_is_refused_on_every_site_and_not_stored(env: OrderEnvir
 
 
 def test_member_cannot_flood_the_sellers_inbox(env: OrderEnvironment) -> None:
-    context, order = env.net["anna"].context, env.buy(("ten", 1))
+    context = env.net["anna"].context
+    order = env.buy(("ten", 1))
     context.config = replace(context.config, smtp_server="mail.example.org", email="anna@example.org")
     for _ in range(15):
         env.send_event("bert", order, "comment", text="Hello")

@@ -29,13 +29,15 @@ def shop(tmp_path: Path) -> Iterator[OrderEnvironment]:
 
 
 def make_offer(shop: OrderEnvironment, items: list[OfferItem] = ITEMS, **terms: Any) -> SellerOffer:
-    context, buyer = shop.net["anna"].context, make_party_id(shop.net["bert"].member_id)
+    context = shop.net["anna"].context
+    buyer = make_party_id(shop.net["bert"].member_id)
     terms = {"until_ms": context.env.now_ms() + DAY_MS, "shipping_fee_minor": 700} | terms
     return context.database.write(lambda tx: offers.create_offer(tx, context, items, buyer=buyer, **terms))
 
 
 def accept(shop: OrderEnvironment, offer: SellerOffer, token: str, seat: int = 0) -> Any:
-    context, draft = shop.net["bert"].context, checkout.SellerOrderDraft.from_offer(shop.net["anna"].member_id, offer)
+    context = shop.net["bert"].context
+    draft = checkout.SellerOrderDraft.from_offer(shop.net["anna"].member_id, offer)
     customer = CUSTOMER | {"email": "clara@example.org"}
     context.database.write(lambda tx: checkout.check_out(tx, context, token, [draft], customer, {}, seat=seat))
     shop.post.deliver_all()

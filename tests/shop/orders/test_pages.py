@@ -33,7 +33,9 @@ from tests.support.web_harness import LocalCoop, RunningNode, running_node, wait
 
 pytestmark = pytest.mark.slow
 
-MILL, HARDWARE, CORNER = "The Mill", "Bolts and More", "Corner Shop"
+MILL = "The Mill"
+HARDWARE = "Bolts and More"
+CORNER = "Corner Shop"
 DAY_MS = 86_400_000
 
 
@@ -65,7 +67,8 @@ async def seller_action(shop: RunningNode, action: str, **data: Any) -> None:
 
 
 async def test_order_page_requires_the_access_token(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2), (members[CORNER], "tin", 6))
     assert re.fullmatch(r"/order/[\w-]{28}", order_path)
     response = await GuestBrowser(shop).get(order_path)
@@ -82,8 +85,10 @@ async def test_order_page_requires_the_access_token(shop: RunningNode) -> None:
 
 
 async def test_browser_remembers_its_orders(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
-    cookie_name, paths = get_orders_cookie_name(shop.node.context.member_id), []
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
+    cookie_name = get_orders_cookie_name(shop.node.context.member_id)
+    paths = []
     for line in ((members[MILL], "w1", 2), (members[CORNER], "tin", 6)):
         await guest.add_to_cart(line)
         response = await guest.check_out()
@@ -104,7 +109,8 @@ async def test_browser_remembers_its_orders(shop: RunningNode) -> None:
 
 
 async def test_offline_shop_is_shown_as_waiting(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     order_path = await guest.buy((members[CORNER], "tin", 6))
 
     store = shop.node.context.database
@@ -129,7 +135,8 @@ async def test_offline_shop_is_shown_as_waiting(shop: RunningNode) -> None:
 
 
 async def test_page_shows_shipments_messages_and_payments(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
     thread_id = (await list_orders(shop))[0]["id"]
     comment = {"order": thread_id, "action": "comment", "text": "Is it\r\nfresh?"}
@@ -167,7 +174,8 @@ async def test_page_shows_shipments_messages_and_payments(shop: RunningNode) -> 
 
 
 async def test_order_record_can_be_downloaded_and_verified(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
     assert "Only the seller, The Mill, holds a copy" in (await guest.page(order_path)).text
     thread_id = (await list_orders(shop))[0]["id"]
@@ -193,13 +201,15 @@ async def test_order_record_can_be_downloaded_and_verified(shop: RunningNode) ->
 
 async def test_order_on_statement_needs_no_payment(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(OrderState, "is_centrally_billed", True)
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     text = (await guest.page(await guest.buy((members[MILL], "w1", 2)))).text
     assert ("No separate payment is needed" in text, "Amount due:" in text) == (True, False)
 
 
 async def test_order_can_be_cancelled_once(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
     thread_id = (await list_orders(shop))[0]["id"]
     assert (await guest.post(order_path, {"order": thread_id, "action": "cancel"})).status == 303
@@ -209,7 +219,8 @@ async def test_order_can_be_cancelled_once(shop: RunningNode) -> None:
 
 
 async def test_changed_quote_requires_buyer_acceptance(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     await shop.perform(rpc(SetStock), sku="w500", quantity_milli=3_000)
     await shop.wait_for_index()
     body = checkout_body(members[MILL], "w500", 20)  # as if from a site whose copy of the stock is out of date
@@ -236,7 +247,8 @@ async def test_changed_quote_requires_buyer_acceptance(shop: RunningNode) -> Non
     "form", [{}, {"action": "quote"}, {"action": "comment", "text": " "}, {"action": "receive", "shipment": "x"}]
 )
 async def test_invalid_action_shows_an_error(shop: RunningNode, form: dict[str, str]) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
     thread_id = (await list_orders(shop))[0]["id"]
     assert 'role="alert"' in (await guest.post(order_path, {"order": thread_id} | form)).text
@@ -265,7 +277,8 @@ async def run_retention(shop: RunningNode) -> None:
 
 
 async def test_guest_can_delete_their_data(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     order_path = await guest.buy((members[CORNER], "tin", 6))
     assert await count_personal_data(shop) == 1
     page = await guest.page(order_path)
@@ -281,7 +294,8 @@ async def test_guest_can_delete_their_data(shop: RunningNode) -> None:
 
 
 async def test_operator_erases_a_guest_by_email_address(shop: RunningNode) -> None:
-    guest, admin = GuestBrowser(shop), await log_in_admin(shop)
+    guest = GuestBrowser(shop)
+    admin = await log_in_admin(shop)
     await guest.add_to_cart(((await member_ids(shop))[CORNER], "tin", 6))
     order_path = (await guest.check_out(email="gil@example.org")).headers["Location"].partition("?")[0]
     response = await admin.post_form("/admin/guests/erase", email="rosa@example.org")
@@ -292,7 +306,8 @@ async def test_operator_erases_a_guest_by_email_address(shop: RunningNode) -> No
 
 
 async def test_deletion_request_is_forwarded_to_sellers(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
     await guest.post(f"{order_path}/erase", {})
     (order,) = await list_orders(shop)
@@ -302,7 +317,8 @@ async def test_deletion_request_is_forwarded_to_sellers(shop: RunningNode) -> No
 
 
 async def test_guest_data_expires_after_retention_period(coop: LocalCoop, shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     order_path = await guest.buy((members[CORNER], "tin", 6), (members[MILL], "w1", 1))
     waiting_path = await guest.buy((members[CORNER], "tin", 2))
     orders = (await shop.json(order_path.replace("/order/", "/api/v1/orders/")))["orders"]
@@ -330,7 +346,8 @@ async def test_guest_data_expires_after_retention_period(coop: LocalCoop, shop: 
 async def test_access_token_is_not_logged(
     shop: RunningNode, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
+    guest = GuestBrowser(shop)
+    members = await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
     monkeypatch.setattr(cart_checkout, "build_checkout_views", lambda *_: 1 / 0)
     assert (await guest.get(order_path)).status == 500

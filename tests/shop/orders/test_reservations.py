@@ -47,7 +47,8 @@ def get_flour_stock(market: OrderEnvironment) -> str:
 
 
 def test_first_of_two_buyers_gets_the_last_unit(order_env: OrderEnvironment) -> None:
-    first, second = order_env.buy(("flour", 1)), order_env.buy(("flour", 1))
+    first = order_env.buy(("flour", 1))
+    second = order_env.buy(("flour", 1))
     assert [order_env.view_order("bert", item)["status"] for item in (first, second)] == ["accepted", "rejected"]
     assert get_flour_stock(order_env) == "0"
 
@@ -136,7 +137,8 @@ def test_completed_order_has_no_reservation_cooldown(order_env: OrderEnvironment
 
 
 def repeat_quote_request(tx: Transaction, context: NodeContext, order: str) -> None:
-    box, thread_id = MessageBox(tx, context), bytes.fromhex(order)
+    box = MessageBox(tx, context)
+    thread_id = bytes.fromhex(order)
     first = box.load_thread(thread_id).first_message
     assert first is not None
     box.send(first.kind, first.body, thread_id=thread_id, to=first.recipients)
@@ -184,7 +186,8 @@ def test_guest_and_member_cannot_both_get_the_last_unit(order_env: OrderEnvironm
     context = order_env.net["anna"].context
 
     def order_as_guest(tx: Transaction, _: NodeContext) -> bytes:
-        box, agreed = MessageBox(tx, context), PriceLimit(1_000, "EUR")
+        box = MessageBox(tx, context)
+        agreed = PriceLimit(1_000, "EUR")
         return buyer_automation.request_quote(
             box,
             context.member_id,
@@ -196,7 +199,8 @@ def test_guest_and_member_cannot_both_get_the_last_unit(order_env: OrderEnvironm
             price_limit=agreed,
         )
 
-    guest_order, member_order = order_env.net.run_operation("anna", order_as_guest), order_env.buy(("flour", 1))
+    guest_order = order_env.net.run_operation("anna", order_as_guest)
+    member_order = order_env.buy(("flour", 1))
     assert order_env.view_order("anna", guest_order.hex())["status"] == "accepted"
     assert order_env.view_order("bert", member_order)["status"] == "rejected"
     assert get_flour_stock(order_env) == "0"

@@ -10,7 +10,8 @@ import pytest
 from coopnode.node.storage import Transaction, open_database
 from coopnode.shop.orders.tables.orders import DeferredOrder, OrderTable, PriceLimitRow, ReservationRow
 
-FIRST, SECOND = b"1" * 16, b"2" * 16
+FIRST = b"1" * 16
+SECOND = b"2" * 16
 
 
 @pytest.fixture

@@ -14,13 +14,15 @@ from coopnode.shop.orders.quotes import QuoteDraft
 from coopnode.shop.taxes.decision import VatOptions
 from coopnode.shop.taxes.table import TaxTable
 
-SHIPPING, PICKUP = QuotedShipping(kind="ship", fee_minor=119), QuotedShipping(kind="pickup", fee_minor=0)
+SHIPPING = QuotedShipping(kind="ship", fee_minor=119)
+PICKUP = QuotedShipping(kind="pickup", fee_minor=0)
 
 
 class FakeSeller:
     """A seller whose products are each tagged with their own SKU."""
 
-    vat_options, tax_table = VatOptions("DE", "goods", exports=True, tag="scrap"), TaxTable(())
+    vat_options = VatOptions("DE", "goods", exports=True, tag="scrap")
+    tax_table = TaxTable(())
 
     def get_listing(self, sku: str) -> dict[str, Any]:
         return {"tags": [sku]}

@@ -53,7 +53,8 @@ def test_statements_in_the_sellers_write_transactions(shop: OrderEnvironment) ->
 
 @pytest.mark.on_file
 def test_manifest_names_every_table_that_the_periodic_tasks_purge(shop: OrderEnvironment) -> None:
-    context, purged = shop.net["anna"].context, set[str | None]()
+    context = shop.net["anna"].context
+    purged = set[str | None]()
 
     def record(action: int, table: str | None, *_: object) -> int:
         if action in (sqlite3.SQLITE_DELETE, sqlite3.SQLITE_UPDATE):

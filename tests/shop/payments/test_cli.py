@@ -37,8 +37,10 @@ def test_methods_are_added_listed_and_removed(market: OrderEnvironment) -> None:
 def test_buyer_chooses_a_method_and_the_seller_follows_up(market: OrderEnvironment) -> None:
     add_method(market, "invoice")
     add_method(market, "transfer", iban=IBAN, due_days=7)
-    quoted, accepted = market.buy(price_limit=None), market.buy(payment_method="transfer")
-    bert, anna = open_offline_cli(market, "bert"), open_offline_cli(market, "anna")
+    quoted = market.buy(price_limit=None)
+    accepted = market.buy(payment_method="transfer")
+    bert = open_offline_cli(market, "bert")
+    anna = open_offline_cli(market, "anna")
     assert "Choose one of: invoice, transfer" in bert.run_failing("order", "place", quoted, "--payment", "cash")
     assert bert.run_json("order", "place", quoted, "--payment", "transfer")["payment"]["account"]["iban"] == IBAN
     assert f"IBAN {IBAN}" in bert.invoke("order", "show", accepted).stdout

@@ -17,7 +17,9 @@ from tests.support.notifications import take_due_emails
 from tests.support.order_environment import CUSTOMER, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
-IBAN, URL, GIL = "DE89 3704 0044 0532 0130 00", "https://pay.example.org/anna", "gil@example.org"
+IBAN = "DE89 3704 0044 0532 0130 00"
+URL = "https://pay.example.org/anna"
+GIL = "gil@example.org"
 
 
 @pytest.fixture
@@ -35,7 +37,8 @@ def buy(
     env: OrderEnvironment, method: str, *, site: str = "bert", email: str = GIL, quantity: int = 2
 ) -> tuple[str, str]:
     """Return a guest order's ID, and the text of the site's confirmation."""
-    context, limit = env.net[site].context, PriceLimit(10**6, "EUR", "parcel")
+    context = env.net[site].context
+    limit = PriceLimit(10**6, "EUR", "parcel")
     token = checkout.generate_access_token(context.env)
     draft = checkout.SellerOrderDraft(env.net["anna"].member_id, (("flour", quantity),), limit, payment_method=method)
     customer = CUSTOMER | ({"email": email} if email else {"phone": "041 123 45 67"})

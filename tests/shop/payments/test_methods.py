@@ -20,7 +20,8 @@ from coopnode.shop.payments.rpc_schemas import (
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 
-IBAN, OTHER_IBAN = "DE89370400440532013000", "DE02120300000000202051"
+IBAN = "DE89370400440532013000"
+OTHER_IBAN = "DE02120300000000202051"
 BY_PICKUP = {"max_total_minor": 10_000, "currency": "EUR", "shipping_method": "pick-up"}
 
 
@@ -64,7 +65,8 @@ def test_catalog_announces_methods_in_order_without_their_details(shop: OrderEnv
     shop.net.clock.tick(1)
     shop.net.run_checks()
     shop.net.deliver_all()
-    anna, bert = shop.net["anna"], shop.net["bert"].context
+    anna = shop.net["anna"]
+    bert = shop.net["bert"].context
     announced = bert.database.read(lambda tx: methods.list_announced_methods(SellerTerms(tx, bert, anna.member_id)))
     assert [(method.name, method.kind) for method in announced] == [("transfer", "transfer"), ("Pay", "link")]
     published = b"".join(bert.database.read(lambda tx: dict(tx.catalogs.iter_records(anna.stream, POLICY))).values())

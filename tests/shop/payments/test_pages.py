@@ -34,7 +34,8 @@ from tests.support.stripe_server import (
 )
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
 
-IBAN, PRINTED_IBAN = "DE89370400440532013000", "DE89 3704 0044 0532 0130 00"
+IBAN = "DE89370400440532013000"
+PRINTED_IBAN = "DE89 3704 0044 0532 0130 00"
 
 
 @pytest.fixture
@@ -79,7 +80,8 @@ async def test_transfer_shows_account_reference_and_epc_code_at_once(shop: Runni
     await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("transfer", iban=IBAN)))
     guest, path = await buy(shop, payment_method0="transfer")
     assert path.endswith("/pay")
-    response, reference = await guest.get(path), (await get_sale(shop)).payment.reference
+    response = await guest.get(path)
+    reference = (await get_sale(shop)).payment.reference
     assert PRINTED_IBAN in response.text
     assert f"{reference[:4]} {reference[4:8]}" in response.text
     payload = f"BCD\n002\n1\nSCT\n\nThe Mill\n{IBAN}\nEUR5\n\n{reference}"  # EPC069-12, with a structured reference
@@ -104,7 +106,8 @@ async def test_api_lists_methods_and_orders_with_one(shop: RunningNode) -> None:
     await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("invoice", members_only=True)))
     await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("pickup")))
     await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("link", "Pay", url="https://pay.example/mill")))
-    member, item = shop.node.context.member_id.hex(), {"sku": "flour", "quantity": 2}
+    member = shop.node.context.member_id.hex()
+    item = {"sku": "flour", "quantity": 2}
     estimate = await shop.request("POST", "/api/v1/cart/estimate", json={"items": [{"member": member, **item}]})
     assert [method["name"] for method in estimate.json()["seller_carts"][0]["payment_methods"]] == ["pickup", "Pay"]
     order = {"member": member, "items": [item], "max_total": {"minor": 500, "currency": "EUR"}, "payment_method": "Pay"}
@@ -210,7 +213,8 @@ async def test_seller_refunds_a_card_payment_once(shop: RunningNode, stripe: Str
     stripe.pay(stripe.last_session)
     await shop.request("POST", "/webhooks/stripe", **sign_webhook(stripe.last_session))
     await wait_for_stripe(shop)
-    admin, order = await log_in_admin(shop), await get_sale(shop)
+    admin = await log_in_admin(shop)
+    order = await get_sale(shop)
     assert "Refund through Stripe" in (await admin.get(f"/admin/orders/{order.id}")).text
     for status in (303, 400):
         form = {"amount": "1.50", "currency": "EUR", "version": str(order.version)}
@@ -220,7 +224,8 @@ async def test_seller_refunds_a_card_payment_once(shop: RunningNode, stripe: Str
 
 
 async def test_seller_manages_methods_without_seeing_secrets_again(shop: RunningNode) -> None:
-    admin, path = await log_in_admin(shop), "/admin/payments"
+    admin = await log_in_admin(shop)
+    path = "/admin/payments"
     assert "currently pay at pickup or by invoice" in parse_page(await admin.get(path)).text
     refused = await admin.post_form(path, kind="stripe", api_key=API_KEY, webhook_secret="wrong")
     assert (refused.status, "starts with whsec_" in refused.text, API_KEY in refused.text) == (400, True, False)
@@ -234,7 +239,9 @@ async def test_seller_manages_methods_without_seeing_secrets_again(shop: Running
 
 
 async def test_seller_sets_guest_limits_and_blocks_a_node(shop: RunningNode) -> None:
-    admin, path, member = await log_in_admin(shop), "/admin/guests", shop.node.context.member_id.hex()
+    admin = await log_in_admin(shop)
+    path = "/admin/guests"
+    member = shop.node.context.member_id.hex()
     assert (await admin.post_form(path, stock_percent="half", payment_days="3", pickup_days="5")).status == 400
     assert (
         await admin.post_form(path, stock_percent="20", confirmed_percent="60", payment_days="3", pickup_days="5")
@@ -248,7 +255,8 @@ async def test_seller_sets_guest_limits_and_blocks_a_node(shop: RunningNode) -> 
 async def test_transfer_file_from_the_page_and_the_api(shop: RunningNode) -> None:
     await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("transfer", iban=IBAN)))
     guest, path = await buy(shop)
-    path, account = path.replace("/pay", "/transfers"), {"account_holder": "Gil", "iban": "NL91ABNA0417164300"}
+    path = path.replace("/pay", "/transfers")
+    account = {"account_holder": "Gil", "iban": "NL91ABNA0417164300"}
     api_path = path.replace("/order/", "/api/v1/orders/")
     for response in (await guest.post(path, account), await shop.request("POST", api_path, json=account)):
         root = parse_valid_pain(response.text)
@@ -262,7 +270,8 @@ async def test_transfer_file_from_the_page_and_the_api(shop: RunningNode) -> Non
 async def test_bank_page_imports_and_decides(shop: RunningNode) -> None:
     await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("transfer", iban=IBAN)))
     await buy(shop)
-    admin, sale = await log_in_admin(shop), await get_sale(shop)
+    admin = await log_in_admin(shop)
+    sale = await get_sale(shop)
     data = camt(camt_entry(700, "&lt;b&gt;Flour"), *[camt_entry(-1, "x" * 100_000)] * 3, balances=(0, 1))
     content = b64encode(data).decode()  # larger than other forms may be
     assert (await admin.post_form("/admin/bank", form="forged", content=content)).status == 403

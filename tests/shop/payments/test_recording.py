@@ -30,7 +30,8 @@ def record(
     shop: OrderEnvironment, order: str, payment_id: str, amount_minor: int, currency: str = "EUR", by: str = "anna"
 ) -> PaymentOutcome:
     def action(tx: Transaction, context: NodeContext) -> PaymentOutcome:
-        mailbox, payment = MessageBox(tx, context), ReportedTransaction(payment_id, amount_minor, currency, "transfer")
+        mailbox = MessageBox(tx, context)
+        payment = ReportedTransaction(payment_id, amount_minor, currency, "transfer")
         return record_payment(mailbox, bytes.fromhex(order), payment)
 
     return PaymentOutcome(shop.post.execute(by, action))
@@ -38,7 +39,8 @@ def record(
 
 def get_state(shop: OrderEnvironment, order: str) -> tuple[str, int]:
     """Return the payment status and the balance, on which both sides must agree."""
-    seller, buyer = shop.view_order("anna", order), shop.view_order("bert", order)
+    seller = shop.view_order("anna", order)
+    buyer = shop.view_order("bert", order)
     assert (seller["payment"], seller["balance_due"]) == (buyer["payment"], buyer["balance_due"])
     return seller["payment"]["status"], seller["balance_due"]["minor"]
 

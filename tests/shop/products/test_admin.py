@@ -22,7 +22,8 @@ from tests.support.web_harness import HttpResponse, LocalCoop, listing_record, r
 
 pytestmark = pytest.mark.slow
 
-LIST, EDITOR = "/admin/stock", "/admin/stock/product"
+LIST = "/admin/stock"
+EDITOR = "/admin/stock/product"
 
 
 @pytest.fixture
@@ -36,12 +37,11 @@ async def member(tmp_path: Path) -> AsyncIterator[AdminSession]:
 def read_fields(response: HttpResponse) -> dict[str, str]:
     """Return what a browser would submit from the editor's form."""
     (html,) = findall(r'<form id="product".*?</form>', response.text, DOTALL)
-    values, select = (
-        {name: unescape(text) for name, text in findall(r'(?s)<textarea[^>]* name="(\w+)".*?>(.*?)<', html)},
-        "",
-    )
+    values = {name: unescape(text) for name, text in findall(r'(?s)<textarea[^>]* name="(\w+)".*?>(.*?)<', html)}
+    select = ""
     for tag, field in HtmlPage(html).tags:
-        name, value = field.get("name") or "", field.get("value") or ""
+        name = field.get("name") or ""
+        value = field.get("value") or ""
         if tag == "select":
             select = name
         elif tag == "option" and ("selected" in field or select not in values):
@@ -200,7 +200,8 @@ async def test_bulk_action_asks_for_its_value_and_reports_failures(member: Admin
         listing_record("r", "Repair"),
         stock_record("h", updated_at_ms=1, available=True),
     )
-    path, fields = f"{LIST}/bulk/set_price", {"sku": "h\nr", "mode": "percent", "confirmed": "1"}
+    path = f"{LIST}/bulk/set_price"
+    fields = {"sku": "h\nr", "mode": "percent", "confirmed": "1"}
     assert list_invalid_fields(await member.post_form(path, value="lots", **fields)) == {"value"}
     result = parse_page(await member.post_form(path, value="+5", **fields)).text
     assert "Updated: 1 of 2. The following were left unchanged. Repair It has no price to change." in result

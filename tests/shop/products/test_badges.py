@@ -37,7 +37,8 @@ def coop(tmp_path: Path) -> Iterator[LocalCoop]:
 
 async def test_attested_criterion_is_shown_until_it_expires(coop: LocalCoop) -> None:
     mill, tools = coop.shops
-    seller, until_ms = tools.context.member_id.hex(), coop.clock.now_ms() + 2 * DAY_MS
+    seller = tools.context.member_id.hex()
+    until_ms = coop.clock.now_ms() + 2 * DAY_MS
     mill.run_operation(rpc(AttestMember), member="Tools", criterion="local", until_ms=until_ms)
     coop.advance_time(7)
     paths = [f"/members/{seller}", f"/listing/{seller}/pan", "/?q=pan"]

@@ -248,7 +248,8 @@ async def test_no_internal_link_is_broken(solo_node: RunningNode) -> None:
     )
     fee = {"kind": "set_by_median", "name": "fee_bp"}
     await solo_node.perform(rpc(CreateProposal), title="Fee", window_ms=60_000, method="number", effect=fee)
-    todo, done = ["/"], set()
+    todo = ["/"]
+    done = set()
     while todo:
         path = todo.pop()
         done.add(path)

@@ -77,7 +77,8 @@ async def test_invalid_listings_take_no_place_and_are_not_counted(coop: LocalCoo
 
 
 def test_deep_listing_is_skipped_through_restart_and_rebuild_until_it_is_corrected(coop: LocalCoop) -> None:
-    mill, mallory = coop.shops[0].context, coop.shops[1]
+    mill = coop.shops[0].context
+    mallory = coop.shops[1]
     mallory.publish_records([("listing", b"deep", DEEP_LISTING)])
     coop.sync()
     assert start_and_count(mill) == start_and_count(mill) == 1
@@ -101,10 +102,12 @@ def test_deep_listing_is_skipped_through_restart_and_rebuild_until_it_is_correct
 async def test_record_that_raises_is_set_aside_and_can_be_retried(
     coop: LocalCoop, monkeypatch: pytest.MonkeyPatch, module: Any, name: str
 ) -> None:
-    mallory, stock = coop.shops[1].context.member_id, stock_record("odd", updated_at_ms=2, available=True)
+    mallory = coop.shops[1].context.member_id
+    stock = stock_record("odd", updated_at_ms=2, available=True)
     coop.shops[1].publish_records([listing_record("odd", "Flour"), stock])
     coop.sync()
-    function, poison = getattr(module, name), [mallory, coop.shops[1].context.publisher.stream, stock[2]]
+    function = getattr(module, name)
+    poison = [mallory, coop.shops[1].context.publisher.stream, stock[2]]
     monkeypatch.setattr(module, name, lambda *args: 1 / 0 if any(arg in poison for arg in args) else function(*args))
     async with running_node(coop.shops[0]) as shop:
         await shop.publish(listing_record("rye", "Rye flour"))

@@ -15,7 +15,8 @@ from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, STOREFRONT
 from tests.shop.products.test_catalog import parse_page
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
 
-IMITATION, SLANDER = "\u041cill Co.", "DO NOT BUY: mouldy flour"
+IMITATION = "\u041cill Co."
+SLANDER = "DO NOT BUY: mouldy flour"
 Site = tuple[RunningNode, str, str]
 
 

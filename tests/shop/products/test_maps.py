@@ -115,7 +115,8 @@ async def test_failed_geocoding_keeps_the_page_and_logs_no_location(
 
 
 async def test_tiles_are_proxied_and_cached(shop: RunningNode) -> None:
-    png, paths = io.BytesIO(), []
+    png = io.BytesIO()
+    paths = []
     Image.new("RGB", (256, 256), "green").save(png, "PNG")
 
     async def serve_tile(request: web.Request) -> web.Response:

@@ -13,7 +13,9 @@ from tests.shop.products.test_catalog import parse_page
 from tests.shop.site.test_admin_pages import log_in_admin
 from tests.support.web_harness import LocalCoop, Record, RunningNode, listing_record, running_node, stock_record
 
-GTIN, HELMET_GTIN, HOUR_MS = "4006381333931", "4012345678901", 3_600_000
+GTIN = "4006381333931"
+HELMET_GTIN = "4012345678901"
+HOUR_MS = 3_600_000
 DIFFERENT_TITLES = (
     *("Norvik drill D18 with battery", "Battery for Norvik drill D18", "Norvik Pro tool bag", "Norvik Pro tool box"),
     *("Norvik Pro tool set", "Norvik phone S24 128 GB black", "Norvik phone S24+ 128 GB black"),

@@ -19,7 +19,8 @@ from tests.shop.products.test_catalog import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
-NORTH, SOUTH = {"lat_e7": 470_900_000, "lon_e7": 83_000_000}, {"lat_e7": 470_000_000, "lon_e7": 83_500_000}
+NORTH = {"lat_e7": 470_900_000, "lon_e7": 83_000_000}
+SOUTH = {"lat_e7": 470_000_000, "lon_e7": 83_500_000}
 
 
 @pytest.fixture

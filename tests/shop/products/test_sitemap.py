@@ -64,7 +64,8 @@ async def test_opensearch_description(node: RunningNode) -> None:
 
 
 async def test_api_negotiates_json_ld(node: RunningNode) -> None:
-    member, headers = node.node.context.member_id.hex(), {"Accept": "application/ld+json"}
+    member = node.node.context.member_id.hex()
+    headers = {"Accept": "application/ld+json"}
     (hit,) = (await node.json("/api/v1/products?q=%2230%20mm%22"))["products"][:1]
     sku = hit["listing"]["sku"].replace("<", "%3C").replace("&", "%26")
     tags = set()
@@ -73,7 +74,8 @@ async def test_api_negotiates_json_ld(node: RunningNode) -> None:
         (f"/api/v1/products/{hit['id']}", "Product"),
         (f"/api/v1/members/{member}", "Organization"),
     ):
-        json_ld, plain = await node.get(path, headers=headers), await node.get(path)
+        json_ld = await node.get(path, headers=headers)
+        plain = await node.get(path)
         assert json_ld.headers["Content-Type"].startswith("application/ld+json")
         assert json_ld.json()["@type"] == kind
         assert "@type" not in plain.json()

@@ -20,7 +20,9 @@ from tests.support.rpc import rpc
 
 pytestmark = pytest.mark.slow
 
-TUESDAY, FRIDAY, NEXT_TUESDAY = "2027-03-02", "2027-03-05", "2027-03-09"
+TUESDAY = "2027-03-02"
+FRIDAY = "2027-03-05"
+NEXT_TUESDAY = "2027-03-09"
 
 
 def to_ms(text: str) -> int:
@@ -38,7 +40,8 @@ def set_days(shop: OrderEnvironment, **fields: Any) -> None:
 
 
 def list_published_days(shop: OrderEnvironment) -> tuple[str, ...]:
-    context, anna = shop.net["bert"].context, shop.net["anna"].member_id
+    context = shop.net["bert"].context
+    anna = shop.net["anna"].member_id
     offered = context.database.read(lambda tx: delivery_days.list_offered_days(SellerTerms(tx, context, anna)))
     return offered["parcel"].dates[:2]
 
@@ -63,7 +66,8 @@ def shop(tmp_path: Path) -> Iterator[OrderEnvironment]:
     ],
 )
 def test_cutoff_follows_the_sellers_clock(zone: str, day: str, minute: int, expected: str) -> None:
-    schedule, cutoff_ms = DeliverySchedule(zone, (1, 2, 7), 1, minute), to_ms(expected)
+    schedule = DeliverySchedule(zone, (1, 2, 7), 1, minute)
+    cutoff_ms = to_ms(expected)
     assert str(schedule.list_open_days(cutoff_ms - 1)[0]) == day
     assert date.fromisoformat(day) not in schedule.list_open_days(cutoff_ms)
 

@@ -185,7 +185,8 @@ def list_admin_routes(node: RunningNode) -> list[tuple[str, str, str]]:
     routes = []
     for route in create_app(node.node).router.routes():
         assert route.resource is not None
-        pattern, regex = route.resource.canonical, route.resource.get_info().get("pattern")
+        pattern = route.resource.canonical
+        regex = route.resource.get_info().get("pattern")
         if route.method == "HEAD" or not f"{pattern}/".startswith("/admin/"):
             continue
         paths = [pattern]
@@ -216,7 +217,8 @@ async def test_every_admin_route_admits_only_its_roles(node: RunningNode) -> Non
     for letter, (role, can_vote) in USERS.items():
         await node.node.execute(AddUser(letter, role, can_vote))
         sessions[letter] = await start_session(node, letter.lower())
-    routes, mismatches = list_admin_routes(node), []
+    routes = list_admin_routes(node)
+    mismatches = []
     assert len(routes) > 140
     for method, pattern, path in routes:
         stranger = await node.request(method, path, headers={"Origin": node.url})
@@ -228,7 +230,8 @@ async def test_every_admin_route_admits_only_its_roles(node: RunningNode) -> Non
         }
         admitted = {letter: response for letter, response in responses.items() if not is_denied(response)}
         actual = "".join(admitted) + FRESH * any(map(is_confirmation, admitted.values()))
-        expected, statuses = get_expected_access(method, pattern), {response.status for response in admitted.values()}
+        expected = get_expected_access(method, pattern)
+        statuses = {response.status for response in admitted.values()}
         if actual != expected or 500 in statuses:
             mismatches.append(f"{method} {pattern}: expected {expected}, admitted {actual} with {statuses}")
     assert not mismatches, "\n".join(mismatches)
@@ -251,10 +254,12 @@ async def test_fulfillment_sees_neither_purchases_nor_the_accounting_export(tmp_
 async def test_fulfillment_changes_quantities_but_no_price(tmp_path: Path) -> None:
     market = create_environment(tmp_path)
     order = market.buy()
-    path, price_fields = f"/admin/orders/{order}", {"discount": "100%", "shipping_fee": "0", "keep_prices": "1"}
+    path = f"/admin/orders/{order}"
+    price_fields = {"discount": "100%", "shipping_fee": "0", "keep_prices": "1"}
     async with serve_member(market.net, "anna") as node:
         await node.node.execute(AddUser("packer", Role.FULFILLMENT))
-        session, before = await start_session(node, "packer"), await node.node.execute(GetOrder(order))
+        session = await start_session(node, "packer")
+        before = await node.node.execute(GetOrder(order))
         form = {"currency": "EUR", "version": str(before.version), "side": "seller"}
         page = (await session.get(f"{path}/edit")).text
         for name, value in price_fields.items():
@@ -273,7 +278,8 @@ async def test_settings_overview_links_to_exactly_the_pages_that_a_role_may_open
         return re.findall(r'<li><a href="([^"]+)"', main)
 
     await node.node.execute(AddUser("ada", Role.ACCOUNTANT))
-    owner, accountant = await start_session(node, "owner"), await start_session(node, "ada")
+    owner = await start_session(node, "owner")
+    accountant = await start_session(node, "ada")
     paths = await list_links(owner)
     assert {(await owner.get(path)).status for path in paths} == {200}
     allowed = [path for path in paths if not is_denied(await accountant.get(path))]

@@ -397,7 +397,8 @@ async def test_import_asks_for_column_mapping_and_previews(node: RunningNode, me
 
 
 async def test_import_continues_only_with_the_previewed_upload(node: RunningNode, member: AdminSession) -> None:
-    headers, uploads = {"Cookie": member.cookie, "Origin": node.url}, []
+    headers = {"Cookie": member.cookie, "Origin": node.url}
+    uploads = []
     for price in (b"24", b"2"):
         form = upload_form(member, b"sku,title,base_quantity,price\nA,Nail,100," + price, preview="1")
         response = await node.request("POST", "/admin/stock/import", data=form, headers=headers)
@@ -521,7 +522,8 @@ async def test_proposal_form_changes_nothing_silently(node: RunningNode, member:
 async def test_only_members_see_the_balance_on_a_spending_proposal(node: RunningNode, member: AdminSession) -> None:
     spend = {"kind": "spend", "amount": "90000", "currency": "EUR", "recipient": "Garage", "voting_period": "1h"}
     path = (await member.post_form("/admin/propose", title="A van", **spend)).headers["Location"]
-    member_text, guest_text = parse_page(await member.get(path)).text, parse_page(await node.get(path)).text
+    member_text = parse_page(await member.get(path)).text
+    guest_text = parse_page(await node.get(path)).text
     for text in ("Treasury balance: 0.00 EUR.", "it is 90000.00 EUR short"):
         assert text in member_text
         assert text not in guest_text

@@ -110,7 +110,8 @@ async def test_recovered_records_enable_their_module(node: RunningNode) -> None:
 
 @pytest.mark.parametrize(("kind", "module"), [("pickup-route", "pickup_routes"), ("license", "storefronts")])
 async def test_recovered_policy_enables_its_module(node: RunningNode, kind: str, module: str) -> None:
-    context, row = node.node.context, ("policy", f"{kind}/all".encode(), {"kind": kind})
+    context = node.node.context
+    row = ("policy", f"{kind}/all".encode(), {"kind": kind})
     await node.node.run_action(lambda tx: publish_records(tx, context, [row]))
     await node.node.write(lambda tx: tx.meta.set_int(RESTORED_AT_KEY, context.env.now_ms()))
     await node.node.run_action(lambda tx: run_message_maintenance(tx, context))

@@ -67,7 +67,8 @@ def test_every_registered_kind_is_declared() -> None:
 
 
 async def test_bad_email_delays_no_other(shop: RunningNode, smtp: FakeSmtpServer) -> None:
-    odd, now_ms = "=?utf-8?q??=@corp.example", shop.node.context.env.now_ms()
+    odd = "=?utf-8?q??=@corp.example"
+    now_ms = shop.node.context.env.now_ms()
     assert await check_out(shop, odd) == 400
     await queue(shop, odd)
     await shop.node.write(
@@ -85,7 +86,8 @@ async def test_bad_email_delays_no_other(shop: RunningNode, smtp: FakeSmtpServer
 async def test_hanging_email_is_overtaken(
     shop: RunningNode, smtp: FakeSmtpServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    release, handle = asyncio.Event(), smtp.handle_RCPT
+    release = asyncio.Event()
+    handle = smtp.handle_RCPT
 
     async def stall(server: Any, session: Any, envelope: Any, address: str, options: list[str]) -> str:
         if address.startswith("slow"):
@@ -103,7 +105,8 @@ async def test_hanging_email_is_overtaken(
 
 @pytest.mark.on_file
 async def test_operator_sees_retries_and_discards_failed_jobs(shop: RunningNode, smtp: FakeSmtpServer) -> None:
-    context, admin = shop.node.context, await log_in_admin(shop)
+    context = shop.node.context
+    admin = await log_in_admin(shop)
     other = next(member for member in context.require_membership().roster.members if member != context.member_id)
     name = await shop.node.read(lambda tx: context.get_trading_names(tx).get_name(other))
 

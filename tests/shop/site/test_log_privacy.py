@@ -34,7 +34,9 @@ PASSPHRASE = "canary sings at noon"
 def log(request: pytest.FixtureRequest) -> Iterator[io.StringIO]:
     """Capture all log output, formatted as with `--verbose`."""
     stream = io.StringIO()
-    handler, root, app_logger = logging.StreamHandler(stream), logging.getLogger(), logging.getLogger("coopnode")
+    handler = logging.StreamHandler(stream)
+    root = logging.getLogger()
+    app_logger = logging.getLogger("coopnode")
     handler.setFormatter(logging_module.RedactingFormatter(request.param))
     before = root.level, app_logger.level
     root.addHandler(handler)
@@ -63,7 +65,8 @@ async def test_log_contains_no_personal_data(tmp_path: Path, monkeypatch: pytest
     monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
     coop = create_default_coop(tmp_path)
     async with running_node(coop.shops[0]) as node:
-        guest, members = GuestBrowser(node), await member_ids(node)
+        guest = GuestBrowser(node)
+        members = await member_ids(node)
         await guest.add_to_cart((members["The Mill"], "w1", 2))
         order_response = await guest.post(
             "/cart/checkout", hidden_fields(await guest.page("/cart/checkout")) | CUSTOMER | {"billing_country": "DE"}

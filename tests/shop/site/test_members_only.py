@@ -150,7 +150,8 @@ async def serve_unlimited(net: InMemoryCoop) -> AsyncIterator[RunningNode]:
 
 def find_secrets(secrets: Iterable[bytes], bodies: dict[str, bytes]) -> dict[bytes, str]:
     """Return where each secret occurs: raw (as in MessagePack), in hex, or in base64 at any alignment."""
-    everything, leaks = b"\0".join(set(bodies.values())), {}
+    everything = b"\0".join(set(bodies.values()))
+    leaks = {}
     for secret in secrets:
         forms = [secret, secret.hex().encode(), secret.hex().upper().encode()]
         for skipped, to_base64 in product(range(3), (base64.b64encode, base64.urlsafe_b64encode)):
@@ -163,7 +164,8 @@ def find_secrets(secrets: Iterable[bytes], bodies: dict[str, bytes]) -> dict[byt
 
 def list_paths(app: web.Application, coop: PlantedCoop) -> list[str]:
     """Return the path of every GET route, with each parameter set to everything that it could plausibly name."""
-    polls, slots = list(coop.polls.values()), [str(slot) for slot in range(get_coop_state(coop.net).slot + 1)]
+    polls = list(coop.polls.values())
+    slots = [str(slot) for slot in range(get_coop_state(coop.net).slot + 1)]
     ids = [*polls, coop.get_id("bert"), coop.get_id("carl")]
     values = {"block": slots, "kind": ["member", "outcome", "poll", "policy"], "name": [*ids, "fee_bp"]}
     paths = []
@@ -188,7 +190,8 @@ async def crawl(node: RunningNode, paths: Iterable[str], cookie: str = "") -> di
 
 async def read_event_stream(node: RunningNode) -> bytes:
     """Return the events that announce every block of the chain."""
-    last_slot, data = node.node.context.require_membership().roster.slot, b""
+    last_slot = node.node.context.require_membership().roster.slot
+    data = b""
     async with node.client.get(node.url + endpoints.CHANGES.path) as response:
         for slot in range(1, last_slot + 1):
             node.node.recent_changes.record_block(slot)
@@ -292,7 +295,8 @@ async def test_peer_endpoints_serve_members_business_only_to_members(
         monkeypatch.setattr(peer_client, "MEMBERS_ONLY_PATHS", ())
         anonymous = await crawl_tunnel(node, net["carl"].context, paths)
 
-    preview, roster = net["applicant"].context.require_membership().roster, get_coop_state(net)
+    preview = net["applicant"].context.require_membership().roster
+    roster = get_coop_state(net)
     assert (preview.current, preview.members.absences) == (roster.current, b"")
     assert roster.members.absences, "Carl missed the vote on the van"
     accusations = {marker.encode() for marker in planted.markers if marker.endswith("accusation")}
@@ -308,8 +312,10 @@ async def test_peer_endpoints_serve_members_business_only_to_members(
 
 def test_dialer_proof_is_valid_only_on_its_own_channel(net: InMemoryCoop) -> None:
     net.create_coop("anna")
-    keys, membership = net["anna"].context.keys, net["anna"].context.require_membership()
-    channel, other_channel = b"\x01" * 32, b"\x02" * 32
+    keys = net["anna"].context.keys
+    membership = net["anna"].context.require_membership()
+    channel = b"\x01" * 32
+    other_channel = b"\x02" * 32
     as_dialer, as_listener = (
         AUTH_SCHEME + base64.b64encode(sign(keys.identity, keys.signing_seed, membership.coop_id, channel)).decode()
         for sign in (tunnel.sign_dialer_proof, tunnel.sign_listener_proof)

@@ -103,7 +103,8 @@ def place_other_kinds(market: OrderEnvironment) -> None:
 
 async def crawl(session: AdminSession, *start: str, within: str = "/admin") -> dict[str, str]:
     """Open every page that is linked, directly or not, and return the HTML by URL. Each must answer 200."""
-    pages, queue = {}, list(start)
+    pages = {}
+    queue = list(start)
     while queue:
         if (url := queue.pop()) in pages:
             continue
@@ -125,10 +126,8 @@ async def test_order_pages_render_in_every_state(market: OrderEnvironment, membe
     assert {order["payment_status"] for order in orders} == set(get_args(PaymentStatusName)) - {"overdue"}
     assert ("Purchases that need your attention" in get_tasks(market.net[member].context)) == (side == "buyer")
     async with serve_member(market.net, member) as node:
-        session, paths = (
-            await log_in_admin(node),
-            [f"/admin/orders?side={side}&status={name}" for name in ("", "quotes")],
-        )
+        session = await log_in_admin(node)
+        paths = [f"/admin/orders?side={side}&status={name}" for name in ("", "quotes")]
         pages = await crawl(session, *paths, within="/admin/orders/")
         assert {f"/admin/orders/{order['id']}?side={side}" for order in orders} <= set(pages)
         for html in pages.values():
@@ -186,7 +185,8 @@ async def test_vote_pages_render_in_every_state(net: InMemoryCoop) -> None:
     run_poll(net, dict.fromkeys(everyone, "no"))
     run_poll(net, yes, effect={"kind": "set_rule", "decision": "ordinary", "rule": [0, 1_000, [1, 2], [1, 2], 0]})
     run_poll(net, {})
-    dora, others = net["dora"].member_id.hex(), dict.fromkeys(everyone[:3], "yes")
+    dora = net["dora"].member_id.hex()
+    others = dict.fromkeys(everyone[:3], "yes")
     run_poll(net, others, effect={"kind": "suspend", "member": dora, "for_ms": 1_000})
     for decision in ("expulsion", "number"):  # these now take effect after an hour
         rule = [0, 1_000, [0, 1], [3, 4], 3_600_000]
@@ -202,7 +202,8 @@ async def test_vote_pages_render_in_every_state(net: InMemoryCoop) -> None:
     advance_time(net, 5)
     net.run_operation("anna", rpc(CreateProposal), title="Not recorded yet")
     async with serve_member(net) as node:
-        session, proposals = await log_in_admin(node), (await node.json("/api/v1/proposals"))["proposals"]
+        session = await log_in_admin(node)
+        proposals = (await node.json("/api/v1/proposals"))["proposals"]
         assert {proposal["state"] for proposal in proposals} == set(get_args(ProposalStateName))
         for path in ("/admin", "/admin/proxy", "/votes"):
             parse_page(await session.get(path))

@@ -80,7 +80,8 @@ async def test_live_setting_applies_at_once_and_comments_stay(member: AdminSessi
 async def test_invalid_or_dangerous_value_is_refused_beside_its_field(
     member: AdminSession, node: RunningNode, used_port: int, page: str, field: str, value: str
 ) -> None:
-    before, value = read_file(node), value.replace("USED", str(used_port))
+    before = read_file(node)
+    value = value.replace("USED", str(used_port))
     others = {"currency": "CHF", "smtp_user": "anna", "port_mapping": "off", "backup_keep": "3", "workers": "1"}
     response = await member.post_form(f"/admin/settings/{page}", **others | {field: value})
     assert response.status == 400
@@ -105,7 +106,8 @@ async def test_hosted_seller_cannot_use_the_hosts_machine(member: AdminSession, 
 async def test_hosted_sellers_mail_server_must_resolve_to_a_public_address(
     node: RunningNode, smtp: FakeSmtpServer
 ) -> None:
-    context, server = node.node.context, f"127.1:{smtp.port}"
+    context = node.node.context
+    server = f"127.1:{smtp.port}"
     context.config = replace(context.config, hosted_by="https://host.example", email="a@b.example", smtp_server=server)
     (result,) = await send_test_notification(node.node)
     assert "must use a mail server on the internet" in repr(result)
@@ -153,7 +155,8 @@ async def test_https_needs_the_authoritys_terms_accepted(
 
 
 async def test_background_work_restarts_with_new_settings(node: RunningNode) -> None:
-    settings, seen = node.node.settings, list[str]()
+    settings = node.node.settings
+    seen = list[str]()
 
     async def work() -> None:
         seen.append(node.node.context.config.language)
@@ -168,7 +171,8 @@ async def test_background_work_restarts_with_new_settings(node: RunningNode) -> 
 
 @pytest.mark.parametrize("is_confirmed", [False, True])
 async def test_network_change_reverts_unless_confirmed_after_the_restart(coop: LocalCoop, is_confirmed: bool) -> None:
-    context, restarts = coop.shops[0].context, list[None]()
+    context = coop.shops[0].context
+    restarts = list[None]()
     before_restart = SettingsService(context)
     before_restart.save({"public_url": "https://shop.example", "currency": "CHF"})
     before_restart.confirm()  # proves nothing yet
@@ -199,7 +203,8 @@ async def test_backups_follow_the_schedule_and_the_newest_are_kept(
     scheduler = node.node.backups
     assert scheduler.get_next_due_ms() is None
     await member.post_form("/admin/settings/backups", backup_files="1", backup_keep="2")
-    hours, newest = iter((0, 23, 2, 25)), list[str]()
+    hours = iter((0, 23, 2, 25))
+    newest = list[str]()
 
     async def advance(_seconds: float) -> None:
         newest.extend(stored.path.name for stored in scheduler.list_backups()[:1])
@@ -213,7 +218,8 @@ async def test_backups_follow_the_schedule_and_the_newest_are_kept(
     assert newest[0] == newest[1] < newest[2] < newest[3]
     assert [stored.path.name for stored in scheduler.list_backups()] == [newest[3], newest[2]]
 
-    url, headers = f"{node.url}/admin/settings/backups/download", {"Cookie": member.cookie}
+    url = f"{node.url}/admin/settings/backups/download"
+    headers = {"Cookie": member.cookie}
     async with node.client.post(url, data={"form": member.form, "name": newest[3]}, headers=headers) as response:
         (tmp_path / "copy").write_bytes(await response.read())
     assert files.verify_file(tmp_path / "copy", None).name == "Anna's Tools"

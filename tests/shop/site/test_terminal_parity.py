@@ -86,7 +86,8 @@ async def admin(tmp_path: Path) -> AsyncIterator[AdminSession]:
 
 
 async def test_pickup_route_is_saved_edited_and_removed(admin: AdminSession) -> None:
-    path, form = "/admin/pickup-routes", {"name": "Bike", "currency": "EUR", "fee": "2", "per_km": "0.50", "tax": "19"}
+    path = "/admin/pickup-routes"
+    form = {"name": "Bike", "currency": "EUR", "fee": "2", "per_km": "0.50", "tax": "19"}
     await admin.post_form("/admin/profile", name="Anna", place="47.05, 8.3")
     rejected = await admin.post_form(path, **form, max_kg="lots")
     assert (rejected.status, 'id="max_kg-error"' in rejected.text, 'value="0.50"' in rejected.text) == (400, True, True)
@@ -114,7 +115,8 @@ async def test_steward_manages_a_brand(admin: AdminSession) -> None:
 
 async def test_keys_are_encrypted_and_rotated(admin: AdminSession) -> None:
     context = admin.node.node.context
-    old_key, passphrases = context.keys.identity.current.key, {"new_passphrase": "secret", "repeated": "secret"}
+    old_key = context.keys.identity.current.key
+    passphrases = {"new_passphrase": "secret", "repeated": "secret"}
     assert (await admin.post_form("/admin/keys/passphrase", new_passphrase="a", repeated="b")).status == 400
     assert (await admin.post_form("/admin/keys/recovery-sheet", sheet_key="nonsense")).status == 400
     assert (await admin.post_form("/admin/keys/passphrase", **passphrases)).status == 303

@@ -65,14 +65,14 @@ def order_cart(
     env: OrderEnvironment, items: dict[str, int], country: str, postcode: str, vat_id: str, method: str = "parcel"
 ) -> Any:
     """Order on bert's site, check that the total is the one that its cart showed, and return the order."""
-    seller, site = env.net["anna"].member_id, env.net["bert"].context
-    cart, where = (
-        ShoppingCart(tuple(CartItem(seller, *item) for item in items.items()), {seller: method}),
-        {"country": country, "postcode": postcode},
-    )
+    seller = env.net["anna"].member_id
+    site = env.net["bert"].context
+    cart = ShoppingCart(tuple(CartItem(seller, *item) for item in items.items()), {seller: method})
+    where = {"country": country, "postcode": postcode}
     [part] = site.write(estimate_cart, site, cart, where | {"vat_id": vat_id})
     limit = PriceLimit(part.total.total_minor, "EUR", part.shipping_methods[part.method_index]["name"])
-    address, token = where | {"street": "Quay 1", "city": "Town"}, site.env.random_bytes(8).hex()
+    address = where | {"street": "Quay 1", "city": "Town"}
+    token = site.env.random_bytes(8).hex()
     customer = {
         "name": "Gil",
         "email": "gil@example.org",

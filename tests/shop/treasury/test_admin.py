@@ -89,7 +89,8 @@ async def test_treasurer_records_and_exports_entries(member: AdminSession, treas
 async def test_report_shows_members_chart_approvals_and_discrepancies(
     member: AdminSession, treasurer: None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    me, other = member.node.node.context.member_id, b"o" * 20
+    me = member.node.node.context.member_id
+    other = b"o" * 20
     reconciliation = AccountReconciliation(
         {(me, "EUR"): MemberTotals(10_000, fee_minor=200, guest_sales_minor=300)},
         (AccountDiscrepancy(202611, "EUR", me, other, SalesTotal(700, 14, 1), None),),
@@ -147,7 +148,8 @@ def test_chart_bars_stay_within_bounds() -> None:
 async def test_treasurer_views_and_settles_a_statement(
     member: AdminSession, treasurer: None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    me, other = member.node.node.context.member_id, b"o" * 20
+    me = member.node.node.context.member_id
+    other = b"o" * 20
     line = StatementLine(202612, "EUR", me, other, BilledAmounts(10_000, 500))
     discrepancy = StatementDiscrepancy(202612, "EUR", other, me, BilledAmounts(700), BilledAmounts())
     statements = {
@@ -203,7 +205,8 @@ async def test_treasurer_divides_a_rebate_and_prints_the_reports(member: AdminSe
 async def test_treasurer_repays_a_former_members_share(
     node: RunningNode, member: AdminSession, treasurer: None
 ) -> None:
-    members, former = node.node.context.require_membership().roster.members, b"f" * 20
+    members = node.node.context.require_membership().roster.members
+    former = b"f" * 20
     members[former] = replace(members[node.node.context.member_id], member_id=former, status="left")
     post = partial(member.post_form, "/admin/treasury", member=former.hex(), amount="200")
     assert (await post(kind="share_payment", allow_excess="1")).status == 303

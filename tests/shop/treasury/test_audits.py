@@ -29,7 +29,8 @@ from tests.support.rpc import rpc
 from tests.support.voting import advance_time
 
 ANVIL = {"title": "Anvil", "price_minor": 100_000, "currency": "EUR", "tax_bp": 1_900, "tax_included": False}
-MONTH, DAY_MINUTES = "2027-01", 24 * 60
+MONTH = "2027-01"
+DAY_MINUTES = 24 * 60
 
 
 @pytest.fixture
@@ -94,7 +95,8 @@ def pass_days(transport: FakeTransport, days: int) -> None:
 @pytest.mark.parametrize("host", ["anna", "bert"])
 def test_paid_guest_order_owes_the_fee(transport: FakeTransport, host: str) -> None:
     def check_out(tx: Transaction, context: NodeContext) -> str:
-        mailbox, anna = MessageBox(tx, context), transport.net["anna"].member_id
+        mailbox = MessageBox(tx, context)
+        anna = transport.net["anna"].member_id
         thread_id = buyer_automation.request_quote(
             mailbox,
             anna,
@@ -122,10 +124,12 @@ def test_fee_accrues_two_weeks_after_shipping(transport: FakeTransport) -> None:
 
 
 def test_postdated_message_is_not_accepted(transport: FakeTransport) -> None:
-    net, order = transport.net, buy_anvil(transport)
+    net = transport.net
+    order = buy_anvil(transport)
 
     def ship_next_year(tx: Transaction, context: NodeContext) -> None:
-        mailbox, body = MessageBox(tx, context), {"event": "shipment", "shipment": 1, "status": "shipped"}
+        mailbox = MessageBox(tx, context)
+        body = {"event": "shipment", "shipment": 1, "status": "shipped"}
         net.clock.now_us += 365 * DAY_MS * 1_000
         mailbox.send("order", body, thread_id=bytes.fromhex(order), to=[make_party_id(net["bert"].member_id)])
         net.clock.now_us -= 365 * DAY_MS * 1_000
@@ -193,7 +197,8 @@ def test_orders_are_disclosed_only_to_a_treasurer_and_only_in_a_dispute(transpor
         thread_id = make_thread_id(audits.AUDIT, net["cara"].member_id, net["anna"].member_id, subject)
 
         def ask(tx: Transaction, context: NodeContext) -> None:
-            mailbox, anna = MessageBox(tx, context), net["anna"].member_id
+            mailbox = MessageBox(tx, context)
+            anna = net["anna"].member_id
             body = {"month": 202701, "currency": "EUR", "seller": anna, "buyer": net["bert"].member_id, "threads": []}
             mailbox.send(audits.AUDIT, body, thread_id=thread_id, to=[make_party_id(anna)])
 

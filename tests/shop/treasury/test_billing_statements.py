@@ -202,12 +202,14 @@ def test_partial_payment_requires_member_and_month(transport: FakeTransport, kin
 @pytest.mark.parametrize("by_guest", [False, True])
 def test_storefront_commission_appears_on_both_statements(transport: FakeTransport, by_guest: bool) -> None:
     """Anna's flour is sold through bert's storefront, to cara or to a guest on bert's node."""
-    net, bert = transport.net, transport.net["bert"].member_id
+    net = transport.net
+    bert = transport.net["bert"].member_id
     transport.execute("anna", rpc(GrantLicense), commission_bp=1_000)
     via = {"referrer": {"member": bert, "storefront": "corner"}}
 
     def place_order(tx: Transaction, context: NodeContext) -> Any:
-        box, agreed = MessageBox(tx, context), buyer_automation.PriceLimit(10_000, "EUR")
+        box = MessageBox(tx, context)
+        agreed = buyer_automation.PriceLimit(10_000, "EUR")
         seat = buyer_automation.GUEST_SEAT if by_guest else buyer_automation.MEMBER_SEAT
         thread_id = buyer_automation.request_quote(
             box, net["anna"].member_id, [("flour", 2)], via, {}, bytes(16), seat=seat, price_limit=agreed
@@ -246,7 +248,8 @@ def test_unpaid_statement_awaits_its_debtor_and_the_treasurer(transport: FakeTra
 
 
 def test_fee_is_billed_at_once_without_central_billing(transport: FakeTransport) -> None:
-    net, account = transport.net, {"name": "Co-op", "iban": "DE02120300000000202051", "bic": ""}
+    net = transport.net
+    account = {"name": "Co-op", "iban": "DE02120300000000202051", "bic": ""}
     set_policy(net, "central_billing", "no")
     set_policy(net, "fee_bp", 100)
     appoint_treasurer(net, "anna")

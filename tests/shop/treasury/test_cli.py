@@ -62,11 +62,10 @@ def test_treasury_report_is_shown_and_only_treasurer_can_record(member: NodeCli)
 
 def test_monthly_statement_shows_amounts_due(member: NodeCli, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert "The statement is empty." in member.invoke("treasury", "statement").stdout
-    me, other = bytes.fromhex(member.run_json("treasury", "statement")["member"]), b"o" * 20
-    line, mismatch = (
-        StatementLine(202612, "EUR", other, me, BilledAmounts(10_000)),
-        StatementDiscrepancy(202612, "EUR", me, other, BilledAmounts(700), BilledAmounts()),
-    )
+    me = bytes.fromhex(member.run_json("treasury", "statement")["member"])
+    other = b"o" * 20
+    line = StatementLine(202612, "EUR", other, me, BilledAmounts(10_000))
+    mismatch = StatementDiscrepancy(202612, "EUR", me, other, BilledAmounts(700), BilledAmounts())
     by_member = {
         (me, "EUR"): MemberStatement(bought_minor=10_000, fee_minor=200),
         (other, "EUR"): MemberStatement(10_000),

@@ -65,8 +65,10 @@ def sell(transport: FakeTransport, seller: str, node: str, quantity: int = 1, *,
     net = transport.net
 
     def place_order(tx: Transaction, context: NodeContext) -> Any:
-        box, limit = MessageBox(tx, context), buyer_automation.PriceLimit(10**9, "EUR")
-        via, items = {"referrer": {"member": net["blog"].member_id, "storefront": "school"}}, [("pan", quantity)]
+        box = MessageBox(tx, context)
+        limit = buyer_automation.PriceLimit(10**9, "EUR")
+        via = {"referrer": {"member": net["blog"].member_id, "storefront": "school"}}
+        items = [("pan", quantity)]
         thread_id = buyer_automation.request_quote(
             box, net[seller].member_id, items, via, {}, bytes(16), seat=int(is_guest), price_limit=limit
         )
@@ -243,7 +245,8 @@ def test_statement_awaits_confirmation_until_the_other_side_could_have_answered(
 
 @pytest.mark.parametrize(("status", "stock_milli"), [("ready", 2_000_000), ("shipped", 1_999_000)])
 def test_closing_an_unpaid_order_takes_back_its_fee(transport: FakeTransport, status: str, stock_milli: int) -> None:
-    order, context = sell(transport, "tools", "blog"), transport.net["tools"].context
+    order = sell(transport, "tools", "blog")
+    context = transport.net["tools"].context
     act(transport, "tools", order, "shipment", shipment=1, status=status)
     view = transport.execute("tools", rpc(CloseOrder), order=order, not_collected=status == "ready")
     assert (view["display_status"], view["balance_due"]["minor"]) == ("expired", 0)

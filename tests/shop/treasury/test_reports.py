@@ -105,7 +105,8 @@ def test_all_nodes_compute_the_same_totals(transport: FakeTransport) -> None:
 
 
 def test_quoted_fee_applies_despite_later_fee_change(transport: FakeTransport) -> None:
-    net, anna = transport.net, transport.net["anna"]
+    net = transport.net
+    anna = transport.net["anna"]
     set_policy(net, "fee_bp", 200)
     arguments = {"member": anna.member_id.hex(), "items": [["flour", 3]], "price_limit": PRICE_LIMIT}
     order = transport.execute("cara", rpc(BuyItems), **arguments)["id"]
@@ -264,7 +265,8 @@ def test_former_treasurer_cannot_record_entries(transport: FakeTransport) -> Non
 def test_fee_payment_counts_toward_its_stated_month(transport: FakeTransport) -> None:
     publish_all_accounts(transport)
     appoint_treasurer(transport.net, "cara")
-    anna, now_ms = transport.net["anna"].member_id.hex(), transport.net.clock.now_us // 1_000
+    anna = transport.net["anna"].member_id.hex()
+    now_ms = transport.net.clock.now_us // 1_000
     month = str(to_month(now_ms))
     for period in (f"{month[:4]}-{month[4:]}", "2001"):
         transport.net.run_operation(

@@ -14,7 +14,8 @@ from coopnode.protocol.treasury.sales_reports import MemberTotals
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from coopnode.shop.treasury.tables.treasury_totals import TreasuryTotalsTable
 
-ANNA, THREAD = b"a" * 20, b"t" * 16
+ANNA = b"a" * 20
+THREAD = b"t" * 16
 OWN = b"o" * 20
 SALE = RecognizedSale(b"s" * 32, ANNA, OWN, False, 1_797_000_000_000, "EUR", 1_000, 20)
 
@@ -38,8 +39,10 @@ def test_late_group_buy_fee_marks_report_as_unpublished(db: Database) -> None:
 
 
 def test_group_buy_totals_cover_all_months(db: Database) -> None:
-    bert, cara = b"b" * 20, b"c" * 20
-    group_buy, plain = MemberTotals(shares_fee_minor=20), MemberTotals(supplier_fee_minor=5)
+    bert = b"b" * 20
+    cara = b"c" * 20
+    group_buy = MemberTotals(shares_fee_minor=20)
+    plain = MemberTotals(supplier_fee_minor=5)
     db.write(
         lambda tx: tx.table(TreasuryTotalsTable).add_totals(
             202611, {(member, "EUR"): plain for member in (ANNA, bert, cara)}

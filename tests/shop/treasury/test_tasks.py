@@ -36,7 +36,8 @@ async def test_totals_are_stored_in_background(transport: FakeTransport, monkeyp
     buy_flour(transport, "cara", 3)
     publish_all_accounts(transport)
     monkeypatch.setattr("coopnode.shop.treasury.tasks.MAX_MEMBERS_PER_BATCH", 1)
-    host, waits = FakeTaskHost(transport.net["bert"].context), list[float]()
+    host = FakeTaskHost(transport.net["bert"].context)
+    waits = list[float]()
 
     async def sleep(seconds: float) -> None:
         waits.append(seconds)

@@ -30,7 +30,8 @@ from tests.support.reconciliation import reconcile_accounts
 
 MEMBERS = [name * 20 for name in (b"a", b"b", b"c", b"d")]
 MONTHS = (202611, 202612, 202701)
-YEAR, ALL = AccountingPeriod(202601, 202612), AccountingPeriod(0, 999_912)
+YEAR = AccountingPeriod(202601, 202612)
+ALL = AccountingPeriod(0, 999_912)
 AccountsByMember = dict[bytes, dict[AccountKey, AccountEntry]]
 
 
@@ -74,7 +75,8 @@ def assert_totals_match(tx: Transaction, membership: Any, expected_accounts: Acc
             item: {p: e for p, e in entries.items() if period.contains(p.month)}
             for item, entries in expected_accounts.items()
         }
-        actual, expected = LedgerSnapshot(tx, membership).reconcile(period), reconcile_accounts(in_period)
+        actual = LedgerSnapshot(tx, membership).reconcile(period)
+        expected = reconcile_accounts(in_period)
         assert actual.totals == {
             key: item for key, item in sorted(expected.totals.items()) if item != sales_reports.MemberTotals()
         }
@@ -94,7 +96,8 @@ def database(tmp_path: Path) -> Iterator[Database]:
 
 
 def test_stored_totals_match_full_recomputation(database: Database) -> None:
-    rng, membership = random.Random(8), fake_membership()
+    rng = random.Random(8)
+    membership = fake_membership()
     expected_accounts: AccountsByMember = {member_id: {} for member_id in MEMBERS}
     context: Any = SimpleNamespace(membership=membership)
     for _ in range(60):

@@ -37,9 +37,11 @@ from tests.support.web_harness import HttpResponse, LocalCoop, RunningNode, runn
 
 pytestmark = pytest.mark.slow
 
-PASSWORD, NEW_PASSWORD = "seven brown loaves", "nine purple kettles"
+PASSWORD = "seven brown loaves"
+NEW_PASSWORD = "nine purple kettles"
 IBAN = "DE89370400440532013000"
-MINUTE_MS, DAY_MS = 60_000, 86_400_000
+MINUTE_MS = 60_000
+DAY_MS = 86_400_000
 
 
 @pytest.fixture
@@ -167,7 +169,8 @@ async def test_only_the_guesser_is_slowed_down(owner: AdminSession, coop: LocalC
 
 async def test_codes_work_only_once(owner: AdminSession, coop: LocalCoop) -> None:
     assert compute_totp(b"12345678901234567890", 59_000) == "287082", "RFC 6238, appendix B"
-    node, (secret, first_code, recovery_codes) = owner.node, await enable_totp(owner)
+    node = owner.node
+    (secret, first_code, recovery_codes) = await enable_totp(owner)
     assert [(await log_in(node, code=code)).status for code in ("", first_code)] == [403, 403]
     coop.clock.ahead_ms += 5 * MINUTE_MS
     code = compute_totp(secret, node.node.context.env.now_ms())
@@ -211,11 +214,9 @@ async def test_malformed_passkeys_are_rejected(node: RunningNode, response: str)
 
 async def test_changed_password_ends_other_sessions(owner: AdminSession) -> None:
     node = owner.node
-    copied_cookie, other_browser, link = (
-        replace(owner),
-        to_session(node, await log_in(node)),
-        await new_login_token(node),
-    )
+    copied_cookie = replace(owner)
+    other_browser = to_session(node, await log_in(node))
+    link = await new_login_token(node)
     await submit(owner, "/admin/account/password", new_password=NEW_PASSWORD)
     assert [await is_logged_in(session) for session in (owner, copied_cookie, other_browser)] == [True, False, False]
     assert (await submit_login(node, token=link)).status == 403
@@ -254,7 +255,8 @@ async def test_stolen_session_cannot_change_credentials_or_bank_details(owner: A
 async def test_form_is_kept_across_the_confirmation_and_the_owner_is_notified(
     owner: AdminSession, coop: LocalCoop
 ) -> None:
-    runtime, channel = owner.node.node, DeliveryChannel.EMAIL
+    runtime = owner.node.node
+    channel = DeliveryChannel.EMAIL
     (notice,) = await runtime.read(security.get_due_notices, runtime.context, "", channel)
     await runtime.write(security.mark_notice_sent, runtime.context, notice.notification_id, channel)
     coop.clock.ahead_ms += 11 * MINUTE_MS
@@ -389,7 +391,8 @@ def test_order_actions_need_their_own_permission(side: str, action: str, permiss
 
 async def test_only_an_owner_moves_to_a_successor(node: RunningNode) -> None:
     await node.node.execute(AddUser("ben", Role.MANAGER, can_vote=True))
-    ben, owner = await start_session(node, "ben", is_fresh=True), await start_session(node, "owner")
+    ben = await start_session(node, "ben", is_fresh=True)
+    owner = await start_session(node, "owner")
     assert is_denied(await ben.post_form("/admin/successor", confirm="1"))
     assert is_confirmation(await owner.post_form("/admin/successor", confirm="1"))
 
@@ -411,7 +414,8 @@ async def test_public_pages_offer_only_what_the_user_may_do(node: RunningNode) -
     proposal = await node.perform(rpc(CreateProposal), title="Open on Sundays?")
     await node.node.execute(AddUser("ben", Role.MANAGER))
     await node.node.execute(AddUser("ida", Role.CATALOG, can_vote=True))
-    ben, ida = await start_session(node, "ben"), await start_session(node, "ida")
+    ben = await start_session(node, "ben")
+    ida = await start_session(node, "ida")
     assert ['action="/admin/votes/' in (await user.get(f"/votes/{proposal['id']}")).text for user in (ben, ida)] == [
         False,
         True,

@@ -32,7 +32,8 @@ async def test_examples_run(
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    secret, order = add_endpoint(market, inbox.url), market.buy()
+    secret = add_endpoint(market, inbox.url)
+    order = market.buy()
     definition, *commands = re.findall(r"^\$ (api.*)\n(\{.*)?", PAGE, re.M)
     script = "\n".join([definition[0], *(f"{command} -w '\\n%{{http_code}}\\n'" for command, _ in commands)])
     list_orders, receiver = re.findall(r"```python\n(.*?)```", PAGE, re.S)

@@ -110,7 +110,8 @@ async def test_retries_back_off_survive_a_restart_and_end(market: OrderEnvironme
     market.net["anna"].lock.release()
     market.net.start("anna")
     async with serve_shop(market, "again") as shop:
-        node, delays_s = shop.server.node, []
+        node = shop.server.node
+        delays_s = []
         while delivery.next_attempt_ms is not None:
             delays_s.append((delivery.next_attempt_ms - node.context.env.now_ms()) // 1_000)
             market.net.clock.tick(minutes=delays_s[-1] / 60)
@@ -127,7 +128,8 @@ async def test_retries_back_off_survive_a_restart_and_end(market: OrderEnvironme
 
 
 async def test_redirect_is_not_followed_and_gone_pauses(market: OrderEnvironment, inbox: WebhookInbox) -> None:
-    inbox.statuses, inbox.headers = [307, 410], {"Location": inbox.url, "Retry-After": "60"}
+    inbox.headers = {"Location": inbox.url, "Retry-After": "60"}
+    inbox.statuses = [307, 410]
     add_endpoint(market, inbox.url)
     async with serve_shop(market) as shop:
         node = shop.server.node

@@ -70,7 +70,8 @@ def request_mandates(tx: Transaction, context: NodeContext, request: RequestMand
     _require_treasurer(tx, context)
     creditor = _validate_creditor(request.creditor)
     tx.meta.set(_SETTINGS_KEY, msgspec.json.encode(creditor))
-    mailbox, count = MessageBox(tx, context), 0
+    mailbox = MessageBox(tx, context)
+    count = 0
     fields = {"creditor_name": creditor.name, "creditor_id": creditor.creditor_id}
     for member_id in context.require_membership().roster.members:
         thread = load_mandate(mailbox, context.member_id, member_id)
@@ -93,10 +94,12 @@ def request_mandates(tx: Transaction, context: NodeContext, request: RequestMand
 def get_collection_plan(tx: Transaction, context: NodeContext, request: GetCollectionPlan) -> CollectionPlan:
     """Return who owes what for a month, whether it can be collected, and the month's files."""
     _require_treasurer(tx, context)
-    period, mailbox = parse_statement_period(request.period, context.env.now_ms()), MessageBox(tx, context)
+    period = parse_statement_period(request.period, context.env.now_ms())
+    mailbox = MessageBox(tx, context)
     if period.first != period.last:
         raise InvalidInputError("A statement covers one month. Specify it like 2026-12.")
-    catalog, lines = CatalogReader(tx, context), []
+    catalog = CatalogReader(tx, context)
+    lines = []
     run = billing_statements.load_statements(tx, context, period)
     for (member_id, currency), statement in run.statements.items():
         if currency == CURRENCY and statement.outstanding_minor < 0 and not run.is_reopened(member_id, currency):
@@ -120,7 +123,8 @@ def get_collection_plan(tx: Transaction, context: NodeContext, request: GetColle
 
 def collect_statements(tx: Transaction, context: NodeContext, request: CollectStatements) -> DirectDebitFile:
     """Announce a debit to each member whose statement can be collected, and return the file for the bank."""
-    plan, mailbox = get_collection_plan(tx, context, GetCollectionPlan(request.period)), MessageBox(tx, context)
+    plan = get_collection_plan(tx, context, GetCollectionPlan(request.period))
+    mailbox = MessageBox(tx, context)
     if not plan.has_ended:
         raise InvalidInputError("This month is still open. Collect its statements after it has ended.")
     if not mailbox.can_auto_reply:
@@ -160,11 +164,13 @@ def get_debit_file(tx: Transaction, context: NodeContext, request: GetDirectDebi
     Its message ID never changes, so the bank can refuse it if it is uploaded twice.
     """
     _require_treasurer(tx, context)
-    creditor, now_ms = _load_creditor(tx), context.env.now_ms()
+    creditor = _load_creditor(tx)
+    now_ms = context.env.now_ms()
     if creditor is not None:
         destinations.require_confirmed(tx, _get_key(creditor))
     announced = _load_files(MessageBox(tx, context)).get(request.file_id, [])
-    debits, messages = [], []
+    debits = []
+    messages = []
     for thread, debit in announced:
         if (grant := thread.state.grant) is not None and thread.state.mandate_id == debit.body["mandate_id"]:
             year, month = divmod(debit.body["month"], 100)
@@ -184,7 +190,8 @@ def get_debit_file(tx: Transaction, context: NodeContext, request: GetDirectDebi
         raise NotFoundError(
             "There is no direct debit file '{name}' with a valid mandate.", name=truncate_input(request.file_id)
         )
-    due_ms, account = messages[0].body["due_ms"], pain.PaymentParty(creditor.name, creditor.iban, creditor.bic)
+    due_ms = messages[0].body["due_ms"]
+    account = pain.PaymentParty(creditor.name, creditor.iban, creditor.bic)
     xml = debit_file.write_direct_debits(
         request.file_id, now_ms, account, creditor.creditor_id, pain.to_utc_date(due_ms), debits
     )

@@ -44,7 +44,8 @@ class MandateThread:
 
     def send(self, mailbox: MessageBox, kind: MandateEventKind, fields: Json) -> None:
         """Send an event as the side to which it belongs. Raises NodeError."""
-        author, recipient = self.state.request.author, self.state.request.recipients[0]
+        author = self.state.request.author
+        recipient = self.state.request.recipients[0]
         if kind in (MandateEventKind.GRANT, MandateEventKind.REVOKE):
             author, recipient = recipient, author
         with checking_input():
@@ -87,7 +88,8 @@ def parse_sepa_account(name: str, iban: str, bic: str) -> pain.PaymentParty:
 
 def get_own_mandates(tx: Transaction, context: NodeContext, _: schemas.GetMandate) -> schemas.OwnMandates:
     """Return the current treasurers' requests, this member's mandate, and the debits announced to them."""
-    threads, catalog = list_own_threads(MessageBox(tx, context)), CatalogReader(tx, context)
+    threads = list_own_threads(MessageBox(tx, context))
+    catalog = CatalogReader(tx, context)
     requests = _filter_current(tx, context, threads)
     debits = []
     for body in (debit.body for thread in threads for debit in thread.state.debits):
@@ -99,7 +101,8 @@ def get_own_mandates(tx: Transaction, context: NodeContext, _: schemas.GetMandat
 
 def grant_mandate(tx: Transaction, context: NodeContext, request: schemas.GrantMandate) -> schemas.OwnMandates:
     """Give a mandate in answer to a treasurer's request. Only one treasurer at a time can hold one."""
-    mailbox, account = MessageBox(tx, context), parse_sepa_account(request.account_holder, request.iban, request.bic)
+    mailbox = MessageBox(tx, context)
+    account = parse_sepa_account(request.account_holder, request.iban, request.bic)
     threads = list_own_threads(mailbox)
     requests = [
         thread
@@ -165,7 +168,8 @@ def _filter_current(tx: Transaction, context: NodeContext, threads: list[Mandate
 
 
 def _build_view(thread: MandateThread, catalog: CatalogReader) -> schemas.MandateView:
-    request, grant = thread.state.request.body, thread.state.grant
+    request = thread.state.request.body
+    grant = thread.state.grant
     return schemas.MandateView(
         treasurer=thread.treasurer_id.hex(),
         treasurer_name=catalog.get_member_name(thread.treasurer_id),

@@ -30,7 +30,8 @@ from coopnode.shop.schemas import PostalAddress, SellerCartSchema
 from coopnode.shop.site.admin.auth import Form
 from coopnode.shop.site.redirects import see_other
 
-PAGE_SIZE, MAX_PAGE = 20, 10_000
+PAGE_SIZE = 20
+MAX_PAGE = 10_000
 _DECISIONS = (PurchaseStatus.ORDERED, PurchaseStatus.REJECTED, PurchaseStatus.WITHDRAWN)
 _SPEND_ROLES = CompanyRole.ACCOUNTS_PAYABLE | CompanyRole.APPROVER | CompanyRole.ADMINISTRATOR
 _YEAR_MS = 365 * 86_400_000
@@ -67,7 +68,8 @@ def create_list_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
 def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     """Return the routes of one purchase."""
-    node, context = auth.node, auth.node.context
+    node = auth.node
+    context = auth.node.context
 
     def estimate_again(
         tx: Transaction, catalog: CatalogReader, access: CompanyAccess, draft: SellerOrderDraft, site: PostalAddress
@@ -88,7 +90,8 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     ) -> Iterator[Json]:
         content = service.load_request(purchase)
         for draft in content.drafts:
-            terms, current = SellerTerms(tx, context, draft.seller), None
+            terms = SellerTerms(tx, context, draft.seller)
+            current = None
             if purchase.status is PurchaseStatus.PENDING:
                 current = estimate_again(tx, catalog, access, draft, content.shipping_address or PostalAddress())
             yield {
@@ -101,8 +104,10 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             }
 
     def build(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
-        purchase, mailbox = service.require_purchase(tx, access, _get_number(request)), MessageBox(tx, context)
-        content, orders = service.load_request(purchase), spend.list_orders(mailbox, catalog, [purchase])
+        purchase = service.require_purchase(tx, access, _get_number(request))
+        mailbox = MessageBox(tx, context)
+        content = service.load_request(purchase)
+        orders = spend.list_orders(mailbox, catalog, [purchase])
         is_live = bool(orders and purchase.encrypted_token)
         return {
             "purchase": purchase,
@@ -118,7 +123,9 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         """Approve, reject or withdraw a request."""
         if form.get("decision") not in _DECISIONS:
             raise InvalidInputError("The form was invalid and nothing was changed. Reload the page and try again.")
-        user_id, number, status = session.user.user_id, _get_number(request), PurchaseStatus(form["decision"])
+        user_id = session.user.user_id
+        number = _get_number(request)
+        status = PurchaseStatus(form["decision"])
         comment = form.get("comment", "").strip()
         await node.run_action(lambda tx: service.decide_purchase(tx, context, user_id, number, status, comment))
         return see_other(f"{ORDERS_PATH}/{number}")
@@ -143,7 +150,8 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
 def create_spend_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     """Return the routes of the spend overview and its downloads."""
-    node, context = auth.node, auth.node.context
+    node = auth.node
+    context = auth.node.context
 
     def get_period(request: web.Request) -> dict[str, str]:
         """Return the URL's first and last month, where empty means no bound. Raises InvalidInputError."""
@@ -155,7 +163,8 @@ def create_spend_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         return period
 
     def list_orders(tx: Transaction, access: CompanyAccess, request: web.Request) -> list[spend.PurchasedOrder]:
-        mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
+        mailbox = MessageBox(tx, context)
+        catalog = CatalogReader(tx, context)
         return spend.list_period_orders(mailbox, catalog, access.company.account_id, *get_period(request).values())
 
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:

@@ -60,11 +60,13 @@ _IMPORTED = flash(
 
 def create_registration_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     """Return the routes by which a buyer comes to belong to a company."""
-    node, import_lock = auth.node, asyncio.Lock()
+    node = auth.node
+    import_lock = asyncio.Lock()
 
     async def register(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Register a company, or accept the invitation of the one named by `company`."""
-        user_id, account_id = session.user.user_id, form.get("company", "")
+        user_id = session.user.user_id
+        account_id = form.get("company", "")
         try:
             if account_id.isascii() and account_id.isdigit() and len(account_id) < 20:
                 await node.write(users.accept_invitation, user_id, int(account_id))
@@ -107,7 +109,8 @@ def create_user_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     context = auth.node.context
 
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
-        rows, currency = tx.table(CompanyTable).list_users(access.company.account_id), access.company.currency
+        rows = tx.table(CompanyTable).list_users(access.company.account_id)
+        currency = access.company.currency
         edited = next((user for user in rows if user.email == request.query.get("edit")), None)
         form = {"roles": str(int(CompanyRole.REQUESTER))}
         if edited is not None:
@@ -150,7 +153,8 @@ def create_cost_center_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
 def create_settings_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     """Return the routes of the billing data, and those for exporting, leaving and closing."""
-    node, export_lock = auth.node, asyncio.Lock()
+    node = auth.node
+    export_lock = asyncio.Lock()
 
     def build(_tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, _request: web.Request) -> Json:
         details = registration.get_details(access.company)
@@ -164,7 +168,8 @@ def create_settings_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
     async def export(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Download the account with its key and history."""
-        user_id, with_invoices = session.user.user_id, "without_invoices" not in form
+        user_id = session.user.user_id
+        with_invoices = "without_invoices" not in form
         async with export_lock:
             data = await node.read(
                 lambda tx: transfer.export_company(

@@ -77,7 +77,8 @@ def create_price_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         return {"price_lists": operations.build_views(tx, context, rows, as_seller=False)}
 
     async def download(request: web.Request, session: BuyerSession) -> web.Response:
-        seller, name = parse_member_id(request.query.get("seller", "")), request.query.get("name", "")
+        seller = parse_member_id(request.query.get("seller", ""))
+        name = request.query.get("name", "")
 
         def export(tx: Transaction) -> str:
             customer_id = users.require_access(tx, session.user.user_id).company.customer_id

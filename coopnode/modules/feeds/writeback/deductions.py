@@ -28,7 +28,8 @@ class SalesDeduction(Struct):
 
     def adjust(self, tx: Transaction, stock: Iterable[tuple[bytes, bytes | None]]) -> dict[bytes, bytes]:
         """Return new values for those of the (key, value) stock records that have sales or returns."""
-        changes, adjusted = Counter[bytes](), {}
+        changes = Counter[bytes]()
+        adjusted = {}
         for sale in tx.table(FeedSaleTable).list_unreported(self.feed_name, self.since_ms):
             changes[records.make_stock_key(sale.sku, sale.location)] += sale.quantity_change
         affected = {key: value for key, value in stock if key in changes} if changes else {}

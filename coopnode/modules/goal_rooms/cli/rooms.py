@@ -186,7 +186,8 @@ def _print_link(state: CliContext, access_token: str) -> None:
     """Print the link with which a guest enters a goal room, using the node's public URL if it has one."""
     from coopnode.common.data_dir import read_runtime_info
 
-    config, runtime_info = state.load_config(), read_runtime_info(state.data_dir)
+    config = state.load_config()
+    runtime_info = read_runtime_info(state.data_dir)
     local_url = (
         runtime_info.url if runtime_info is not None else f"http://{config.host}:{config.port}" if config.port else ""
     )

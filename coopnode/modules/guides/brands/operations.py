@@ -102,10 +102,12 @@ def get_listing_brand(
 
 def build_brand_views(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[rpc_schemas.BrandView]:
     """Return all brands with the licenses of current members."""
-    now_ms, members = context.env.now_ms(), {key.hex(): key for key in context.require_membership().roster.current}
+    now_ms = context.env.now_ms()
+    members = {key.hex(): key for key in context.require_membership().roster.current}
 
     def build_license(member: str, fields: Mapping[str, Any]) -> rpc_schemas.BrandLicense:
-        holder, is_expired = asdict(catalog.get_named_member(members[member])), now_ms > fields.get("until_ms", now_ms)
+        holder = asdict(catalog.get_named_member(members[member]))
+        is_expired = now_ms > fields.get("until_ms", now_ms)
         unlimited: Json = {"category": [], "tag": "", "skus": [], "until_ms": None}
         return convert({**unlimited, **fields, **holder, "is_expired": is_expired}, rpc_schemas.BrandLicense)
 
@@ -163,7 +165,8 @@ def remove_brand(tx: Transaction, context: NodeContext, request: rpc_schemas.Rem
 def grant_brand_license(tx: Transaction, context: NodeContext, request: rpc_schemas.GrantBrandLicense) -> PublishResult:
     """License a brand to a member for all or some products, replacing any earlier license."""
     _require_steward(tx, context)
-    coop_brand, member_id = _get_brand(tx, context, request.brand), resolve_current_member(tx, context, request.member)
+    coop_brand = _get_brand(tx, context, request.brand)
+    member_id = resolve_current_member(tx, context, request.member)
     fields: dict[str, Any] = {
         "category": [part.strip() for part in request.category.split(">") if part.strip()],
         "tag": request.tag.strip(),
@@ -180,7 +183,8 @@ def revoke_brand_license(
 ) -> PublishResult:
     """Revoke a member's brand license."""
     _require_steward(tx, context)
-    coop_brand, member_id = _get_brand(tx, context, request.brand), resolve_current_member(tx, context, request.member)
+    coop_brand = _get_brand(tx, context, request.brand)
+    member_id = resolve_current_member(tx, context, request.member)
     if member_id.hex() not in coop_brand.licenses:
         raise NotFoundError("This member has no license for this brand.")
     return _publish_record(tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", {"withdrawn": True})

@@ -135,7 +135,10 @@ class PostgresConnection:
         """Close the connection, rolling back any open transaction."""
         if self._driver is not None:
             self._driver.close()
-        self._driver, self._has_begun, self._has_lock, self._is_listening = None, False, False, False
+        self._driver = None
+        self._has_begun = False
+        self._has_lock = False
+        self._is_listening = False
 
     # Transactions
 
@@ -164,7 +167,8 @@ class PostgresConnection:
 
     def _commit(self) -> None:
         driver = self._get_driver()
-        transaction_id, commit_count = None, self._commit_count
+        transaction_id = None
+        commit_count = self._commit_count
         if self.total_changes != self._changes_at_begin:
             counter_sql = f"$1 + next_seq('{COMMIT_COUNTER}')" if self._synchronous_commit else "$1::bigint"
             commit_sql = (
@@ -228,7 +232,8 @@ class PostgresConnection:
 
         That happens if another process has written, or after failover to a standby that lacks the latest commits.
         """
-        writer_count, commit_count = counts.get(WRITER_COUNTER, 0), counts.get(COMMIT_COUNTER, 0)
+        writer_count = counts.get(WRITER_COUNTER, 0)
+        commit_count = counts.get(COMMIT_COUNTER, 0)
         if self._writer_number is not None:
             # A higher writer count may be our own, if the connection was lost before we received our number.
             if writer_count > self._writer_number and commit_count != self._commit_count:

@@ -62,8 +62,10 @@ def _translate_batch_update(sql: str) -> str | None:
     if match is None:
         return None
     change, updated_table, deleted_table, where = match.groups()
-    table, assignment = get_table_layouts()[updated_table or deleted_table], re.compile(r"(\w+) = \?")
-    columns, key_count = assignment.findall(sql), len(assignment.findall(where))
+    table = get_table_layouts()[updated_table or deleted_table]
+    assignment = re.compile(r"(\w+) = \?")
+    columns = assignment.findall(sql)
+    key_count = len(assignment.findall(where))
     if len(columns) != sql.count("?"):
         return None
     names = [f"v{number}" for number in range(len(columns))]
@@ -144,7 +146,8 @@ def _translate_insert(sql: str) -> str:
 
 def _keep_last_per_key(select: str, columns: tuple[str, ...], key: tuple[str, ...]) -> str:
     """Keep the last row per key, because PostgreSQL cannot upsert a row twice in one statement."""
-    column_list, key_list = ", ".join(columns), ", ".join(key)
+    column_list = ", ".join(columns)
+    key_list = ", ".join(key)
     numbered = f"SELECT *, row_number() OVER () AS place FROM ({select}) AS found ({column_list})"
     return f"SELECT DISTINCT ON ({key_list}) {column_list} FROM ({numbered}) AS counted ORDER BY {key_list}, place DESC"
 

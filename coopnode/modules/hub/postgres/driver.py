@@ -63,7 +63,10 @@ class _StreamWithoutFlush:
     """
 
     def __init__(self, stream: BinaryIO) -> None:
-        self._write, self.read, self.flush, self.close = stream.write, stream.read, stream.flush, stream.close
+        self._write = stream.write
+        self.read = stream.read
+        self.flush = stream.flush
+        self.close = stream.close
 
     def write(self, message: bytes) -> None:
         if message is not FLUSH_MSG:
@@ -74,7 +77,8 @@ class PostgresDriver:
     """An authenticated pg8000 connection and its socket."""
 
     def __init__(self, connection: native.Connection, sock: socket) -> None:
-        self._connection, self._socket = connection, sock
+        self._connection = connection
+        self._socket = sock
         connection._sock = _StreamWithoutFlush(connection._sock)
         connection.register_in_adapter(native.NUMERIC, int)  # sum() returns NUMERIC, and all our sums are integers.
         self._prepared: dict[tuple[str, tuple[int, ...]], tuple[Any, ...]] = {}
@@ -100,14 +104,16 @@ class PostgresDriver:
 
         Raises PostgresError.
         """
-        changed, size = 0, 0
+        changed = 0
+        size = 0
         batch: list[list[str]] = []
         for row in rows:
             batch.append(list(map(_encode_array_element, row)))
             size += sum(map(len, batch[-1]))
             if size >= BATCH_BYTES:
                 changed += self.execute(sql, _join_columns(batch)).rowcount
-                batch, size = [], 0
+                batch = []
+                size = 0
         return changed + (self.execute(sql, _join_columns(batch)).rowcount if batch else 0)
 
     def iter_rows(self, sql: str, values: Sequence[Any], batch_size: int) -> Iterator[ResultRow]:

@@ -34,7 +34,8 @@ ENVIRONMENT_VARIABLES = {
 """Supported URI parameters and their environment variables."""
 SSL_MODES = ("disable", "allow", "prefer", "require", "verify-ca", "verify-full")
 TARGET_SESSION_ATTRS = ("any", "read-write", "read-only", "primary", "standby", "prefer-standby")
-DEFAULT_PORT, DEFAULT_CONNECT_TIMEOUT_S = 5432, 10
+DEFAULT_PORT = 5432
+DEFAULT_CONNECT_TIMEOUT_S = 10
 SOCKET_DIRECTORIES = ("/var/run/postgresql", "/tmp")  # noqa: S108 - (PostgreSQL's default socket directories)
 """Directories searched for a Unix socket if no host is given."""
 _SCHEME = re.compile(r"postgres(?:ql)?://")
@@ -140,7 +141,8 @@ def _parse_uri(url: str) -> dict[str, str]:
 
 
 def _iter_hosts(hosts: str, ports: str) -> Iterator[tuple[str, int]]:
-    names, port_texts = hosts.split(","), ports.split(",")
+    names = hosts.split(",")
+    port_texts = ports.split(",")
     if len(port_texts) not in (1, len(names)):
         raise InvalidDsnError("ports")
     for index, name in enumerate(names):

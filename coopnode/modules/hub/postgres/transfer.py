@@ -103,7 +103,8 @@ def _read_batch(source: Transaction, name: str, table: TableLayout, after: Any) 
 
 def _select_batch(connection: Any, name: str, table: TableLayout, after: Any) -> list[Any]:
     """Return the next batch of a table's rows to copy. Each row starts with the columns that it is sorted by."""
-    key, placeholders = ", ".join(table.order_key), ", ".join("?" * len(table.order_key))
+    key = ", ".join(table.order_key)
+    placeholders = ", ".join("?" * len(table.order_key))
     where = "" if after is None else f"WHERE ({key}) > ({placeholders})"
     sql = f"SELECT {key}, {', '.join(table.columns)} FROM {name} {where} ORDER BY {key} LIMIT ?"
     rows: list[Any] = connection.execute(sql, (*(after or ()), LARGE_TABLE_BATCH_ROWS.get(name, BATCH_ROWS))).fetchall()
@@ -158,7 +159,8 @@ def _verify_transfer(source: Database, target: Database) -> int:
     for name in get_table_layouts():
         sql = f"SELECT count(*) FROM {name}" + (f" WHERE name <> '{PROGRESS_KEY}'" if name == "meta" else "")
         count_rows = lambda tx, sql=sql: tx.connection.execute(sql).fetchone()[0]  # noqa: E731
-        old, new = source.read(count_rows), target.read(count_rows)
+        old = source.read(count_rows)
+        new = target.read(count_rows)
         if old != new:
             raise StorageError(
                 f"{old - new:,} rows of table '{name}' were not copied. The source is unchanged; run the command again."

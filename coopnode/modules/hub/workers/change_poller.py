@@ -61,7 +61,8 @@ class ChangePoller:
         """Return (changes since the last poll, current version) for one member's catalog."""
         if stream.number != STREAM_PUBLIC:
             return {}, None
-        before, stream_state = self._versions.get(stream), tx.catalogs.get_stream(stream)
+        before = self._versions.get(stream)
+        stream_state = tx.catalogs.get_stream(stream)
         if stream_state is None or stream_state.head is None:
             return _full_rescan_changes(), None
         current = catalog_head.decode_head(stream_state.head).version
@@ -78,7 +79,8 @@ def _diff_chunks(
 
     Writes the current chunk IDs to *current*, for the next comparison.
     """
-    changed, stream_state = _full_rescan_changes(), tx.catalogs.get_stream(stream)
+    changed = _full_rescan_changes()
+    stream_state = tx.catalogs.get_stream(stream)
     if stream_state is None:
         return changed
     for name in (LISTING, STOCK):

@@ -14,7 +14,9 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import PROFILE, STOCK
 from coopnode.protocol.limits import STREAM_PUBLIC
 
-INIT_MESSAGE, CHANGE_MESSAGE, PROGRESS_MESSAGE = "init", "change", "progress"
+INIT_MESSAGE = "init"
+CHANGE_MESSAGE = "change"
+PROGRESS_MESSAGE = "progress"
 PROGRESS_HEADER = "Coopnode-Progress"
 """On a worker's cacheable responses: which state of the index and the chain they reflect."""
 _LENGTH_BYTES = 4

@@ -63,7 +63,8 @@ class IndexWatcher(SearchIndexer):
     def advance_to(self, seq: int, version: str) -> None:
         """Reload the index after the writing process has committed all changes up to sequence number *seq*."""
         self.index.refresh()
-        self._searchable_seq, self.version = seq, version
+        self._searchable_seq = seq
+        self.version = version
 
 
 def open_read_only_node(init: dict[str, Any]) -> NodeRuntime:
@@ -102,7 +103,8 @@ def create_app(node: NodeRuntime) -> web.Application:
 
 async def follow_node(node: NodeRuntime, pipe: asyncio.StreamReader) -> None:
     """Keep this worker up to date by applying the main process's change messages until the pipe closes."""
-    watcher, context = node.indexer, node.context
+    watcher = node.indexer
+    context = node.context
     assert isinstance(watcher, IndexWatcher)
     while (message := await ipc.read_message(pipe)) is not None:
         if message["kind"] == ipc.CHANGE_MESSAGE:

@@ -137,7 +137,8 @@ class RemoteWorker:
 
 def create_app(worker: RemoteWorker) -> web.Application:
     """Create the worker's application, which serves the same URLs as the node."""
-    node, services = worker.node, WebServices(worker.node)
+    node = worker.node
+    services = WebServices(worker.node)
 
     async def healthz(_: web.Request) -> web.Response:
         """Liveness probe."""

@@ -207,7 +207,8 @@ class WorkerPool(ModuleService[NodeRuntime]):
             await asyncio.sleep(RESTART_DELAY_S)
 
     async def _run_worker(self, index: int) -> None:
-        node, path = self.node, self.node.context.data_dir.get_socket_path(f"worker{index}.sock")
+        node = self.node
+        path = self.node.context.data_dir.get_socket_path(f"worker{index}.sock")
         path.unlink(missing_ok=True)
         process = await asyncio.create_subprocess_exec(
             sys.executable, "-m", "coopnode.modules.hub.workers.local_read_worker", stdin=asyncio.subprocess.PIPE
@@ -249,10 +250,12 @@ class WorkerPool(ModuleService[NodeRuntime]):
 
     async def _broadcast_progress(self) -> None:
         """Keep the workers informed of the latest indexed change and the latest governance block."""
-        indexer, last_sent = self.node.indexer, b""
+        indexer = self.node.indexer
+        last_sent = b""
         while True:
             membership = self.node.context.membership
-            seq, slot = indexer.searchable_seq, -1 if membership is None else membership.roster.slot
+            seq = indexer.searchable_seq
+            slot = -1 if membership is None else membership.roster.slot
             message = ipc.encode_message(
                 ipc.PROGRESS_MESSAGE, searchable_seq=seq, index_version=indexer.version, block=slot
             )

@@ -82,7 +82,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
 async def read_list(services: WebServices, request: web.Request, form: MultiForm) -> ShoppingList:
     """Parse a posted list. For a signed-in member or buyer, save its choices and add those saved earlier."""
-    node, shopping_list = services.node, await asyncio.to_thread(parse_list_form, form)
+    node = services.node
+    shopping_list = await asyncio.to_thread(parse_list_form, form)
     if await AdminAuth(node).is_authorized_form(request, _get_text(form, csrf.CSRF_FIELD), Permission.PURCHASING_WRITE):
         account_id = operations.MEMBER_ACCOUNT
     elif session := await BuyerAuth(node).find_session(request):
@@ -110,7 +111,8 @@ async def render_list_form(
     values: Json = {"text": _get_text(form or {}, "text"), "shared_link_action": action}
     if error is not None:
         values["errors"] = FormErrors.of(translate_message(error))
-    template, status = "shop/shopping_list.html", 200 if error is None else 400
+    template = "shop/shopping_list.html"
+    status = 200 if error is None else 400
     return await render_page(services.node, request, template, values, status=status)
 
 
@@ -122,7 +124,8 @@ async def read_multi_form(request: web.Request) -> MultiForm:
 
 def parse_list_form(form: MultiForm) -> ShoppingList:
     """Parse a shopping list and the product choices made on the previous page. Raises InvalidInputError."""
-    link, text = _get_text(form, "list"), _get_text(form, "text")
+    link = _get_text(form, "list")
+    text = _get_text(form, "text")
     shopping_list = models.decode_list_link(link) if link else ShoppingList()
     if "text" in form:
         shopping_list = replace(shopping_list, text=text)

@@ -123,7 +123,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             planned = await compute_plans(request, form)
         except NodeError as error:
             return await render_list_form(services, request, "/list", form, error)
-        trip_form, selected = TripForm.from_form(form), planned.selected
+        trip_form = TripForm.from_form(form)
+        selected = planned.selected
 
         def build(_tx: Transaction, catalog: CatalogReader) -> Json:
             departure = f"{selected.earliest_departure:%Y-%m-%dT%H:%M}"
@@ -158,7 +159,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         return download_response(text, "shopping.ics", "text/calendar")
 
     async def compute_plans(request: web.Request, form: MultiForm) -> _PlannedTrips:
-        trip_form, service = TripForm.from_form(form), node.services.get(ShoppingService)
+        trip_form = TripForm.from_form(form)
+        service = node.services.get(ShoppingService)
         shopping_list = await read_list(services, request, form)
         start, end = [
             await look_up_location(node, trip_form[name], get_client_key(request)) for name in ("near", "end")

@@ -24,7 +24,9 @@ def split_dual_measures(line: str) -> tuple[str, list[str]]:
 
     A range between units keeps its upper end: "900g-1.2kg" becomes "1.2kg". Ratings such as "12V/24V" are unchanged.
     """
-    kept, removed, position = [], [], 0
+    kept = []
+    removed = []
+    position = 0
     for match in _AMOUNT.finditer(line):
         if match.start() < position or not _is_weight_or_volume(match[1]):
             continue
@@ -34,7 +36,8 @@ def split_dual_measures(line: str) -> tuple[str, list[str]]:
             continue
         end = match.end()
         while amount := _match_amount_after(_SLASH, line, end):
-            start, end = amount.start(), amount.end()
+            start = amount.start()
+            end = amount.end()
             while amount := _match_amount_after(_CONTINUATION, line, end):
                 end = amount.end()
             removed.append(line[start:end])

@@ -162,7 +162,8 @@ def extract_entries(text: str, max_items: int) -> list[ShoppingListEntry]:
 
 def _take_until_limit(max_items: int, lines: Iterator[_TextLine]) -> list[_TextLine]:
     """Take lines from *lines*, stopping once they hold more than *max_items* shopping list items."""
-    taken, item_count = [], 0
+    taken = []
+    item_count = 0
     for candidate in lines:
         taken.append(candidate)
         item_count += 0 if candidate.is_quoted or candidate.is_checked else len(candidate.item_texts)
@@ -228,13 +229,15 @@ def _iter_item_lines(lines: Sequence[_TextLine], *, lenient: bool = False) -> It
     outer_paragraphs = _find_title_and_closing(lines)
     in_instructions = is_street = False
     for line, (words, rest) in zip(lines, headings, strict=True):
-        follows_street, is_street = is_street, _STREET.fullmatch(line.text) is not None
+        follows_street = is_street
+        is_street = _STREET.fullmatch(line.text) is not None
         if is_street or (follows_street and _TOWN.fullmatch(line.text)):
             continue
         if line.raw.rstrip() == "--" or (line is not lines[0] and _is_closing(line.text)):
             return
         if words is not None:
-            in_instructions, in_list = words is lexicon.INSTRUCTION_HEADINGS, in_list or words is lexicon.LIST_HEADINGS
+            in_instructions = words is lexicon.INSTRUCTION_HEADINGS
+            in_list = in_list or words is lexicon.LIST_HEADINGS
             if rest and not in_instructions:
                 yield replace(line, text=rest)
             continue
@@ -316,7 +319,8 @@ def _parse_markers(line: str, paragraph: int = 0) -> _TextLine:
         mark = _BULLET.match(text)
         if mark is None or mark.end() == len(text):
             break
-        text, has_bullet = text[mark.end() :], True
+        text = text[mark.end() :]
+        has_bullet = True
     return _TextLine(line, text.strip(), has_bullet, checkbox is not None, quote is not None, paragraph)
 
 

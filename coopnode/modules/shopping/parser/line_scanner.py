@@ -359,7 +359,8 @@ class LineScanner:
         """Return whether German "gr." or "kl." means large or small ("2 gr. Zwiebeln"), not grams ("200 gr.")."""
         if number.end + 1 >= len(self.tokens) or self.parse_unit(number.end + 1) is not None:
             return False
-        abbreviation, noun = self.tokens[number.end].text, self.tokens[number.end + 1].text
+        abbreviation = self.tokens[number.end].text
+        noun = self.tokens[number.end + 1].text
         return abbreviation == "kl." or (abbreviation == "gr." and number.value < _MIN_GRAMS and noun[0].isupper())
 
     def _is_model(self, number: ParsedNumber) -> bool:
@@ -382,7 +383,8 @@ class LineScanner:
             return True
         if not self.words:
             return False
-        first_word, last = self.words[0].key, self.words[-1].key
+        first_word = self.words[0].key
+        last = self.words[-1].key
         return (
             first_word in lexicon.CONTAINERS
             or last in lexicon.CONTAINERS
@@ -437,7 +439,8 @@ def _lookup_unit(words: str) -> tuple[UnitAlias | None, bool]:
 @lru_cache(maxsize=4_096)
 def _get_rules(key: str) -> tuple[Callable[[LineScanner], bool], ...]:
     """Return the grammar rules that can match at the current token, in priority order."""
-    is_number, is_unit = quantities.parse_numeral(key) is not None, _lookup_unit(key) != (None, False)
+    is_number = quantities.parse_numeral(key) is not None
+    is_unit = _lookup_unit(key) != (None, False)
     candidates = (
         (LineScanner.match_remark, is_number or remarks.can_start_remark(key)),
         (LineScanner.match_package, is_unit),

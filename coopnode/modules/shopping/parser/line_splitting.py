@@ -68,7 +68,9 @@ def _split_segments(text: str) -> list[str]:
         in_note = False
         scanner = scan_line(_BRACKETS.sub(" ", text[start:end]))
         if parts and scanners[-1].factors and all(is_modifier(word.key) for word in scanners[-1].words):
-            parts[-1], scanners[-1] = (parts[-1][0], end), scanner  # "2 boneless, skinless chicken breasts"
+            # "2 boneless, skinless chicken breasts"
+            parts[-1] = (parts[-1][0], end)
+            scanners[-1] = scanner
         elif parts and not (scanner.words or scanner.code):
             parts[-1] = (parts[-1][0], end)  # "bolts M8x40, zinc-plated, 50 pieces"
         else:

@@ -117,7 +117,9 @@ def _build_line(text: str, scanner: LineScanner) -> ShoppingListLine:
         scanner.words.pop()
     words = join_tokens(scanner.words).strip(_EDGE_PUNCTUATION)
     if scanner.code and not scanner.factors and (numeral := parse_numeral(words)) is not None:
-        words, scanner.factors = "", [QuantityFactor(numeral[0])]  # For example "EAN 4006381333931: 5".
+        # For example "EAN 4006381333931: 5".
+        words = ""
+        scanner.factors = [QuantityFactor(numeral[0])]
     if not words and not scanner.code:
         return _build_wordless_line(text, scanner)
     note = "; ".join(scanner.notes)

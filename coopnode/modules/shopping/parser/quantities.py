@@ -77,7 +77,9 @@ _PHRASE_STARTS = frozenset(phrase.split()[0] for phrase in _PHRASES)
 
 def _build_number_words() -> dict[str, int]:
     """Return the single or hyphenated number words from 1 to 99."""
-    english, german, french = _ENGLISH.split(), _GERMAN.split(), _FRENCH.split()
+    english = _ENGLISH.split()
+    german = _GERMAN.split()
+    french = _FRENCH.split()
     values = {word: number for words in (english, german, french) for number, word in enumerate(words, 1)}
     for ten, word in enumerate(_ENGLISH_TENS.split(), 2):
         values[word] = 10 * ten
@@ -163,7 +165,8 @@ def parse_numeral(word: str) -> NumeralReadings | None:
         return None
     parts = _DASH.split(word)
     if len(parts) == 2:
-        low, high = _parse_digits(parts[0]), _parse_digits(parts[1])
+        low = _parse_digits(parts[0])
+        high = _parse_digits(parts[1])
         if low is None or high is None:
             return None
         if high[0] < 1 <= low[0]:  # 1-1/2
@@ -235,7 +238,8 @@ def _parse_spelled_number(words: Sequence[str], pos: int) -> ParsedNumber | None
     else:
         return None
     if end < len(words) and words[end] in _SCALE_WORDS and value < 100:
-        value, end = value * _SCALE_WORDS[words[end]], end + 1
+        value = value * _SCALE_WORDS[words[end]]
+        end = end + 1
     after = skip_and_a_half(words, end)
     value += Fraction(after > end, 2)
     return ParsedNumber(value, value, after)
@@ -244,7 +248,8 @@ def _parse_spelled_number(words: Sequence[str], pos: int) -> ParsedNumber | None
 def _extend_with_dozens(words: Sequence[str], number: ParsedNumber | None) -> ParsedNumber | None:
     if number is None or number.end >= len(words) or words[number.end] not in COLLECTIVE_NUMBERS:
         return number
-    size, end = COLLECTIVE_NUMBERS[words[number.end]], number.end + 1
+    size = COLLECTIVE_NUMBERS[words[number.end]]
+    end = number.end + 1
     half = skip_and_a_half(words, end)
     value = number.value * size + (Fraction(size, 2) if half > end else 0)
     return ParsedNumber(value, value, half)
@@ -255,9 +260,11 @@ def _extend_with_thousands(words: Sequence[str], number: ParsedNumber) -> Parsed
 
     Only "000" is accepted, since "2 500 g" usually means two packs of 500 g.
     """
-    value, end = number.value, number.end
+    value = number.value
+    end = number.end
     while end < len(words) and words[end] == "000" and value.denominator == 1 and 0 < value < MAX_QUANTITY // 1_000:
-        value, end = value * 1_000, end + 1
+        value = value * 1_000
+        end = end + 1
     return ParsedNumber(value, value, end) if end > number.end else number
 
 

@@ -154,7 +154,8 @@ def _split_quantity(stem: str) -> tuple[str, ...]:
 
 def _split_multiplication(stem: str, following: str) -> tuple[str, ...]:
     """Split "2x10" into tokens if a unit follows, as in "2x10 l". Without a unit it is a size and stays whole."""
-    match, word = _TIMES.fullmatch(stem), following.rstrip(".,;:!?)")
+    match = _TIMES.fullmatch(stem)
+    word = following.rstrip(".,;:!?)")
     return match.groups() if match and word.casefold() not in BOXES and is_purchase_quantity(match[3], word) else ()
 
 

@@ -28,8 +28,10 @@ class BudgetRelaxation:
 
     def __init__(self, objective: PlanningObjective, penalties: Sequence[int], surcharge: int = 0) -> None:
         relaxed = replace(objective, surcharge=surcharge) if surcharge else objective
-        self.surcharge, self.money_weight = surcharge, objective.money_weight + surcharge
-        self.allocation, self.evaluator = PurchaseAllocation(relaxed, penalties), AllocationEvaluator(relaxed)
+        self.surcharge = surcharge
+        self.money_weight = objective.money_weight + surcharge
+        self.allocation = PurchaseAllocation(relaxed, penalties)
+        self.evaluator = AllocationEvaluator(relaxed)
         self._empty = self.allocation.snapshot()
 
     def set_open_sellers(self, sellers: Sequence[int]) -> None:
@@ -49,11 +51,13 @@ def find_budget_relaxations(
     """
     budget = objective.problem.limits.budget_minor
     assert budget is not None
-    low, high = 0.0, INITIAL_MULTIPLIER
+    low = 0.0
+    high = INITIAL_MULTIPLIER
     for _ in range(MAX_EXPANSIONS):
         if estimate_spending(BudgetRelaxation(objective, penalties, int(objective.money_weight * high))) <= budget:
             break
-        low, high = high, high * MULTIPLIER_GROWTH
+        low = high
+        high = high * MULTIPLIER_GROWTH
     for _ in range(BISECTION_STEPS):
         middle = (low + high) / 2
         if estimate_spending(BudgetRelaxation(objective, penalties, int(objective.money_weight * middle))) <= budget:

@@ -130,14 +130,16 @@ class _SolutionHints:
         self.legs = set(
             pairwise([START, *(seller_index + FIRST_SELLER_NODE for seller_index in self.visit_start_s), END])
         )
-        self.duration_s, self.wait_s = plan.duration_s, sum(stop.wait_s for stop in plan.stops)
+        self.duration_s = plan.duration_s
+        self.wait_s = sum(stop.wait_s for stop in plan.stops)
 
 
 class _CpSatModel:
     """The shopping trip problem as a CP-SAT model, with the same cost function as the local search."""
 
     def __init__(self, objective: PlanningObjective, cp_model: Any, plan: PurchasePlan) -> None:
-        self._objective, self._cp = objective, cp_model
+        self._objective = objective
+        self._cp = cp_model
         self._hints = hints = _SolutionHints(objective, plan)
         self.model: cp_model.CpModel = cp_model.CpModel()
         self._route = PurchaserTour(objective)
@@ -176,7 +178,8 @@ class _CpSatModel:
     # Purchases
 
     def _add_demands(self) -> None:
-        problem, hints = self._objective.problem, self._hints
+        problem = self._objective.problem
+        hints = self._hints
         self._ships = [
             self._new_bool(f"send{seller_index}", seller_index in hints.shippers) if seller.deliveries else 0
             for seller_index, seller in enumerate(self._objective.sellers)
@@ -220,9 +223,13 @@ class _CpSatModel:
         )
         last = last if offer.stock_quantity is None else min(last, offer.stock_quantity)
         is_open = self._visits[seller] + self._ships[seller]
-        by_tier, price, quantity, chosen = [], 0, 0, []
+        by_tier = []
+        price = 0
+        quantity = 0
+        chosen = []
         for tier, next_start in zip(offer.price_tiers, [*starts[1:], last + 1], strict=True):
-            low, high = max(tier.min_quantity, offer.min_quantity), min(next_start - 1, last)
+            low = max(tier.min_quantity, offer.min_quantity)
+            high = min(next_start - 1, last)
             if low > high:
                 continue
 
@@ -236,7 +243,8 @@ class _CpSatModel:
                 chosen.append(literal)
             self.model.add(count <= high * is_open)
             by_tier.append(count)
-            price, quantity = price + tier.price_minor * count, quantity + count
+            price = price + tier.price_minor * count
+            quantity = quantity + count
         if chosen:
             self.model.add(sum(chosen) <= is_open)
         upper_bound = compute_price_minor(offer, 1) * last
@@ -252,7 +260,8 @@ class _CpSatModel:
 
     def _add_deliveries(self) -> None:
         for seller_index, (seller, send) in enumerate(zip(self._objective.sellers, self._ships, strict=True)):
-            choices, thresholds = [], []
+            choices = []
+            thresholds = []
             for index, method in enumerate(seller.deliveries):
                 paid = self._new_bool(f"fee{seller_index}by{index}", (seller_index, index) in self._hints.paid)
                 choices.append(paid)
@@ -272,7 +281,8 @@ class _CpSatModel:
 
     def _add_circuit(self) -> None:
         """Add the route constraint: one circuit through the start, where a self-loop marks a seller as not visited."""
-        objective, route = self._objective, self._route
+        objective = self._objective
+        route = self._route
         visitable = [seller_index for seller_index, seller in enumerate(objective.sellers) if seller.place is not None]
         at_home = self._new_bool("at_home", not self._hints.visit_start_s)
         arcs: list[tuple[int, int, Any]] = [(0, 0, at_home)]
@@ -303,14 +313,16 @@ class _CpSatModel:
 
     def _add_time_windows(self, visitable: list[int]) -> None:
         """Add the time window constraints and the cost of waiting."""
-        route, limit = self._route, self._objective.problem.limits.max_duration_s
+        route = self._route
+        limit = self._objective.problem.limits.max_duration_s
         latest = [until for windows in route.windows_s for _, until in windows or ()]
         total = sum(max(row[FIRST_SELLER_NODE:], default=0) for row in route.durations_s) + sum(route.service_time_s)
         horizon = max(latest, default=0) + total if limit is None else limit
         begins: dict[int, Any] = {START: 0}
         for seller_index in visitable:
             node = seller_index + FIRST_SELLER_NODE
-            service_s, windows = route.service_time_s[node], route.windows_s[node]
+            service_s = route.service_time_s[node]
+            windows = route.windows_s[node]
             intervals = (
                 [(0, horizon)] if windows is None else [(a, b - service_s) for a, b in windows if b - service_s >= a]
             )
@@ -343,7 +355,8 @@ class _CpSatModel:
             if quantity := solver.value(variables.quantity):
                 lots.append(PurchaseLot(variables.seller, variables.offer, quantity, solver.value(variables.price)))
         successors = {a: b for a, b, literal in self._legs if solver.value(literal)}
-        stops, node = [], successors.get(START, END)
+        stops = []
+        node = successors.get(START, END)
         while node != END:
             stops.append(node - FIRST_SELLER_NODE)
             node = successors[node]

@@ -98,7 +98,8 @@ def build_sourcing_solvers(objective: PlanningObjective, penalties: Sequence[int
     solvers: list[SourcingSolver] = []
     has_delivery = any(seller.deliveries for seller in objective.sellers)
     for demand, supply in enumerate(objective.offers_by_demand):
-        required, penalty = objective.problem.demands[demand].amount, penalties[demand]
+        required = objective.problem.demands[demand].amount
+        penalty = penalties[demand]
         offers = [(seller, offer_index, objective.problem.offers[offer_index]) for seller, offer_index in supply]
         options = [
             _enumerate_options(objective, seller, offer_index, offer, required) for seller, offer_index, offer in offers
@@ -204,7 +205,8 @@ class GreedySourcingSolver:
         """Return the cheapest purchases of the list item from the sellers in the bitmask *open_bits*."""
         sourcing = self._cache.get(open_bits)
         if sourcing is None:
-            remaining, rest = self._required + self._max_stock, open_bits
+            remaining = self._required + self._max_stock
+            rest = open_bits
             while rest and remaining > 0:
                 bit = rest & -rest
                 rest ^= bit
@@ -220,7 +222,8 @@ class GreedySourcingSolver:
 
     def _fill_greedily(self, open_bits: int) -> tuple[list[tuple[int, int, int]], int]:
         """Buy the cheapest packs first. Return [(unit cost, quantity, seller index)] and the shortfall in packs."""
-        taken, remaining = [], self._required
+        taken = []
+        remaining = self._required
         while open_bits and remaining:
             bit = open_bits & -open_bits
             open_bits ^= bit
@@ -233,11 +236,13 @@ class GreedySourcingSolver:
 
     def get_alternatives(self, open_bits: int, index: int) -> list[DemandSourcing]:
         """Return ways to buy the item that take various quantities, up to its stock, from the seller at *index*."""
-        (cost, stock), (seller, offer, _, price) = self._supply[index], self._lots[index]
+        (cost, stock) = self._supply[index]
+        (seller, offer, _, price) = self._lots[index]
         others, _ = self._fill_greedily(open_bits & ~(1 << index))
         alternatives = []
         for quantity in sorted({stock - stock * part // QUANTITY_SAMPLES for part in range(QUANTITY_SAMPLES)}):
-            remaining, total = self._required - quantity, quantity * cost
+            remaining = self._required - quantity
+            total = quantity * cost
             lots = [PurchaseLot(seller, offer, quantity, quantity * price)]
             for unit_cost, available, other in others:
                 taken = min(available, remaining)
@@ -259,7 +264,8 @@ class GreedySourcingSolver:
         _, quantity, last = taken[-1]
         cost, stock = self._supply[last]
         spare = [(cost, stock - quantity, last)]
-        remaining, rest = self._max_stock, open_bits >> (last + 1) << (last + 1)
+        remaining = self._max_stock
+        rest = open_bits >> (last + 1) << (last + 1)
         while rest and remaining > 0:
             bit = rest & -rest
             rest ^= bit
@@ -289,13 +295,16 @@ class GreedySourcingSolver:
         costliest_first = [(cost, quantity) for cost, quantity, _ in reversed(taken)]
         if remaining:
             costliest_first.insert(0, (self._penalty, remaining))
-        savings, sales, lots = [], [], []
+        savings = []
+        sales = []
+        lots = []
         for index, (cost, stock) in enumerate(self._supply):
             if cost >= costliest_first[0][0]:
                 break
             if open_bits >> index & 1:
                 continue
-            saved, free = 0, stock
+            saved = 0
+            free = stock
             for other, quantity in costliest_first:
                 if other <= cost or not free:
                     break
@@ -345,7 +354,8 @@ class KnapsackSourcingSolver:
     """
 
     def __init__(self, options: list[list[PurchaseOption]], required: int, penalty: int) -> None:
-        self._required, self._penalty = required, penalty
+        self._required = required
+        self._penalty = penalty
         empty = _ParetoFront([_PartialSourcing(required, 0, ())], 0)
         parts: dict[int, list[_PartialSourcing]] = {}
         for group in options:
@@ -408,7 +418,8 @@ class KnapsackSourcingSolver:
             if not cheaper or part[1] < cheaper[-1][1]:
                 cheaper.append(part)
         front: list[_PartialSourcing] = []
-        best_cost, penalty = 1 << 200, self._penalty
+        best_cost = 1 << 200
+        penalty = self._penalty
         for part in reversed(cheaper):
             # Buying less and paying the penalty may be cheaper.
             if (cost := part[1] + part[0] * penalty) < best_cost:
@@ -450,7 +461,8 @@ class KnapsackSourcingSolver:
         for index, seller in enumerate(self.sellers):
             if front.bits >> index & 1:
                 continue
-            saved, sales = 0, 0
+            saved = 0
+            sales = 0
             for amount, cost, lots in self._supplies[index]:
                 rest = completion_costs.get(amount)
                 if rest is None:
@@ -458,7 +470,8 @@ class KnapsackSourcingSolver:
                         [part.cost + max(part.remaining - amount, 0) * self._penalty for part in front.parts]
                     )
                 if total - cost - rest > saved:
-                    saved, sales = total - cost - rest, sum([lot.price_minor for lot in lots])
+                    saved = total - cost - rest
+                    sales = sum([lot.price_minor for lot in lots])
             if saved:
                 gains.append((seller, saved))
                 front.sales.append((seller, sales))

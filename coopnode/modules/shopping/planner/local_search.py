@@ -109,9 +109,11 @@ class _LocalSearch:
         self._route.improve(self._rng, ImprovementEffort.MEDIUM)
         best = self._keep_better(self._recreate(), best)
         self._noise = NOISE
-        current_cost, snapshot = best.cost, self._snapshot()
+        current_cost = best.cost
+        snapshot = self._snapshot()
         best_snapshot = snapshot
-        iterations, round_length = 0, FIRST_ROUND_ITERATIONS
+        iterations = 0
+        round_length = FIRST_ROUND_ITERATIONS
         while True:
             stop_count = len(best.stops)
             for step in range(round_length):
@@ -135,15 +137,18 @@ class _LocalSearch:
                     continue
                 if not is_regional and evaluation.cost + self._route.cost < best.cost * PROMISING_RATIO:
                     self._route.improve(self._rng, ImprovementEffort.MEDIUM)
-                current_cost, snapshot = evaluation.cost + self._route.cost, self._snapshot()
+                current_cost = evaluation.cost + self._route.cost
+                snapshot = self._snapshot()
                 if current_cost < best.cost and (solution := self._keep_better(evaluation, best)) is not best:
-                    best, best_snapshot = solution, snapshot
+                    best = solution
+                    best_snapshot = snapshot
             round_length *= 2
             # Restart from the best solution, after improving its tour with high effort.
             self._restore(best_snapshot)
             self._route.improve(self._rng, ImprovementEffort.HIGH)
             best = self._keep_better(self._recreate(), best)
-            current_cost, snapshot = best.cost, self._snapshot()
+            current_cost = best.cost
+            snapshot = self._snapshot()
             best_snapshot = snapshot
 
     def _build_solution(self, evaluation: AllocationCost | None) -> SearchSolution | None:
@@ -168,7 +173,9 @@ class _LocalSearch:
     # Budget
 
     def _use_relaxation(self, relaxation: BudgetRelaxation) -> None:
-        self._relaxation, self._allocation, self._evaluator = relaxation, relaxation.allocation, relaxation.evaluator
+        self._relaxation = relaxation
+        self._allocation = relaxation.allocation
+        self._evaluator = relaxation.evaluator
 
     def _switch_relaxation(self, turn: int) -> None:
         """Switch to the next artificial price surcharge, keeping the plan's sellers. Surcharges help to meet the
@@ -222,7 +229,9 @@ class _LocalSearch:
 
         Return whether the plan changed.
         """
-        route, savings, sellers = self._route, self._allocation.savings, self._objective.sellers
+        route = self._route
+        savings = self._allocation.savings
+        sellers = self._objective.sellers
         center = FIRST_SELLER_NODE + self._rng.randrange(len(sellers))
         prizes = {
             node: savings[seller] - route.stop_costs[node]
@@ -246,7 +255,9 @@ class _LocalSearch:
         return True
 
     def _ruin(self) -> None:
-        stops, shippers, uniform = self._route.stops, self._shippers, self._rng.random
+        stops = self._route.stops
+        shippers = self._shippers
+        uniform = self._rng.random
         open_count = len(stops) - FIRST_SELLER_NODE + len(shippers)
         if not open_count:  # Two shops may be worth a trip that neither is alone, so start with any.
             self._open_best_seller(set(), -(2**62))
@@ -289,7 +300,9 @@ class _LocalSearch:
 
     def _open_best_seller(self, rejected: set[int], min_saving: int = 0) -> bool:
         """Add the seller with the largest net saving to the plan, and return whether there was one."""
-        savings, is_open, route = self._allocation.savings, self._open, self._route
+        savings = self._allocation.savings
+        is_open = self._open
+        route = self._route
         best = min_saving
         choice: tuple[int, int | None] = (-1, None)
         is_full = len(route.stops) - FIRST_SELLER_NODE >= route.max_stops
@@ -302,13 +315,15 @@ class _LocalSearch:
             if channel.deliveries and seller not in rejected:
                 gain = int((saved - self._estimate_fee(seller)) * noise_factor)
                 if gain > best:
-                    best, choice = gain, (seller, None)
+                    best = gain
+                    choice = (seller, None)
             if channel.place is not None and not is_full:
                 node = seller + FIRST_SELLER_NODE
                 saved -= route.stop_costs[node]
                 insertion = route.find_insertion(node, saved - best)
                 if insertion is not None and (gain := int((saved - insertion[0]) * noise_factor)) > best:
-                    best, choice = gain, (seller, insertion[1])
+                    best = gain
+                    choice = (seller, insertion[1])
         seller, before = choice
         if seller < 0:
             return False
@@ -321,7 +336,8 @@ class _LocalSearch:
 
     def _estimate_fee(self, seller: int) -> int:
         """Estimate the shipping fee of *seller*, in the units of the planner's cost function."""
-        methods, goods = self._objective.sellers[seller].deliveries, self._allocation.sales[seller]
+        methods = self._objective.sellers[seller].deliveries
+        goods = self._allocation.sales[seller]
         shipping = find_cheapest_shipping(methods, goods)
         if shipping is None or (self._noise and self._rng.random() < OPTIMISTIC_FEE_RATE):
             return estimate_best_fee(methods, goods) * self._relaxation.money_weight
@@ -329,7 +345,8 @@ class _LocalSearch:
 
     def _close_unprofitable(self) -> None:
         """Remove sellers from the plan that cost more than they save."""
-        savings, stops = self._allocation.savings, self._route.stops
+        savings = self._allocation.savings
+        stops = self._route.stops
         index = 1
         while index < len(stops) - 1:
             if savings[stops[index] - FIRST_SELLER_NODE] < self._route.get_removal_saving(index):
@@ -358,7 +375,8 @@ class _LocalSearch:
         self._use_relaxation(snapshot.relaxation)
         self._allocation.restore(snapshot.allocation)
         self._route.restore(snapshot.route)
-        self._shippers, self._open = snapshot.shippers[:], snapshot.is_open[:]
+        self._shippers = snapshot.shippers[:]
+        self._open = snapshot.is_open[:]
 
 
 def _get_temperature(stop_count: int, progress: float) -> float:

@@ -33,7 +33,9 @@ def compute_search_penalties(objective: PlanningObjective, route: PurchaserTour)
 
 def _get_standalone_cost(objective: PlanningObjective, route: PurchaserTour, seller: int) -> int:
     """Return the lowest cost of using only *seller*: a trip there, or a minimum order with its shipping fee."""
-    channel, node, leg_costs = objective.sellers[seller], seller + FIRST_SELLER_NODE, route.leg_costs
+    channel = objective.sellers[seller]
+    node = seller + FIRST_SELLER_NODE
+    leg_costs = route.leg_costs
     costs = [objective.money_weight * (method.fee_minor + method.minimum_minor) for method in channel.deliveries]
     if channel.place is not None:
         trip_cost = route.compute_cost([START, node, END])
@@ -45,13 +47,15 @@ def _get_standalone_cost(objective: PlanningObjective, route: PurchaserTour, sel
 
 def _get_sufficient_penalty(objective: PlanningObjective, demand: int, standalone_costs: list[int]) -> int:
     """Return a penalty per missing unit that makes skipping the item cost more than buying it from extra sellers."""
-    offers, required = objective.problem.offers, objective.problem.demands[demand].amount
+    offers = objective.problem.offers
+    required = objective.problem.demands[demand].amount
     supply: dict[int, int] = {}
     for seller, offer_index in objective.offers_by_demand[demand]:
         offer = offers[offer_index]
         stock = required if offer.stock_quantity is None else offer.stock_quantity * offer.pack_size
         supply[seller] = min(supply.get(seller, 0) + stock, required)
-    unit_cost, covered = 0, 0
+    unit_cost = 0
+    covered = 0
     for ratio, amount in sorted((-(-standalone_costs[seller] // amount), amount) for seller, amount in supply.items()):
         unit_cost = ratio
         covered += amount

@@ -82,7 +82,8 @@ def build_objective(problem: PurchaserProblem, mode: PlanningMode) -> PlanningOb
     stop_weight = costs.per_stop_minor * UNITS_PER_MINOR
     if mode is PlanningMode.CHEAPEST:
         # A hundredth of the weight, so that ties go to the faster plan.
-        second_weight, stop_weight = second_weight // 100, stop_weight // 100
+        second_weight = second_weight // 100
+        stop_weight = stop_weight // 100
     elif mode is PlanningMode.SHORTEST:
         meter_weight += KM_PRIORITY_MINOR * 1800
     elif mode is PlanningMode.FEWEST_STOPS:
@@ -125,7 +126,8 @@ def compute_max_unit_cost_minor(offer: SupplyOffer, required: int) -> int:
 
     The cost includes the unused part of a pack or of a minimum order.
     """
-    quantity, pack_cost = offer.min_quantity, offer.price_tiers[0].price_minor + offer.substitution_cost_minor
+    quantity = offer.min_quantity
+    pack_cost = offer.price_tiers[0].price_minor + offer.substitution_cost_minor
     return max(
         -(-pack_cost * quantity // min(offer.pack_size * quantity, required)),
         -(-pack_cost // (required % offer.pack_size or offer.pack_size)),

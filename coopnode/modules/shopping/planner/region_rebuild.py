@@ -38,7 +38,8 @@ def rebuild_region(
     region = list(prizes)
     removed = set(region[: int(rng.random() * len(region))])
     stops = [node for node in tour if node not in removed]
-    optimism, visited = 1 + (MAX_OPTIMISM - 1) * rng.random(), set(stops)
+    optimism = 1 + (MAX_OPTIMISM - 1) * rng.random()
+    visited = set(stops)
     center, *others = region
     rng.shuffle(others)
     is_forced = rng.random() < 0.5
@@ -59,14 +60,17 @@ def select_stops(stops: Sequence[int], prizes: Mapping[int, int], leg_costs: lis
 
     Only nodes in *prizes* may be left out. The first and last stop must not be among them.
     """
-    costs, predecessors = [0], [0]
+    costs = [0]
+    predecessors = [0]
     last_required = 0
     for index in range(1, len(stops)):
         node = stops[index]
-        cost, predecessor = costs[-1] + leg_costs[stops[index - 1]][node], index - 1
+        cost = costs[-1] + leg_costs[stops[index - 1]][node]
+        predecessor = index - 1
         for earlier in range(last_required, index - 1):
             if (shortcut := costs[earlier] + leg_costs[stops[earlier]][node]) < cost:
-                cost, predecessor = shortcut, earlier
+                cost = shortcut
+                predecessor = earlier
         if node in prizes:
             cost -= prizes[node]
         else:

@@ -66,14 +66,17 @@ class PurchaserTour:
     """The ordered stops of a trip, from START to END."""
 
     def __init__(self, objective: PlanningObjective) -> None:
-        travel, limits, shops = objective.problem.travel, objective.problem.limits, objective.problem.shops
+        travel = objective.problem.travel
+        limits = objective.problem.limits
+        shops = objective.problem.shops
         places = [travel.start, travel.end, *(seller.place for seller in objective.sellers)]
 
         def restrict(table: Sequence[Sequence[int]]) -> list[list[int]]:
             # Without a start or end, the first or last leg is free.
             return [[0 if a is None or b is None else table[a][b] for b in places] for a in places]
 
-        self.distances_m, self.durations_s = restrict(travel.distances_m), restrict(travel.durations_s)
+        self.distances_m = restrict(travel.distances_m)
+        self.durations_s = restrict(travel.durations_s)
         self.leg_costs = [
             [
                 distance_m * objective.meter_weight + duration_s * objective.second_weight
@@ -138,14 +141,17 @@ class PurchaserTour:
         if len(stops) == FIRST_SELLER_NODE:
             return TourSchedule([], [], 0, 0)
         elapsed_s = distance_m = 0
-        arrive_s, wait_s = [], []
+        arrive_s = []
+        wait_s = []
         previous = stops[0]
         for node in stops[1:]:
             elapsed_s += self.durations_s[previous][node]
             distance_m += self.distances_m[previous][node]
             previous = node
             arrive_s.append(elapsed_s)
-            windows, service_s, wait = self.windows_s[node], self.service_time_s[node], 0
+            windows = self.windows_s[node]
+            service_s = self.service_time_s[node]
+            wait = 0
             if windows is not None:
                 for begin, until in windows:
                     if max(begin, elapsed_s) + service_s <= until:
@@ -177,14 +183,18 @@ class PurchaserTour:
         """
         if self.is_constrained:
             return self._find_feasible_insertion(node, cost_limit)
-        leg_costs, legs = self.leg_costs, self._successors
-        from_node, cached = leg_costs[node], self._insertions.get(node)
+        leg_costs = self.leg_costs
+        legs = self._successors
+        from_node = leg_costs[node]
+        cached = self._insertions.get(node)
         if cached is not None and legs.get(cached.before) == cached.after:
             # Only legs created since then can be cheaper.
             added, before, after, legs_seen = cached
             for a, b in self._new_legs[legs_seen:]:
                 if legs.get(a) == b and (cost := leg_costs[a][node] + from_node[b] - leg_costs[a][b]) < added:
-                    added, before, after = cost, a, b
+                    added = cost
+                    before = a
+                    after = b
         else:
             if not legs:
                 legs.update(pairwise(self.stops))
@@ -195,7 +205,8 @@ class PurchaserTour:
         return (added, before) if added < cost_limit else None
 
     def _find_feasible_insertion(self, node: int, cost_limit: int) -> tuple[int, int] | None:
-        leg_costs, stops = self.leg_costs, self.stops
+        leg_costs = self.leg_costs
+        stops = self.stops
         from_node = leg_costs[node]
         for added, index in sorted(
             [
@@ -222,12 +233,15 @@ class PurchaserTour:
         self.cost = cost
 
     def _clear_insertion_cache(self) -> None:
-        self._insertions, self._successors, self._new_legs = {}, {}, []
+        self._insertions = {}
+        self._successors = {}
+        self._new_legs = []
 
     def insert(self, node: int, before: int) -> None:
         """Insert *node* after the predecessor returned by `find_insertion`."""
         index = self.stops.index(before) + 1
-        after, leg_costs = self.stops[index], self.leg_costs
+        after = self.stops[index]
+        leg_costs = self.leg_costs
         self.stops.insert(index, node)
         if self._successors:
             self._successors[before], self._successors[node] = node, after
@@ -281,7 +295,9 @@ class PurchaserTour:
 
     def restore(self, snapshot: TourSnapshot) -> None:
         """Reset the tour to a state saved by `snapshot`. The same snapshot can be restored again."""
-        self.stops, self.cost, self._wait_cost = snapshot.stops[:], snapshot.cost, snapshot.wait_cost
+        self.stops = snapshot.stops[:]
+        self.cost = snapshot.cost
+        self._wait_cost = snapshot.wait_cost
         insertions, legs, new = snapshot.insertion_cache
         self._insertions, self._successors, self._new_legs = dict(insertions), dict(legs), new[:]
         self._dirty.clear()
@@ -322,16 +338,21 @@ class PurchaserTour:
 
     def _run_two_opt(self) -> None:
         """Reverse segments until no reversal improves the tour (2-opt)."""
-        leg_costs, improved = self.leg_costs, True
+        leg_costs = self.leg_costs
+        improved = True
         while improved:
             improved = False
             stops = self.stops
             reversal_costs = self._get_reversal_costs(stops)
             for i in range(len(stops) - 3):
-                a, b = stops[i], stops[i + 1]
-                from_a, from_b, first = leg_costs[a], leg_costs[b], leg_costs[a][b]
+                a = stops[i]
+                b = stops[i + 1]
+                from_a = leg_costs[a]
+                from_b = leg_costs[b]
+                first = leg_costs[a][b]
                 for j in range(i + 2, len(stops) - 1):
-                    c, d = stops[j], stops[j + 1]
+                    c = stops[j]
+                    d = stops[j + 1]
                     gain = first + leg_costs[c][d] - from_a[c] - from_b[d] - reversal_costs[j] + reversal_costs[i + 1]
                     if gain > 0 and self._accept_if_better([*stops[: i + 1], *stops[j:i:-1], *stops[j + 1 :]], gain):
                         improved = True
@@ -343,7 +364,8 @@ class PurchaserTour:
         """Return prefix sums of how much more each leg of the tour costs when traveled in the opposite direction."""
         if not self._is_asymmetric:
             return [0] * len(stops)
-        leg_costs, prefix_sums = self.leg_costs, [0]
+        leg_costs = self.leg_costs
+        prefix_sums = [0]
         for a, b in pairwise(stops):
             prefix_sums.append(prefix_sums[-1] + leg_costs[b][a] - leg_costs[a][b])
         return prefix_sums
@@ -359,21 +381,33 @@ class PurchaserTour:
             )
 
     def _relocate_segment(self, length: int, index: int) -> bool:
-        leg_costs, stops = self.leg_costs, self.stops
-        segment, rest = stops[index : index + length], stops[:index] + stops[index + length :]
-        before, first, last, after = stops[index - 1], segment[0], segment[-1], stops[index + length]
+        leg_costs = self.leg_costs
+        stops = self.stops
+        segment = stops[index : index + length]
+        rest = stops[:index] + stops[index + length :]
+        before = stops[index - 1]
+        first = segment[0]
+        last = segment[-1]
+        after = stops[index + length]
         freed = leg_costs[before][first] + leg_costs[last][after] - leg_costs[before][after]
         if freed <= 0:
             return False
         reversal_cost = self._get_reversal_costs(segment)[-1]
-        best, best_position, direction = 0, 0, 1
+        best = 0
+        best_position = 0
+        direction = 1
         for position in range(1, len(rest)):
-            a, b = leg_costs[rest[position - 1]], rest[position]
+            a = leg_costs[rest[position - 1]]
+            b = rest[position]
             slack = freed + a[b]
             if (gain := slack - a[first] - leg_costs[last][b]) > best:
-                best, best_position, direction = gain, position, 1
+                best = gain
+                best_position = position
+                direction = 1
             if (gain := slack - a[last] - leg_costs[first][b] - reversal_cost) > best:
-                best, best_position, direction = gain, position, -1
+                best = gain
+                best_position = position
+                direction = -1
         return best > 0 and self._accept_if_better(
             [*rest[:best_position], *segment[::direction], *rest[best_position:]], best
         )

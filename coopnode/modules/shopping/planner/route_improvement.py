@@ -38,10 +38,17 @@ def improve_tour(
     saved = _optimize_locally(best, leg_costs, neighbors, dirty)
     length = min(MAX_SEGMENT_LENGTH, (len(tour) - 2) // 2)
     for _ in range(tries):
-        first, second = 1 + int(rng.random() * length), 1 + int(rng.random() * length)
+        first = 1 + int(rng.random() * length)
+        second = 1 + int(rng.random() * length)
         index = 1 + int(rng.random() * (len(tour) - 1 - first - second))
-        middle, end = index + first, index + first + second
-        a, b, c, d, e, f = best[index - 1], best[index], best[middle - 1], best[middle], best[end - 1], best[end]
+        middle = index + first
+        end = index + first + second
+        a = best[index - 1]
+        b = best[index]
+        c = best[middle - 1]
+        d = best[middle]
+        e = best[end - 1]
+        f = best[end]
         gain = leg_costs[a][b] + leg_costs[c][d] + leg_costs[e][f] - leg_costs[a][d] - leg_costs[e][b] - leg_costs[c][f]
         changed = best[:index] + best[middle:end] + best[index:middle] + best[end:]
         gain += _optimize_locally(changed, leg_costs, neighbors, [a, b, c, d, e, f])
@@ -55,7 +62,8 @@ class _NeighborLists(dict[int, list[int]]):
     """Lazily computed nearest neighbors among the stops of a tour."""
 
     def __init__(self, tour: list[int], nearest: list[list[int]]) -> None:
-        self._in_tour, self._nearest = set(tour), nearest
+        self._in_tour = set(tour)
+        self._nearest = nearest
 
     def __missing__(self, node: int) -> list[int]:
         in_tour = self._in_tour
@@ -94,7 +102,8 @@ def _find_two_opt_move(
     tour: list[int], leg_costs: list[list[int]], neighbors: list[int], positions: dict[int, int], node: int, last: int
 ) -> _Move | None:
     """Find a segment reversal that makes *node* adjacent to a near stop (2-opt)."""
-    index, from_node = positions[node], leg_costs[node]
+    index = positions[node]
+    from_node = leg_costs[node]
     for step, end in ((1, last), (-1, 0)):  # Replace the legs after both stops, or those before them.
         if index == end:
             continue
@@ -121,7 +130,8 @@ def _find_or_opt_move(
             high = low + length - 1
             if low < 1 or high >= last:
                 continue
-            first, end = tour[low], tour[high]
+            first = tour[low]
+            end = tour[high]
             freed = (
                 leg_costs[tour[low - 1]][first]
                 + leg_costs[end][tour[high + 1]]

@@ -33,7 +33,8 @@ class PurchaseAllocation:
         for demand, solver in enumerate(self.solvers):
             for index, seller in enumerate(solver.sellers):
                 self._demand_bits[seller].append((demand, 1 << index))
-        self._objective, self._penalties = objective, penalties
+        self._objective = objective
+        self._penalties = penalties
         self._top_ups: dict[int, dict[int, list[DemandSourcing]]] = {}
         self._alternatives: dict[tuple[int, int, int], list[DemandSourcing]] = {}
         self._bits = [0] * len(self.solvers)
@@ -53,7 +54,11 @@ class PurchaseAllocation:
 
     def toggle_sellers(self, *sellers: int) -> None:
         """Add each of *sellers* to the sellers that the plan uses, or remove it if it is among them."""
-        bits, sourcings, savings, solvers, cost = self._bits, self.sourcings, self.savings, self.solvers, self.cost
+        bits = self._bits
+        sourcings = self.sourcings
+        savings = self.savings
+        solvers = self.solvers
+        cost = self.cost
         affected = set()
         for seller in sellers:
             for demand, bit in self._demand_bits[seller]:
@@ -61,7 +66,8 @@ class PurchaseAllocation:
                 if bit <= sourcings[demand].highest_bit:
                     affected.add(demand)
         for demand in affected:
-            old, new = sourcings[demand], solvers[demand].solve(bits[demand])
+            old = sourcings[demand]
+            new = solvers[demand].solve(bits[demand])
             if new is old:
                 continue
             sourcings[demand] = new
@@ -102,5 +108,8 @@ class PurchaseAllocation:
 
     def restore(self, snapshot: AllocationSnapshot) -> None:
         """Reset the allocation to a state saved by `snapshot`. The same snapshot can be restored again."""
-        self._bits, self.sourcings, self.cost = snapshot.bits[:], snapshot.sourcings[:], snapshot.cost
-        self.savings, self.sales = snapshot.savings[:], snapshot.sales[:]
+        self._bits = snapshot.bits[:]
+        self.sourcings = snapshot.sourcings[:]
+        self.cost = snapshot.cost
+        self.savings = snapshot.savings[:]
+        self.sales = snapshot.sales[:]

@@ -216,7 +216,8 @@ class _OrderBalancer:
     """Moves purchases between delivering sellers so that their orders reach shipping thresholds."""
 
     def __init__(self, objective: PlanningObjective, allocation: PurchaseAllocation, shippers: Sequence[int]) -> None:
-        self._allocation, self._shippers = allocation, shippers
+        self._allocation = allocation
+        self._shippers = shippers
         self._money = objective.money_weight + objective.surcharge
         self._methods = {seller: objective.sellers[seller].deliveries for seller in shippers}
         self._sourcings = list(allocation.sourcings)
@@ -228,15 +229,18 @@ class _OrderBalancer:
 
     def balance(self) -> list[DemandSourcing]:
         """Return the purchases for each list item that give the lowest total cost found, including fees."""
-        best, best_cost = self._sourcings[:], self._get_total_cost()
-        queue, turns = list(self._shippers), dict.fromkeys(self._shippers, MAX_TURNS)
+        best = self._sourcings[:]
+        best_cost = self._get_total_cost()
+        queue = list(self._shippers)
+        turns = dict.fromkeys(self._shippers, MAX_TURNS)
         while queue:
             seller = queue.pop(0)
             turns[seller] -= 1
             if not self._reach_threshold(seller):
                 continue
             if (total := self._get_total_cost()) < best_cost:
-                best, best_cost = self._sourcings[:], total
+                best = self._sourcings[:]
+                best_cost = total
             queue += [
                 other
                 for other in self._shippers
@@ -251,9 +255,11 @@ class _OrderBalancer:
             if current is original:
                 continue
             trial = [*sourcings[:demand], original, *sourcings[demand + 1 :]]
-            self._sourcings, self._sold = trial, _sum_sales(trial, self._shippers)
+            self._sold = _sum_sales(trial, self._shippers)
+            self._sourcings = trial
             if (total := self._get_total_cost()) < best_cost:
-                sourcings, best_cost = trial, total
+                sourcings = trial
+                best_cost = total
         return sourcings
 
     def _get_total_cost(self) -> int:
@@ -268,7 +274,8 @@ class _OrderBalancer:
         """Move purchases to *seller* to reach its minimum order or a lower shipping fee, if that saves more than it
         costs.
         """
-        methods, goods = self._methods[seller], self._sold[seller]
+        methods = self._methods[seller]
+        goods = self._sold[seller]
         current_fee = find_cheapest_shipping(methods, goods)
         best: tuple[int, int, list[SourcingChange]] | None = None
         moves: list[SourcingChange] | None = None
@@ -323,7 +330,9 @@ class _OrderBalancer:
 
         Each move's cost includes a penalty if it drops another seller's order below a shipping threshold.
         """
-        sold, targets, shadow_prices = self._sold, self._targets, self._shadow_prices
+        sold = self._sold
+        targets = self._targets
+        shadow_prices = self._shadow_prices
         for demand, alternatives in self._allocation.get_alternatives(seller):
             current = self._sourcings[demand]
             current_sales = lost = 0
@@ -331,7 +340,8 @@ class _OrderBalancer:
                 if lot.seller == seller:
                     current_sales += lot.price_minor
             for alternative in alternatives:
-                moved, cost = -current_sales, alternative.cost - current.cost
+                moved = -current_sales
+                cost = alternative.cost - current.cost
                 other_sales = {}
                 for lot in alternative.lots:
                     if lot.seller == seller:

@@ -66,12 +66,14 @@ def build_plan(
 
     The route through *stops* must be feasible. The plan's lower bound (`bound_minor`) is left unset.
     """
-    problem, sellers = objective.problem, objective.sellers
+    problem = objective.problem
+    sellers = objective.sellers
     route = PurchaserTour(objective)
     tour = [START, *(seller + FIRST_SELLER_NODE for seller in stops), END]
     schedule = route.compute_schedule(tour)
     assert schedule is not None  # Both engines return feasible tours.
-    planned_stops, leave_s = [], 0
+    planned_stops = []
+    leave_s = 0
     for seller, arrive_s, wait_s in zip(stops, schedule.arrive_s, schedule.wait_s, strict=True):
         leave_s = arrive_s + wait_s + problem.shops[sellers[seller].shop].service_time_s
         planned_stops.append(PlannedStop(sellers[seller].shop, arrive_s, wait_s, leave_s))
@@ -81,7 +83,8 @@ def build_plan(
         shipping = find_cheapest_shipping(sellers[seller].deliveries, goods)
         assert shipping is not None
         orders.append(PlannedDelivery(sellers[seller].shop, shipping[1], goods, shipping[0]))
-    goods, fees = sum(lot.price_minor for lot in lots), sum(order.fee_minor for order in orders)
+    goods = sum(lot.price_minor for lot in lots)
+    fees = sum(order.fee_minor for order in orders)
     shortfalls = compute_shortfalls(problem, lots)
     substitution_cost = sum(lot.quantity * problem.offers[lot.offer].substitution_cost_minor for lot in lots)
     units = objective.money_weight * (goods + fees + substitution_cost) + sum(

@@ -42,7 +42,8 @@ def compute_opening_windows(
         if state != State.OPEN:
             continue
         # Round the opening time up: at 7:59:59 the shop is still closed.
-        since, until = ceil((start - begin).total_seconds()), int((end - begin).total_seconds())
+        since = ceil((start - begin).total_seconds())
+        until = int((end - begin).total_seconds())
         if windows and windows[-1][1] >= since:
             since = windows.pop()[0]  # Merge intervals that differ only in their comment.
         if until > since:

@@ -179,7 +179,8 @@ def serve(reader: BinaryIO, writer: BinaryIO, env: Environment) -> None:
 
 
 def _solve_request(problem: PurchaserProblem, request: PlanRequest, env: Environment) -> PurchasePlan:
-    mode, clock_ms = request.mode, env.monotonic_ms
+    mode = request.mode
+    clock_ms = env.monotonic_ms
     search = partial(solve_plan, problem, mode, clock_ms=clock_ms)
     if not request.solver_time_ms:
         return search(iterations=request.iterations, time_limit_ms=request.time_limit_ms)

@@ -149,7 +149,8 @@ class ForgingNode(ByzantineNode):
 
     def attack(self) -> None:
         """Send forged catalog updates on every connection."""
-        coop, random = self.env.coop, self.env.random
+        coop = self.env.coop
+        random = self.env.random
         other_count = len(coop.members) - 1
         victim = coop.members[(self.number + 1 + random.randrange(other_count)) % (other_count + 1)]
         content = random.randbytes(8)
@@ -180,7 +181,8 @@ class EquivocatingNode(ByzantineNode):
         """
         if self.member.member_id in self.recorder.equivocations:
             return
-        coop, random = self.env.coop, self.env.random
+        coop = self.env.coop
+        random = self.env.random
         connections = self.get_open_connections()
         if len(connections) < 2:
             return

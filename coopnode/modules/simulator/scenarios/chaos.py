@@ -95,7 +95,8 @@ class ChaosInjector:
     def stop(self) -> None:
         """Stop injecting faults: heal the network, correct the clocks and restart crashed nodes."""
         self._is_stopped = True
-        self.cluster.network.loss, self.cluster.network.duplicate_rate = self._normal_loss, 0.0
+        self.cluster.network.loss = self._normal_loss
+        self.cluster.network.duplicate_rate = 0.0
         self.cluster.network.heal()
         for node in self.cluster.nodes:
             node.skew_ms = self.cluster.random.randint(-NORMAL_SKEW_MS, NORMAL_SKEW_MS)
@@ -115,7 +116,8 @@ class ChaosInjector:
 
     def _partition(self) -> None:
         """Isolate one node, some, or half of them, replacing any earlier partition."""
-        rng, node_count = self.cluster.random, len(self.cluster.nodes)
+        rng = self.cluster.random
+        node_count = len(self.cluster.nodes)
         isolated = set(rng.sample(range(node_count), rng.choice((1, rng.randint(1, node_count - 1), node_count // 2))))
         one_way = rng.random() < self._profile.one_way
         self.cluster.network.heal()

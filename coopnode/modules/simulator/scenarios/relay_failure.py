@@ -23,7 +23,8 @@ def run_relay_failure(params: SimulationParameters) -> tuple[SimulatedCluster, S
     cluster = SimulatedCluster(params, lambda _number: CircuitNode)
     nodes = [node for node in cluster.random.sample(cluster.nodes, params.nodes) if isinstance(node, CircuitNode)]
     hidden_count = int(params.nodes * params.share)
-    hidden, relays = nodes[:hidden_count], nodes[hidden_count:]
+    hidden = nodes[:hidden_count]
+    relays = nodes[hidden_count:]
     if not hidden or len(relays) < 2:
         raise InvalidSimulationError("This scenario requires a node behind NAT and two relays (--nodes, --share).")
     for node in hidden:

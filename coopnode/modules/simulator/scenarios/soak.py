@@ -97,7 +97,8 @@ class SoakWorkload:
             "effect": {"kind": "resolve"},
         }
         proposal = self.sign(cluster.nodes[week % len(cluster.nodes)], PROPOSAL, proposal_fields)
-        membership, roster = cluster.coop.membership, cluster.coop.membership.roster
+        membership = cluster.coop.membership
+        roster = cluster.coop.membership.roster
         poll = PollState(
             proposal,
             ORDINARY,
@@ -111,7 +112,8 @@ class SoakWorkload:
             0,
             0,
         )
-        previous_poll, outcomes = self._poll, dict(roster.outcomes)
+        previous_poll = self._poll
+        outcomes = dict(roster.outcomes)
         if previous_poll is not None:
             voters = len(previous_poll.voters)
             outcomes[previous_poll.poll_id] = PollOutcome(
@@ -127,7 +129,8 @@ class SoakWorkload:
 
     def run_week(self, week: int, seconds: float, skew_ms: int) -> None:
         """Simulate part of a week: catalog updates, contact details, ballots, restarts and clock skew."""
-        cluster, rng = self.cluster, self.cluster.random
+        cluster = self.cluster
+        rng = self.cluster.random
         assert self._poll is not None
 
         def draw_delay_us() -> int:
@@ -168,8 +171,11 @@ def run_soak(params: SimulationParameters) -> tuple[SimulatedCluster, Simulation
     cluster.start()
     meter = TrafficMeter(cluster)
     workload = SoakWorkload(cluster)
-    worst_s, max_items, violations = 0.0, 0, []
-    sizes, seen_counts = [0] * len(QUARTERS), [0] * len(QUARTERS)
+    worst_s = 0.0
+    max_items = 0
+    violations = []
+    sizes = [0] * len(QUARTERS)
+    seen_counts = [0] * len(QUARTERS)
     for week in range(1, params.weeks + 1):
         workload.open_poll(week)
         week_start_us = cluster.scheduler.now_us
@@ -219,7 +225,9 @@ def run_soak(params: SimulationParameters) -> tuple[SimulatedCluster, Simulation
 
 def measure_node_memory(node: SimulatedNode) -> int:
     """Return the bytes used by a node's own objects, excluding those shared by all nodes."""
-    pending, seen, size = [vars(node)], {id(node)}, 0
+    pending = [vars(node)]
+    seen = {id(node)}
+    size = 0
     while pending:
         obj = pending.pop()
         if id(obj) in seen or isinstance(obj, (*_SHARED_TYPES, *_CODE_TYPES, SimulatedNode)):

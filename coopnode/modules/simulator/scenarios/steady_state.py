@@ -42,7 +42,8 @@ def run_reconnect(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
     90% of its data.
     """
     cluster = SimulatedCluster(params)
-    first, second = cluster.nodes[0], cluster.nodes[1]
+    first = cluster.nodes[0]
+    second = cluster.nodes[1]
     # Exclude their own streams, because own heads are exchanged separately in the status message.
     streams = cluster.coop.members[2 : 2 + params.stored_heads]
     if len(streams) < params.stored_heads:
@@ -101,7 +102,8 @@ def _preload_head(node: SimulatedNode, data: bytes) -> None:
 
 def _measure_reconnect(cluster: SimulatedCluster, first: SimulatedNode, second: SimulatedNode) -> SimulationMetrics:
     """Start two nodes, let them sync with each other, and measure the traffic after the handshake."""
-    meter, rounds = TrafficMeter(cluster), cluster.recorder.rounds
+    meter = TrafficMeter(cluster)
+    rounds = cluster.recorder.rounds
     redundant = cluster.recorder.redundant_sync_items
     for node in (second, first):
         node.env = replace(cluster.env, anti_entropy=False, auto_dial=False)

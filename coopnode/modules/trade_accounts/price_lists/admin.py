@@ -78,7 +78,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def create_price_list(request: web.Request, form: Form) -> web.StreamResponse:
         """Create a list from an uploaded file, or an empty one."""
-        name, customers = " ".join(form.get("name", "").split()), form.get("customers", "").split()
+        name = " ".join(form.get("name", "").split())
+        customers = form.get("customers", "").split()
         try:
             file = (await read_posted_form(request)).get_file("file")
             if any(row.name == name for row in (await admin.execute(request, schemas.ListPriceLists())).price_lists):
@@ -87,7 +88,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 raise InvalidInputError("A price list named '{name}' exists already. Open it to change it.", name=name)
             if isinstance(file, web.FileField):
                 return await import_file(request, form, file, customers)
-            currency, tax_included = read_currency(form), _TAX_BASES.get(form.get("tax_basis", ""))
+            currency = read_currency(form)
+            tax_included = _TAX_BASES.get(form.get("tax_basis", ""))
             await admin.execute(request, schemas.ImportPriceList(name, [], currency, tax_included, customers))
         except NodeError as error:
             return await render_overview(request, form, error)
@@ -106,7 +108,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def change_price_list(request: web.Request, form: Form) -> web.StreamResponse:
         """Replace a list's lines or customers, add a line, or remove a line or the list."""
-        name, action = form.get("name", ""), request.match_info["action"]
+        name = form.get("name", "")
+        action = request.match_info["action"]
         try:
             if action == "import":
                 if not isinstance(file := (await read_posted_form(request)).get_file("file"), web.FileField):

@@ -53,7 +53,8 @@ def import_price_list(
     from coopnode.modules.trade_accounts.price_lists import files
     from coopnode.shop.imports.code_tables import InvalidRowsError
 
-    name, overview = " ".join((name or file.stem).split()), state.execute(schemas.ListPriceLists())
+    name = " ".join((name or file.stem).split())
+    overview = state.execute(schemas.ListPriceLists())
     previous = next((row for row in overview.price_lists if row.name == name), None)
     try:
         parsed = files.read_price_list(file, currency.upper() or (previous or overview).currency)
@@ -172,7 +173,8 @@ def _format_customers(view: schemas.PriceListView) -> str:
 
 def _print_problems(check: schemas.PriceListCheck) -> None:
     for problem in check.problems:
-        products, examples = output.pluralize(problem.count, "product"), ", ".join(problem.examples)
+        products = output.pluralize(problem.count, "product")
+        examples = ", ".join(problem.examples)
         output.print_note(f"No effect for {products} {PROBLEM_LABELS[problem.reason]}, such as {examples}.")
 
 

@@ -53,7 +53,9 @@ class PriceListContract(CustomerContract):
     """The price lists between one seller and one customer, at one time."""
 
     def __init__(self, tx: Transaction, lists: Iterable[PriceListRow], customer_id: bytes, now_ms: int) -> None:
-        self._table, self._customer_id, self._now_ms = tx.table(PriceListTable), customer_id, now_ms
+        self._table = tx.table(PriceListTable)
+        self._customer_id = customer_id
+        self._now_ms = now_ms
         self.lists = tuple(lists)
         self.names = tuple(row.name for row in self.lists)
 

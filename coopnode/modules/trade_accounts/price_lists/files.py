@@ -76,7 +76,8 @@ class ParsedPriceList(Struct, frozen=True):
 def read_price_list(path: Path, currency: str) -> ParsedPriceList:
     """Read a price list. *currency* applies unless the file names one. Raises InvalidInputError."""
     with code_tables.open_table(path, lambda names: len(code_tables.match_columns(names, _COLUMN_NAMES)) > 1) as table:
-        columns, rows = _select_columns(table), list(islice(table.iter_rows(), MAX_PRICE_LINES + 1))
+        columns = _select_columns(table)
+        rows = list(islice(table.iter_rows(), MAX_PRICE_LINES + 1))
     price_column = describe_price_column(columns.get("price", ""), currency)
     if price_column.measure:
         raise InvalidInputError("Contract prices must be per unit of sale, not per {unit}.", unit=price_column.measure)
@@ -154,7 +155,9 @@ class PriceLineParser:
     """Parses the cells of one file or form. *decimal* is its decimal separator, and prices are for *per* units."""
 
     def __init__(self, currency: str, decimal: str | None, per: int = 1, *, is_in_minor_units: bool = False) -> None:
-        self.currency, self._decimal, self._per = currency, decimal, per
+        self.currency = currency
+        self._decimal = decimal
+        self._per = per
         self._exponent = 0 if is_in_minor_units else money.currency_exponent(currency)
 
     def parse(self, cells: Mapping[str, str]) -> PriceLine:
@@ -168,7 +171,8 @@ class PriceLineParser:
 
         if cells.get("currency", "").upper().replace("€", "EUR") not in ("", self.currency):
             raise ParseError("all prices of a list must be in {currency}", currency=self.currency)
-        sku, per = parse_cell("sku", _parse_code, ""), parse_cell("per", self._parse_count, self._per)
+        sku = parse_cell("sku", _parse_code, "")
+        per = parse_cell("per", self._parse_count, self._per)
         line = PriceLine(
             "" if sku == ALL_PRODUCTS else sku,
             parse_cell("min_quantity", self._parse_count, 1),

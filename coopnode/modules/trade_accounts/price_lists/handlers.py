@@ -32,8 +32,11 @@ class _ListChannel:
     """The stored messages about one price list, from its seller to one home node."""
 
     def __init__(self, mailbox: MessageBox, seller: bytes, home: bytes, name: str) -> None:
-        self._mailbox, self._table = mailbox, mailbox.tx.table(PriceListTable)
-        self.seller, self.home, self.name = seller, home, name
+        self._mailbox = mailbox
+        self._table = mailbox.tx.table(PriceListTable)
+        self.seller = seller
+        self.home = home
+        self.name = name
 
     def list_messages(self) -> list[PriceListMessageRow]:
         return self._table.list_messages(self.seller, self.home, self.name)
@@ -88,15 +91,18 @@ def send_changes(mailbox: MessageBox, name: str) -> None:
 
     Raises NodeError if something must be sent and this node may not sign now.
     """
-    tx, own_id = mailbox.tx, mailbox.context.member_id
-    row, customers_by_home = tx.table(PriceListTable).get(own_id, name), defaultdict(list)
+    tx = mailbox.tx
+    own_id = mailbox.context.member_id
+    row = tx.table(PriceListTable).get(own_id, name)
+    customers_by_home = defaultdict(list)
     for customer_id, home in sorted(({} if row is None else load_audience(tx, own_id, row)).items()):
         customers_by_home[home].append(customer_id)
     encode_parts = cache(lambda list_id: price_lists.encode_parts(tx.table(PriceListTable).list_lines(list_id)))
     for home in sorted({*customers_by_home, *tx.table(PriceListTable).list_homes(own_id, name)} - {own_id}):
         if not mailbox.context.require_membership().roster.is_member(home):
             continue
-        channel, customers = _ListChannel(mailbox, own_id, home, name), customers_by_home[home]
+        channel = _ListChannel(mailbox, own_id, home, name)
+        customers = customers_by_home[home]
         last = channel.load_head()
         has_lines = row is not None and last is not None and bool(last["customers"]) and last["version"] == row.version
         if customers == (last["customers"] if last else []) and (has_lines or not customers):
@@ -137,13 +143,15 @@ def _process_pending(mailbox: MessageBox) -> None:
 
 def _recover_own_list(mailbox: MessageBox, channel: _ListChannel, head: MessageBody) -> None:
     """Apply a change that this seller made after the backup from which it has been restored."""
-    table, row = mailbox.tx.table(PriceListTable), mailbox.tx.table(PriceListTable).get(channel.seller, channel.name)
+    table = mailbox.tx.table(PriceListTable)
+    row = mailbox.tx.table(PriceListTable).get(channel.seller, channel.name)
     if head["customers"] and (row is None or row.version < head["version"]):
         row = _save_list(mailbox, channel, head, head["version"])
     if row is not None:
         audience = load_audience(mailbox.tx, channel.seller, row)
         current = {customer_id for customer_id, home in audience.items() if home == channel.home}
-        removed, added = current - set(head["customers"]), set(head["customers"]) - current
+        removed = current - set(head["customers"])
+        added = set(head["customers"]) - current
         table.set_customers(row.list_id, (set(table.list_customers(row.list_id)) - removed) | added)
 
 
@@ -188,7 +196,8 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
 
 
 def _activate_list(mailbox: MessageBox, channel: _ListChannel, head: MessageBody) -> None:
-    table, row = mailbox.tx.table(PriceListTable), mailbox.tx.table(PriceListTable).get(channel.seller, channel.name)
+    table = mailbox.tx.table(PriceListTable)
+    row = mailbox.tx.table(PriceListTable).get(channel.seller, channel.name)
     if head["customers"]:
         if row is None or row.version != head["parts_revision"]:
             row = _save_list(mailbox, channel, head, head["parts_revision"])

@@ -63,7 +63,8 @@ def add_line(tx: Transaction, context: NodeContext, request: schemas.AddPriceLis
 
 def remove_list(tx: Transaction, context: NodeContext, request: schemas.RemovePriceList) -> schemas.PriceListOverview:
     """Remove a list or one of its lines. Raises NodeError."""
-    row, mailbox = _require_list(tx, context, request.name), MessageBox(tx, context)
+    row = _require_list(tx, context, request.name)
+    mailbox = MessageBox(tx, context)
     if request.updated_at_ms not in (None, row.version):
         raise NodeError("This price list has changed in the meantime. Check it and try again.")
     if request.line is None:
@@ -80,7 +81,8 @@ def remove_list(tx: Transaction, context: NodeContext, request: schemas.RemovePr
 
 def list_lists(tx: Transaction, context: NodeContext, request: schemas.ListPriceLists) -> schemas.PriceListOverview:
     """Return this member's lists, and those that it has received for itself."""
-    own_id, names = context.member_id, _load_customer_names(tx, context)
+    own_id = context.member_id
+    names = _load_customer_names(tx, context)
     return schemas.PriceListOverview(
         build_views(tx, context, tx.table(PriceListTable).list_by_seller(own_id), as_seller=True),
         build_views(tx, context, contracts.list_customer_lists(tx, own_id, own_id), as_seller=False),
@@ -94,7 +96,9 @@ def list_lists(tx: Transaction, context: NodeContext, request: schemas.ListPrice
 
 def show_list(tx: Transaction, context: NodeContext, request: schemas.GetPriceList) -> schemas.PriceListPage:
     """Return a page of a list's lines. Raises NotFoundError."""
-    row, table, code = _require_list(tx, context, request.name), tx.table(PriceListTable), request.code.strip()
+    row = _require_list(tx, context, request.name)
+    table = tx.table(PriceListTable)
+    code = request.code.strip()
     if code:
         skus = ("" if code == files.ALL_PRODUCTS else code, *table.find_skus(row.list_id, code))
         lines = {position: line for sku in skus for position, line in table.find_lines(row.list_id, sku).items()}
@@ -162,7 +166,8 @@ def build_views(
     tx: Transaction, context: NodeContext, rows: Iterable[PriceListRow], *, as_seller: bool
 ) -> list[schemas.PriceListView]:
     """Describe price lists. Only their seller sees who the customers are."""
-    catalog, names = CatalogReader(tx, context), _load_customer_names(tx, context) if as_seller else {}
+    catalog = CatalogReader(tx, context)
+    names = _load_customer_names(tx, context) if as_seller else {}
     accounts = tx.table(TradeAccountTable).list_by_seller(context.member_id) if as_seller else ()
     group_sizes = Counter(account.price_list for account in accounts if account.status == AccountStatus.APPROVED)
     return [

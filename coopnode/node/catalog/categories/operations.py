@@ -27,7 +27,8 @@ MAX_OWN_CATEGORIES = 20_000
 
 def list_categories(tx: Transaction, context: NodeContext, request: schemas.ListCategories) -> schemas.CategoryOverview:
     """Return the co-op's tree and this member's own categories, including unpublished changes."""
-    tree, mappings = get_category_tree(context), _load_own_mappings(tx, context)
+    tree = get_category_tree(context)
+    mappings = _load_own_mappings(tx, context)
 
     def describe(path: CategoryPath) -> schemas.CoopCategory | None:
         ancestors = tree.list_ancestors(path)
@@ -48,7 +49,8 @@ def list_categories(tx: Transaction, context: NodeContext, request: schemas.List
 
 def map_categories(tx: Transaction, context: NodeContext, request: schemas.MapCategories) -> PublishResult:
     """Publish the choices that differ from the current ones. Nothing is saved if one of them is invalid."""
-    tree, mappings = get_category_tree(context), dict(_load_own_mappings(tx, context))
+    tree = get_category_tree(context)
+    mappings = dict(_load_own_mappings(tx, context))
     known = {CATEGORY_SEPARATOR.join(path): path for path in _list_own_paths(tx) | mappings.keys()}
     rows: list[tuple[str, bytes, Json | None]] = []
     for name, category_id in request.choices.items():

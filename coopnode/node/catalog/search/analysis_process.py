@@ -44,7 +44,9 @@ class AnalysisProcess:
 
     def stop(self) -> None:
         """End the child, if there is one."""
-        child, self._child, self._has_failed = self._child, None, False
+        child = self._child
+        self._child = None
+        self._has_failed = False
         if child is not None:
             with suppress(BrokenPipeError), child:
                 child.kill()

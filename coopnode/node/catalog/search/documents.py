@@ -70,7 +70,8 @@ BREVITY_DIVISOR = 64
 """The BREVITY column makes Tantivy multiply a score by 1 + brevity / BREVITY_DIVISOR."""
 _QUICK_WORD_CHARS = 5
 """Estimates a title's words on the high side, so that a seller gains nothing from quick documents."""
-_MAX_FACET_ATTRIBUTES, _MAX_ATTRIBUTE_CHARS = 32, 80
+_MAX_FACET_ATTRIBUTES = 32
+_MAX_ATTRIBUTE_CHARS = 80
 _NUMBER_SEPARATOR = re.compile(r"(?<=[0-9])([./])(?=[0-9])")
 _CODE_PART = re.compile(r"(?<![a-z0-9])(?=[a-z]*[0-9])[a-z0-9]{3,}")
 
@@ -168,7 +169,8 @@ def reprice_documents(
     previous: Iterable[IndexDocument], rows: Sequence[tuple[bytes, bytes]], mappings: CategoryMappings
 ) -> list[str | None]:
     """Like `build_documents`, from a seller's *previous* documents. Gives None for a listing whose text has changed."""
-    by_digest, listings = {document.text_digest: document for document in previous}, _decode_listings(rows)
+    by_digest = {document.text_digest: document for document in previous}
+    listings = _decode_listings(rows)
     results: list[str | None] = []
     for (key, _), listing, (digest, text_digest) in zip(
         rows, listings, _pair_digests(rows, listings, mappings), strict=True
@@ -178,7 +180,8 @@ def reprice_documents(
             continue
         terms = document.terms  # They already have the currency.
         _add_prices(document, listing)
-        document.digest, document.terms = digest, terms
+        document.digest = digest
+        document.terms = terms
         results.append(_encode_document(document).decode())
     return results
 
@@ -211,9 +214,11 @@ def _start_documents(
     member_id: bytes, rows: Sequence[tuple[bytes, bytes]]
 ) -> list[tuple[IndexDocument, SearchableListing]]:
     """Validate listings, and return each with a document that has its codes."""
-    seller, entries = member_id.hex(), []
+    seller = member_id.hex()
+    entries = []
     for (key, _), listing in zip(rows, _decode_listings(rows), strict=True):
-        listing_hash, position = hash_listing(member_id, key), int.from_bytes(sha256(key).digest()[:8])
+        listing_hash = hash_listing(member_id, key)
+        position = int.from_bytes(sha256(key).digest()[:8])
         terms = f"{_BUCKET_TERMS[get_bucket(listing_hash)]} x{tokenizer.normalize_sku_key(key)}"
         if listing.gtin:
             terms += " " + gtin_term(listing.gtin)
@@ -260,7 +265,9 @@ def _add_product(document: IndexDocument, listing: SearchableListing) -> None:
 
 def _add_descriptions(document: IndexDocument, listing: SearchableListing) -> None:
     """Add the labels and description."""
-    label, text, terms = _analyze_pack(listing.unit, listing.pack_milli), listing.text, document.terms
+    label = _analyze_pack(listing.unit, listing.pack_milli)
+    text = listing.text
+    terms = document.terms
     key = document.key[MEMBER_ID_BYTES:]
     if listing.mpn or not key.isalnum():
         text = " ".join((text, *_CODE_PART.findall(f"{key.decode()} {listing.mpn}".lower())))
@@ -269,18 +276,24 @@ def _add_descriptions(document: IndexDocument, listing: SearchableListing) -> No
         for name, value in listing.attributes.items():
             sizes, term, choice = _analyze_attribute(name, value)
             choices += choice
-            label, text, terms = label + sizes, f"{text} {name} {value}", terms + term
+            label = label + sizes
+            text = f"{text} {name} {value}"
+            terms = terms + term
         document.attributes = choices[:_MAX_FACET_ATTRIBUTES]
         document.facet_code |= HAS_ATTRIBUTES
     if listing.brand:
         words, term = _analyze_brand(listing.brand)
-        label, terms, document.brand = label + words, terms + term, listing.brand
+        label = label + words
+        terms = terms + term
+        document.brand = listing.brand
         document.facet_code, document.brand_id = document.facet_code | HAS_BRAND, hash_label(listing.brand)
     if listing.category:
         label += _analyze_category(listing.category)
     if listing.tags:
         label += _analyze_tags(listing.tags)
-    document.label, document.text, document.terms = label, tokenizer.fold_text(text), terms
+    document.text = tokenizer.fold_text(text)
+    document.label = label
+    document.terms = terms
 
 
 def _add_prices(document: IndexDocument, listing: SearchableListing) -> None:
@@ -401,7 +414,8 @@ def _analyze_pack(unit: str, pack_milli: int) -> str:
 def _analyze_attribute(name: str, value: str) -> tuple[str, str, tuple[str, ...]]:
     """Return the measures in an attribute's value, its filter term, and its facet label unless it is empty or long."""
     sizes = "".join(" " + token for token in tokenizer.tokenize(value) if parse_measure(token))
-    term, label = attribute_term(name, value), " ".join(f"{name.replace(':', ' ')}:{value}".replace("|", " ").split())
+    term = attribute_term(name, value)
+    label = " ".join(f"{name.replace(':', ' ')}:{value}".replace("|", " ").split())
     return sizes, " " + term, (label,) if len(label) <= _MAX_ATTRIBUTE_CHARS and term[-1] != "=" else ()
 
 

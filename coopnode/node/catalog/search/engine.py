@@ -15,7 +15,9 @@ from tantivy import FieldType, Occur, Query
 from coopnode.common.inline_work import check_deadline
 from coopnode.node.catalog.search import documents
 
-_MUST, _SHOULD, _MUST_NOT = Occur.Must, Occur.Should, Occur.MustNot
+_MUST = Occur.Must
+_SHOULD = Occur.Should
+_MUST_NOT = Occur.MustNot
 _TERM_SET_THRESHOLD = 64
 """For fewer terms, a Boolean query is up to ten times faster than a term set query."""
 

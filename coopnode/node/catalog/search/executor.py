@@ -82,7 +82,9 @@ class SearchExecutor:
     """Executes one search against one index snapshot."""
 
     def __init__(self, vocabulary: Vocabulary, search: SearchQuery, context: RankingContext) -> None:
-        self._searcher, self._search, self._context = vocabulary.searcher, search, context
+        self._searcher = vocabulary.searcher
+        self._search = search
+        self._context = context
         self._cursor = SearchCursor.parse(search.cursor) if search.cursor else None
         self._keys: dict[tuple[int, int], bytes] = {}
         self._is_relaxed_for_rivals = False
@@ -119,7 +121,8 @@ class SearchExecutor:
             facet.name == SELLER and len(facet.counts) == 1 for facet in counts
         )
         if not self._cursor and has_rivals and (last is not None or hits.total > MAX_HITS):
-            ranked, page = page, self._share_page(hits, page)
+            ranked = page
+            page = self._share_page(hits, page)
             if page != ranked:  # The next page starts at the first result that lost its place.
                 start = list(takewhile(page.__contains__, ranked))
                 last = start[-1][0] if start and last else None
@@ -169,7 +172,8 @@ class SearchExecutor:
 
     def _find_matches(self, seed: int, window: int) -> tuple[int, bool, RankedHits]:
         """Return (level, whether no listing has all words, matches) for the strictest level with enough matches."""
-        text, is_partial_match = self._text, False
+        text = self._text
+        is_partial_match = False
         if not text.has_words:
             window = max(window, ROUND_SIZE + 1)
         levels = text.min_matches[:1] if self._search.synonyms_only else text.min_matches
@@ -253,7 +257,8 @@ class SearchExecutor:
         return engine.combine([query, *required], (), self._excluded)
 
     def _rank(self, query: Query, seed: int, window: int, *skipped: str, is_text: bool) -> RankedHits:
-        sort, query = self._search.sort, self._filter(query, *skipped)
+        sort = self._search.sort
+        query = self._filter(query, *skipped)
         stock = None if self._search.is_lookup else self._context.stock
         if sort in _SORT_COLUMNS:
             return RankedHits(self._searcher, query, HitOrder(_SORT_COLUMNS[sort], stock=stock), seed, window)
@@ -263,10 +268,8 @@ class SearchExecutor:
         bonuses = [
             with_score(engine.match_terms(SELLER, groups[score]), score - base) for score in groups if score != base
         ]
-        order, required = (
-            HitOrder(score_offset=-base, stock=stock),
-            [query if sort is SearchSort.RELEVANCE else with_score(query, 0)],
-        )
+        order = HitOrder(score_offset=-base, stock=stock)
+        required = [query if sort is SearchSort.RELEVANCE else with_score(query, 0)]
         if is_text and sort is SearchSort.RELEVANCE and self._context.weights.brevity:
             # Tantivy can multiply a score by a column but not add one. Multiplying a large constant has that effect.
             constant = self._context.weights.brevity * SCORE_SCALE * documents.BREVITY_DIVISOR
@@ -310,7 +313,8 @@ class SearchExecutor:
 
     def _share_page(self, hits: RankedHits, ranked: _Page) -> _Page:
         """Give the places that sellers hold beyond their share of a first page to the next results of other sellers."""
-        share, counts = get_seller_share(self._limit), Counter[bytes]()
+        share = get_seller_share(self._limit)
+        counts = Counter[bytes]()
         kept: _Page = []
         surplus: _Page = []
         # An available result never yields to a sold-out one, and only those are left if the page has reached them.
@@ -327,7 +331,8 @@ class SearchExecutor:
             is_available = not self._search.in_stock or self._context.stock.is_in_stock(hit.listing_hash)
             return is_available and shown.isdisjoint(self._list_groups(hit))
 
-        promoted, room = [], self._limit - len(kept)
+        promoted = []
+        room = self._limit - len(kept)
         if self._is_relaxed_for_rivals:
             room = min(room, max(2 * share - len(kept), 0))
         for hit in islice(self._limit_per_seller(hits, share, is_new, counts), room):
@@ -350,7 +355,9 @@ class SearchExecutor:
 
         The work does not grow with a seller's listings: the query is repeated without the sellers that are done.
         """
-        counts, unused, seen = Counter(taken), Counter[bytes](), set[bytes]()
+        counts = Counter(taken)
+        unused = Counter[bytes]()
+        seen = set[bytes]()
         done = {seller for seller, count in counts.items() if count >= share}
         while True:
             skipped = 0
@@ -395,10 +402,12 @@ class SearchExecutor:
     def _collect_products(self, hits: Iterable[RankedHit]) -> tuple[_Page, RankedHit | None]:
         """Group ranked hits into one page of products. Also return the last hit used, if more results follow."""
         products: _Page = []
-        best_hits, is_in_stock = self._iter_best_hits(hits), self._context.stock.is_in_stock
+        best_hits = self._iter_best_hits(hits)
+        is_in_stock = self._context.stock.is_in_stock
         # Without a stock filter, the first batch fills the page.
         while batch := list(islice(best_hits, self._limit)):
-            offers_by_product, variants_by_family = self._fetch_offers(batch), self._fetch_variants(batch)
+            offers_by_product = self._fetch_offers(batch)
+            variants_by_family = self._fetch_variants(batch)
             for hit in batch:
                 offers = offers_by_product.get(self._get_group_id(hit), ())
                 if self._search.in_stock and not any(map(is_in_stock, (hit.listing_hash, *dict(offers)))):
@@ -413,7 +422,8 @@ class SearchExecutor:
         """Yield the best-ranked hit of each product and variant family, except those shown on an earlier page."""
         products: set[int] = set()
         families: set[int] = set()
-        search, cursor = self._search, self._cursor
+        search = self._search
+        cursor = self._cursor
         for hit in hits:
             group_id = self._get_group_id(hit)
             if group_id in products:

@@ -81,7 +81,8 @@ class SearchIndex:
         If not *writable*, open the index of a running writer process; only searches and `refresh` are then allowed, and
         CorruptIndexError is raised if it cannot be read.
         """
-        self._directory, self._format_file = path / "tantivy", path / "format"
+        self._directory = path / "tantivy"
+        self._format_file = path / "format"
         self._writable = writable
         self.analysis_directory = path / "analysis"
         """For `analysis_cache`. It is discarded together with the index."""
@@ -95,7 +96,8 @@ class SearchIndex:
             self._index, self._checkpoint = self._open_or_create()
             self._writer = self._index.writer(WRITER_HEAP_BYTES, WRITER_THREADS)
         else:
-            self._index, self._checkpoint = self._open_read_only(), 0
+            self._index = self._open_read_only()
+            self._checkpoint = 0
         self._vocabulary = Vocabulary(self._index.searcher())
 
     @property
@@ -138,7 +140,8 @@ class SearchIndex:
         """
         if len(member_id) != MEMBER_ID_BYTES:
             raise ValueError(f"a member ID must be {MEMBER_ID_BYTES} bytes long")
-        remaining, skipped_count = iter(dict(records).items()), 0
+        remaining = iter(dict(records).items())
+        skipped_count = 0
         for rows in iter(lambda: list(islice(remaining, _BATCH_SIZE)), []):
             try:
                 documents = build(rows) if build else search_documents.build_documents(member_id, rows, mappings)
@@ -182,7 +185,8 @@ class SearchIndex:
     def _retain(
         self, member_id: bytes, part: Query, rows: Mapping[bytes, bytes], mappings: CategoryMappings
     ) -> RangeDifference:
-        searcher, limit = self._vocabulary.searcher, 2 * len(rows) + 1
+        searcher = self._vocabulary.searcher
+        limit = 2 * len(rows) + 1
         addresses = [address for _, address in searcher.search(part, limit, count=False).hits]
         if len(addresses) == limit:  # Most are gone, perhaps millions.
             self._delete(part)
@@ -212,14 +216,16 @@ class SearchIndex:
         self._writer.add_document(document)
         self._writer.commit()
         self.refresh()
-        self._checkpoint, self.is_dirty = checkpoint, False
+        self._checkpoint = checkpoint
+        self.is_dirty = False
 
     def refresh(self) -> None:
         """Reload the searcher to pick up merged segments and release the old files."""
         meta = (self._directory / "meta.json").read_bytes()
         if meta != self.snapshot_id:  # A new vocabulary has to expand every word again.
             self._index.reload()
-            self._vocabulary, self.snapshot_id = self._run_guarded(lambda _: Vocabulary(self._index.searcher())), meta
+            self._vocabulary = self._run_guarded(lambda _: Vocabulary(self._index.searcher()))
+            self.snapshot_id = meta
 
     def close(self) -> None:
         """Release the directory, discarding uncommitted changes."""
@@ -233,8 +239,10 @@ class SearchIndex:
 
         Any string is valid. *exclusions* names what is hidden. Raises CorruptIndexError.
         """
-        first, last = max(offset, 0), min(max(offset, 0) + max(limit, 0), MAX_RESULT_WINDOW)
-        query, context = SearchQuery(text, facets=False), exclusions or RankingContext()
+        first = max(offset, 0)
+        last = min(max(offset, 0) + max(limit, 0), MAX_RESULT_WINDOW)
+        query = SearchQuery(text, facets=False)
+        context = exclusions or RankingContext()
         total, offers = self._run_guarded(lambda words: SearchExecutor(words, query, context).list_offers(first, last))
         return ListingHits(total, tuple(ListingHit(hit.member_id, hit.sku, hit.score / SCORE_SCALE) for hit in offers))
 

@@ -59,7 +59,8 @@ class SearchIndexer:
     """Keeps the search index up to date with the database. Jobs run on the index thread in submission order."""
 
     def __init__(self, path: Path, database: Database, *, writable: bool = True) -> None:
-        self._database, self._path = database, path
+        self._database = database
+        self._path = path
         self.index = SearchIndex(path, writable=writable)
         self._stock_indexer = StockIndexer(path / "stock", database)
         self.stock = self._stock_indexer.stock
@@ -76,7 +77,8 @@ class SearchIndexer:
         self.version = ""
         """Changes whenever search results may have. For cache keys and ETags."""
         self._commit_count = 0
-        self._commit_due_s, self._resume_commits_s = math.inf, 0.0
+        self._commit_due_s = math.inf
+        self._resume_commits_s = 0.0
         self._sellers_loaded = False
         """Whether stock and locations, which are held only in memory, have been loaded since startup."""
         self._snapshot_due_s = 0.0
@@ -245,7 +247,8 @@ class SearchIndexer:
         """Apply a change, and return whether there is work for `_advance`."""
         if stream.number == STREAM_PUBLIC:
             self._stock_indexer.apply_change(stream, changed.get(STOCK), profile_changed=PROFILE in changed, seq=seq)
-            listings, complete_seq = changed.get(LISTING, CollectionChanges()), min(self._seq, seq - 1)
+            listings = changed.get(LISTING, CollectionChanges())
+            complete_seq = min(self._seq, seq - 1)
             self._listings.apply_change(stream, listings, complete_seq, is_behind=len(self._jobs) > MAX_QUEUED_CHANGES)
             if listings.put or listings.removed:
                 self._request_commit()
@@ -303,7 +306,8 @@ class SearchIndexer:
     def _report_progress(self) -> None:
         seq = self._searchable_seq if self.index.is_dirty else self._get_complete_seq()
         is_settled = seq == self._seq and not self.index.unranked_count and self._start_seq is not None
-        self.version, self._searchable_seq = f"{seq}" if is_settled else f"{self._seq}-{self._commit_count}", seq
+        self.version = f"{seq}" if is_settled else f"{self._seq}-{self._commit_count}"
+        self._searchable_seq = seq
         self._sellers_loaded |= self._start_seq is not None and seq >= self._start_seq
 
     def _refresh_when_idle(self) -> None:

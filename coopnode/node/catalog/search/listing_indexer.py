@@ -66,7 +66,9 @@ class ListingIndexer:
     """Changes the listings in *index*. The caller commits, and then calls `on_commit`."""
 
     def __init__(self, index: SearchIndex, database: Database, skipped: SkippedRecords) -> None:
-        self._index, self._database, self._skipped = index, database, skipped
+        self._index = index
+        self._database = database
+        self._skipped = skipped
         self._waiting: dict[StreamId, _Sweep] = {}
         self._running: dict[StreamId, tuple[_Sweep, WorkSteps]] = {}
         self._uncommitted: set[StreamId] = set()
@@ -152,7 +154,9 @@ class ListingIndexer:
                     self._uncommitted.add(stream)
 
     def _sweep_steps(self, stream: StreamId, sweep: _Sweep) -> WorkSteps:
-        index, member_id, started_s = self._index, stream.member_id, get_time_s()
+        index = self._index
+        member_id = stream.member_id
+        started_s = get_time_s()
         unranked_count = self._database.read(_count_listings, stream)
         cache = AnalysisCache(index.analysis_directory / member_id.hex())
         if is_large := unranked_count >= MIN_BULK_LISTINGS:
@@ -184,12 +188,18 @@ class ListingIndexer:
                 rows, end = self._database.read(_scan_listings, stream, start, 1 if prefix else STEP_LISTINGS)
                 mappings = self._load_mappings(stream)
                 new, changed = index.retain_listings(member_id, start, end, rows, mappings)
-                previous, built = cache.load(start, end) if len(changed) >= MIN_REPRICED_LISTINGS else [], list[str]()
+                previous = cache.load(start, end) if len(changed) >= MIN_REPRICED_LISTINGS else []
+                built = list[str]()
                 self._add(stream, new, mappings, build_quick if is_quick else build_full)
                 self._add(stream, changed, mappings, build_full)
                 if is_large and 2 * len(built) > len(rows):
                     cache.save(start, end, built)
-                rows, new, changed, previous, built = {}, [], [], [], []  # Thousands of sweeps may be waiting.
+                # Thousands of sweeps may be waiting.
+                rows = {}
+                new = []
+                changed = []
+                previous = []
+                built = []
                 if (start := end) is not None:
                     yield
         if sweep.is_remap:

@@ -106,7 +106,8 @@ def _parse_number(text: str, unit: str, size: float) -> float:
         return sum(whole) + numerator / denominator
     if grouped := _GROUPED_THOUSANDS.fullmatch(text):
         # "1,500" is ambiguous, and the unit tells which reading is plausible: 1.5 kg, but 1500 g and 1500 W.
-        is_kilo_unit, is_inch = size == 1_000, size == _UNITS["in"][1]
+        is_kilo_unit = size == 1_000
+        is_inch = size == _UNITS["in"][1]
         is_decimal = is_kilo_unit or (grouped[1] == "." and (is_inch or not (unit or text.endswith("000"))))
         if not is_decimal or text.count(",") + text.count(".") > 1:
             return int(re.sub("[.,]", "", text))

@@ -57,7 +57,9 @@ def parse_query(text: str, is_filter_name: Callable[[str], bool] = bool) -> Pars
     """Parse any string. `name:value` is a filter if *is_filter_name* accepts the name, and otherwise words."""
     # A lone surrogate cannot be encoded as UTF-8 and would fail in the index, so replace it with "?".
     clean = text.lstrip()[:MAX_QUERY_CHARS].encode("utf-8", "replace").decode()
-    chunks, phrases, filters = [], [], []
+    chunks = []
+    phrases = []
+    filters = []
     is_open_ended = False
     for name, quoted, plain in _CHUNK_PATTERN.findall(clean):
         is_open_ended = False
@@ -79,7 +81,8 @@ def _read_words(text: str) -> tuple[tuple[QueryWord, ...], tuple[str, ...]]:
     """Return the wanted and the excluded words of a text."""
     tokens = list(islice(_iter_tokens(text), MAX_QUERY_WORDS))
     stop_words = title_terms.get_stop_words(text)
-    words, excluded = [], []
+    words = []
+    excluded = []
     is_negated = was_negated = False
     for position, token in enumerate(tokens, 1):
         following = tokens[position].text if position < len(tokens) else ""
@@ -92,7 +95,8 @@ def _read_words(text: str) -> tuple[tuple[QueryWord, ...], tuple[str, ...]]:
                 excluded.append(token.text)
             if not is_negated:
                 words.append(token)
-            is_negated, was_negated = False, is_negated
+            was_negated = is_negated
+            is_negated = False
     return tuple(words if words or excluded else tokens), tuple(excluded)
 
 

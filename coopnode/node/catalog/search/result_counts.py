@@ -57,14 +57,19 @@ class ResultCounter:
         context: RankingContext,
         find_stocked: Callable[[set[int]], set[int]],
     ) -> None:
-        self._search, self._context, self._find_stocked, self._hits = search, context, find_stocked, hits
+        self._search = search
+        self._context = context
+        self._find_stocked = find_stocked
+        self._hits = hits
         hashes, products, families = hits.read_ids(large_sample=search.in_stock)
         if search.grouping is not ProductGrouping.SIMILAR:
             products = [get_group_id(search.grouping, *ids) for ids in zip(hashes, products, strict=True)]
-        self._hashes, self._products = hashes, dict(zip(hashes, products, strict=True))
+        self._hashes = hashes
+        self._products = dict(zip(hashes, products, strict=True))
         has_families = search.group_variants and any(families)
         self._families = dict(compress(zip(hashes, families, strict=True), families)) if has_families else {}
-        self._offers, self._variants = _find_shared(self._products), _find_shared(self._families)
+        self._offers = _find_shared(self._products)
+        self._variants = _find_shared(self._families)
         self._shared = self._offers | self._variants
         self.is_complete = hits.total <= MAX_COUNTED
         is_plain = search.grouping is ProductGrouping.NONE and not (search.group_variants or search.in_stock)
@@ -76,24 +81,28 @@ class ResultCounter:
     def count_total(self, in_stock: bool) -> int:
         """Return the number of results with or without the stock filter. Unless `is_complete`, it is extrapolated."""
         removed = self._out_of_stock if in_stock else set()
-        shared, size = self._shared.keys() - removed, len(self._products)
+        shared = self._shared.keys() - removed
+        size = len(self._products)
         return (size - len(removed) - len(shared) + self._count(shared)) * self._hits.total // max(size, 1)
 
     def count_facets(
         self, searcher: Searcher, build_query: Callable[[], Query], names: Sequence[str]
     ) -> dict[str, SearchFacet]:
         """Return the named facets of the matches, which the query selects. "criterion" comes with "seller"."""
-        removed, results = self._out_of_stock if self._search.in_stock else set(), {}
+        removed = self._out_of_stock if self._search.in_stock else set()
+        results = {}
         if self.is_complete:
             counts, listed = self._count_listings(searcher, build_query, names, removed)
         else:
-            counts, listed = facets.count_values(searcher, build_query(), names), {}
+            counts = facets.count_values(searcher, build_query(), names)
+            listed = {}
         for name in (*names, "criterion") if SELLER in names else names:
             column = SELLER if name == "criterion" else name
             if not (offers := counts[column]):
                 results[name] = SearchFacet(name, (), self.is_exact)
                 continue
-            totals, listings = dict(offers), listed.get(column, {})
+            totals = dict(offers)
+            listings = listed.get(column, {})
             if name != SELLER:
                 groups = self._group_values(name, offers).items()
                 totals = {label: sum(map(offers.__getitem__, values)) for label, values in groups}
@@ -114,7 +123,8 @@ class ResultCounter:
         self, searcher: Searcher, build_query: Callable[[], Query], names: Sequence[str], removed: set[int]
     ) -> tuple[dict[str, dict[Any, int]], dict[str, dict[Any, list[int]]]]:
         """Return, by facet and value, the number of listings, and at least the shared and the *removed* ones."""
-        affected, columns = removed.union(self._shared), self._read_columns(searcher, build_query, names)
+        affected = removed.union(self._shared)
+        columns = self._read_columns(searcher, build_query, names)
         is_affected = list(map(affected.__contains__, self._hashes)) if affected else ()
         counts: dict[str, dict[Any, int]] = {}
         listed = {}
@@ -169,7 +179,8 @@ class ResultCounter:
     @cached_property
     def _out_of_stock(self) -> set[int]:
         """The listings that the stock filter removes."""
-        products, states = self._products, self._hits.look_up_stock(self._context.stock, self._hashes)
+        products = self._products
+        states = self._hits.look_up_stock(self._context.stock, self._hashes)
         lacking = set(compress(states, map(not_, states.values())))
         if self.is_complete and (plain := lacking.difference(self._families)):
             covered = {product for key, product in self._offers.items() if key not in lacking}
@@ -180,7 +191,8 @@ class ResultCounter:
     def _count(self, listings: Collection[int]) -> int:
         if not self._ranks:
             return len(set(map(self._shared.get, listings, listings)))
-        products, families = set(), set()
+        products = set()
+        families = set()
         for key in sorted(listings, key=self._ranks.__getitem__):
             if (product := self._offers.get(key, key)) not in products and self._variants.get(key, key) not in families:
                 products.add(product)
@@ -191,7 +203,8 @@ class ResultCounter:
         """Return the choices of a facet, each with the indexed values that it selects."""
         if name == PRICE:
             return _merge_price_bands(counts)
-        groups, spellings = defaultdict(list), dict[str, str]()
+        groups = defaultdict(list)
+        spellings = dict[str, str]()
         if name == "criterion":
             for seller in counts.keys() & self._context.sellers.keys():
                 for criterion in self._context.sellers[seller].criteria:
@@ -256,12 +269,17 @@ def _rank_values(counts: Iterable[tuple[str, int]]) -> list[tuple[str, int]]:
 
 def _merge_price_bands(counts: Mapping[int, int]) -> dict[str, list[int]]:
     """Merge adjacent price bands into a few ranges with similar numbers of offers."""
-    range_size, last_band = sum(counts.values()) / _PRICE_RANGE_COUNT, max(counts, default=0)
-    ranges, bands, size = {}, [], 0
+    range_size = sum(counts.values()) / _PRICE_RANGE_COUNT
+    last_band = max(counts, default=0)
+    ranges = {}
+    bands = []
+    size = 0
     for band in sorted(map(int, counts)):
         bands.append(band)
         if (size := size + counts[band]) >= range_size or band == last_band:
             low = PRICE_BOUNDS[bands[0] - 1] if bands[0] else 0
             high = PRICE_BOUNDS[band] - 1 if band < len(PRICE_BOUNDS) else ""
-            ranges[f"{low}-{high}"], bands, size = bands, [], 0
+            ranges[f"{low}-{high}"] = bands
+            bands = []
+            size = 0
     return ranges

@@ -96,7 +96,8 @@ def compute_distance_m(near: SearchLocation, location: tuple[int, int]) -> int |
     latitude_delta_e7 = abs(latitude - near.lat_e7)
     if near.within_m is not None and latitude_delta_e7 * _EARTH_RADIUS_M * math.pi / 1.8e9 > near.within_m:
         return None
-    origin_latitude, target_latitude = math.radians(near.lat_e7 / 1e7), math.radians(latitude / 1e7)
+    origin_latitude = math.radians(near.lat_e7 / 1e7)
+    target_latitude = math.radians(latitude / 1e7)
     longitude_delta = math.radians((longitude - near.lon_e7) / 1e7)
     haversine = (
         math.sin((target_latitude - origin_latitude) / 2) ** 2

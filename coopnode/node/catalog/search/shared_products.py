@@ -10,7 +10,8 @@ from coopnode.common.inline_work import require_thread
 from coopnode.node.catalog.search.documents import PRODUCT, TERMS, product_term
 from coopnode.node.catalog.search.facets import MAX_COUNTED
 
-_MAX_SCANNED_LISTINGS, _MAX_SHARED = 200_000, 5_000
+_MAX_SCANNED_LISTINGS = 200_000
+_MAX_SHARED = 5_000
 _LISTINGS_PER_LOOKUP = 10
 """Looking up one product costs about as much as scanning this many."""
 
@@ -19,7 +20,8 @@ class SharedProducts:
     """Looks up single products in an index snapshot until that has cost as much as listing all shared ones."""
 
     def __init__(self, searcher: Searcher) -> None:
-        self._searcher, self._lookup_count = searcher, 0
+        self._searcher = searcher
+        self._lookup_count = 0
         self._may_scan = MAX_COUNTED < searcher.num_docs <= _MAX_SCANNED_LISTINGS
         self._shared: frozenset[int] | None = None
 

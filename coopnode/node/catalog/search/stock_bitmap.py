@@ -144,7 +144,8 @@ def _merge_changes(old: array[int], changes: Mapping[int, bool | None]) -> array
     """Return a copy of a member's sorted array with *changes* applied."""
     if not old:
         return array("Q", sorted([key if state else key ^ 1 for key, state in changes.items() if state is not None]))
-    new, copied = array("Q"), 0
+    new = array("Q")
+    copied = 0
     for listing_hash in sorted(changes):
         position = bisect_left(old, listing_hash & -2, copied)
         new += old[copied:position]

@@ -54,8 +54,10 @@ class StockIndexer:
     """Keeps every member's in-stock listings and location in memory, with stock snapshots in *directory*."""
 
     def __init__(self, directory: Path, database: Database) -> None:
-        self._directory, self._database = directory, database
-        self.stock, self.skipped = StockBitmap(), SkippedRecords(database)
+        self._directory = directory
+        self._database = database
+        self.stock = StockBitmap()
+        self.skipped = SkippedRecords(database)
         self.locations: dict[bytes, tuple[int, int]] = {}
         """Member locations from their profiles, as (latitude, longitude) in degrees times 10^7."""
         self._seq: dict[StreamId, int] = {}
@@ -182,7 +184,8 @@ class StockIndexer:
     def _save_snapshot(self, tx: Transaction, stream: StreamId) -> None:
         if tx.catalogs.get_stream_change_seq(stream) != self._seq.get(stream):
             return  # A change is still pending, so the in-memory state does not match the stored head.
-        stream_state, path = tx.catalogs.get_stream(stream), self._directory / stream.member_id.hex()
+        stream_state = tx.catalogs.get_stream(stream)
+        path = self._directory / stream.member_id.hex()
         stock = None if stream_state is None else stream_state.local_summaries.get(STOCK)
         if stream_state is None or stream_state.head is None or stock is None or stock.count < MIN_SNAPSHOT_RECORDS:
             path.unlink(missing_ok=True)

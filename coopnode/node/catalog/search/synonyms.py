@@ -183,7 +183,8 @@ class ProductThesaurus:
                 )
             children[concept] = tuple(ids_by_name[child_name] for child_name in child_names)
         for concept in children:
-            descendants, pending = {concept}, [concept]
+            descendants = {concept}
+            pending = [concept]
             while pending:
                 new = set(children[pending.pop()]) - descendants
                 descendants |= new

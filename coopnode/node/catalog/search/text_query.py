@@ -76,7 +76,9 @@ class TextQuery:
 
         If *is_one_seller*, no sellers compete, and an SKU always ranks first.
         """
-        self._vocabulary, self._parsed, self._weights = vocabulary, parsed, weights
+        self._vocabulary = vocabulary
+        self._parsed = parsed
+        self._weights = weights
         last = len(parsed.words) - 1
         expansions = [
             vocabulary.expand_word(word, is_open_ended=parsed.is_open_ended and position == last)
@@ -146,7 +148,8 @@ class TextQuery:
 
     def explain(self, keys: Sequence[bytes], level: int) -> list[list[ScoreComponent]]:
         """Return the components of the text score for each listing key, by running every clause on its own."""
-        searcher, page = self._vocabulary.searcher, with_score(engine.match_terms(KEY, keys), 0)
+        searcher = self._vocabulary.searcher
+        page = with_score(engine.match_terms(KEY, keys), 0)
         by_code: dict[bytes, list[ScoreComponent]] = {key: [] for key in keys}
         by_words: dict[bytes, list[ScoreComponent]] = {key: [] for key in keys}
         clauses = [(clause, engine.match_best(clause.queries)) for clause in (self._code, *self._words)]
@@ -164,7 +167,8 @@ class TextQuery:
         return engine.combine([*self._word_queries, *self._phrases])
 
     def _score_word(self, word: QueryWord, matches: Sequence[WordMatch], share: float) -> ScoredClause:
-        clause, weights = ScoredClause(), self._weights
+        clause = ScoredClause()
+        weights = self._weights
         field_weights = {TITLE: weights.title, LABEL: weights.label, TEXT: weights.text}
         label = f"{word.text}-free" if word.is_absent else word.typed or word.text
         for kind, name, query, *_ in matches:
@@ -174,7 +178,8 @@ class TextQuery:
 
     def _add_spanning_matches(self, expansions: Sequence[WordExpansion]) -> None:
         """Add the matches that stand for several query words at once to each of these words."""
-        vocabulary, texts = self._vocabulary, [word.text for word in self._parsed.words]
+        vocabulary = self._vocabulary
+        texts = [word.text for word in self._parsed.words]
         spans: list[tuple[Sequence[str], Sequence[WordMatch]]] = []
         spans += zip(pairwise(texts), self._compounds, strict=True)
         if (
@@ -207,7 +212,8 @@ class TextQuery:
 
     def _add_adjacency_bonuses(self, expansions: Sequence[WordExpansion]) -> None:
         for position, (first, second) in enumerate(pairwise(expansions)):
-            clause, score = ScoredClause(), self._weights.adjacency * SCORE_SCALE / (len(expansions) - 1)
+            clause = ScoredClause()
+            score = self._weights.adjacency * SCORE_SCALE / (len(expansions) - 1)
             texts = [word.text for word in self._parsed.words[position : position + 2]]
             mark = REPEATED_PAIR if first.keys == second.keys else PAIR  # As in "half and half".
             pairs = [mark + start + end for start in first.keys for end in second.keys]
@@ -238,7 +244,8 @@ class TextQuery:
         absent = QueryWord(word, is_absent=True)
         stated = [match.query for match in (*markers, *self._vocabulary.expand_word(absent).matches)]
         if stated and absent not in self._parsed.words:
-            clause, score = ScoredClause(), ranking.score_field(self._weights.title) / (len(self._parsed.words) + 1)
+            clause = ScoredClause()
+            score = ranking.score_field(self._weights.title) / (len(self._parsed.words) + 1)
             clause.add(engine.match_any(stated), score, "rank_title", "The listing says that it has no '{}'.", word)
             self._add_bonus(clause)
         return engine.combine([engine.match_any([match.query for match in matches])], (), stated)
@@ -256,7 +263,9 @@ class TextQuery:
         A GTIN ranks first. Sellers choose the other codes freely, so these rank first only if the text looks like a
         code and no listing has its words. Otherwise they rank last.
         """
-        clause, text, template = ScoredClause(), self._parsed.text, "The product code matches your search."
+        clause = ScoredClause()
+        text = self._parsed.text
+        template = "The product code matches your search."
         code = tokenizer.normalize_code(text)
         gtins = self._vocabulary.look_up_derived(MatchKind.CODE, [gtin_term(code)] if len(code) >= 8 else ())
         for match in gtins:

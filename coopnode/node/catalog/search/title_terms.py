@@ -67,7 +67,10 @@ def analyze_title(title: str, language: str, foods: Mapping[str, bool] | None = 
     words = folded.split()
     is_plain = "".join(words).isalpha()
     if is_plain and _FUNCTION_WORDS.isdisjoint(words):
-        content, terms, nouns = words, "", words  # Most titles of everyday goods, at a third of the cost.
+        # Most titles of everyday goods, at a third of the cost.
+        content = words
+        terms = ""
+        nouns = words
     else:
         tokens = zip(repeat(""), words) if is_plain else tokenizer.scan_text(folded)
         words, content, terms, nouns = _scan_title(tokens, get_stop_words(title))
@@ -94,7 +97,10 @@ def _scan_title(
     words: list[str] = []
     content: list[str] = []
     nouns: list[str] = []
-    terms, negation, last_negation, is_detail = "", "", "", False
+    terms = ""
+    negation = ""
+    last_negation = ""
+    is_detail = False
     for sizes, word in tokens:
         if sizes:
             negation = last_negation = ""
@@ -108,7 +114,8 @@ def _scan_title(
             is_detail = is_detail or (bool(nouns) and (not word or word in PREPOSITIONS or word == "fur"))
         elif word in NEGATIONS or word == "no":
             words.append(word)
-            negation, is_detail = word, bool(nouns)
+            negation = word
+            is_detail = bool(nouns)
         else:
             content.append(word)
             if negation not in NEGATIONS:  # "No" is also part of names, as in "no dig fence".
@@ -119,7 +126,8 @@ def _scan_title(
                 terms += _get_part_terms(word)
             elif not is_detail:
                 nouns.append(word)
-            negation, last_negation = "", negation
+            last_negation = negation
+            negation = ""
     return words, content, terms, nouns
 
 

@@ -38,7 +38,8 @@ ROUND_SIZE = 512
 """The largest tie that is shuffled as a whole, and the approximate number of matches in a round."""
 SOLD_OUT_OFFSET = 2**66
 """Added to the sort value of a sold-out listing. It is far above any score or price."""
-_WINDOW_GROWTH, _MAX_INLINE_WINDOW = 4, 4_000
+_WINDOW_GROWTH = 4
+_MAX_INLINE_WINDOW = 4_000
 _CODE_VALUE = 1 - ranking.CODE_MATCH_SCORE
 _SELLER_MASK = 2**SELLER_BITS - 1
 _ID_COLUMNS = LISTING_HASH, PRODUCT, FAMILY
@@ -89,7 +90,10 @@ class RankedHits:
     """The matches of one query. Creating it runs the query once; iterating runs it again only if needed."""
 
     def __init__(self, searcher: tantivy.Searcher, query: Query, order: HitOrder, seed: int, window: int) -> None:
-        self._searcher, self._query, self._order, self._window = searcher, query, order, window
+        self._searcher = searcher
+        self._query = query
+        self._order = order
+        self._window = window
         self.seed = seed
         self._multiplier, self._offset, self._prime = ranking.get_hash_parameters(seed)
         # Fetching more hits costs far less than repeating the query. Their columns are read only when needed.
@@ -133,7 +137,8 @@ class RankedHits:
         return len({match[1] & _SELLER_MASK for match in self._first_window}) == 1
 
     def __iter__(self) -> Iterator[RankedHit]:
-        stock, sold_out = self._order.stock, []
+        stock = self._order.stock
+        sold_out = []
         if stock is None:
             yield from self._iter_ranked()
             return
@@ -152,7 +157,10 @@ class RankedHits:
         yield from (hit._replace(sort_value=hit.sort_value + SOLD_OUT_OFFSET) for hit in sold_out)
 
     def _iter_ranked(self) -> Iterator[RankedHit]:
-        matches, window, done, count = self._first_window, self._window, None, 0
+        matches = self._first_window
+        window = self._window
+        done = None
+        count = 0
         while True:
             boundary = matches[-1][0] if window < self.total and matches else None
             for value, group in groupby(matches, itemgetter(0)):
@@ -172,7 +180,8 @@ class RankedHits:
             if boundary is None or window >= MAX_HITS:
                 return
             if window < len(self._hits):
-                start, window = window, min(window * 3 // 2, len(self._hits))
+                start = window
+                window = min(window * 3 // 2, len(self._hits))
                 matches = matches + self._read(self._hits[start:window], start)
                 continue
             if (window := min(window * _WINDOW_GROWTH, MAX_HITS)) > _MAX_INLINE_WINDOW:
@@ -200,7 +209,9 @@ class RankedHits:
         return list(zip(values, *columns, addresses, strict=True))
 
     def _break_tie(self, tie: Sequence[_Match], *, in_rounds: bool) -> Iterator[RankedHit]:
-        multiplier, offset, prime = self._multiplier, self._offset, self._prime
+        multiplier = self._multiplier
+        offset = self._offset
+        prime = self._prime
         if len(tie) == 1 and not in_rounds:
             value, listing_hash, product, family, address = tie[0]
             seller_key = ((listing_hash & _SELLER_MASK) * multiplier + offset) % prime
@@ -217,7 +228,9 @@ class RankedHits:
             for position, match in enumerate(tie)
         ]
         keyed.sort()
-        turns, turn, previous = [], 0, (-1, -1)
+        turns = []
+        turn = 0
+        previous = (-1, -1)
         for round_number, seller_key, listing_key, position in keyed:
             turn = turn + 1 if previous == (round_number, seller_key) else 0
             previous = round_number, seller_key

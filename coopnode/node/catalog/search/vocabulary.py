@@ -70,7 +70,8 @@ class MatchKind(Enum):
     NUMBER = 50, "The number of '{}'"
 
     def __init__(self, percent: int, wording: str) -> None:
-        self.percent, self.wording = percent, wording
+        self.percent = percent
+        self.wording = wording
 
 
 CODE_KINDS = (MatchKind.CODE, MatchKind.CODE_PREFIX)
@@ -104,7 +105,8 @@ class Vocabulary:
     """The words of one index snapshot. Thread-safe."""
 
     def __init__(self, searcher: tantivy.Searcher) -> None:
-        self.searcher, self.shared_products = searcher, SharedProducts(searcher)
+        self.searcher = searcher
+        self.shared_products = SharedProducts(searcher)
         self.unranked_count = engine.count_matches(searcher, engine.match_term(TERMS, QUICK_TERM))
         """The number of quick documents."""
         self._quick_fields = QUICK_FIELDS if self.unranked_count else {}

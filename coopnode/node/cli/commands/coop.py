@@ -76,7 +76,8 @@ def create_coop(state: CliContext, name: str, charter: str) -> None:
 def create_invitation(state: CliContext, uses: int, days: int) -> None:
     """Create an invitation to send to a new member."""
     with state.open_client() as client:
-        result, is_running = client.execute(rpc_schemas.CreateInvitation(uses=uses, days=days)), client.is_running
+        result = client.execute(rpc_schemas.CreateInvitation(uses=uses, days=days))
+        is_running = client.is_running
     output.exit_if_json(result)
     audience = "one business" if uses == 1 else f"{uses} businesses"
     output.print_note(
@@ -165,7 +166,8 @@ def _format_roster_row(entry: MembershipSchema) -> tuple[str, ...]:
         "dormant": "dormant, no vote",
         "suspended": f"suspended until {output.format_time(entry.suspended_until_ms or 0)}",
     }.get(entry.status, entry.status)
-    joined, inviter = output.format_time(entry.since_ms), entry.invited_by or "founder"
+    joined = output.format_time(entry.since_ms)
+    inviter = entry.invited_by or "founder"
     return entry.name, entry.member[:SHORT_ID_LENGTH], status, joined, inviter, ", ".join(entry.criteria)
 
 
@@ -176,7 +178,8 @@ def show_tellers(state: CliContext) -> None:
     Tellers are the members whose nodes record decisions. To decline, run `coopnode config set teller false`; you keep
     your vote. Under rules version 1, that does not give up a seat which you already hold.
     """
-    result, liveness = state.execute(rpc_schemas.GetTellers()), state.execute(GetStatus()).liveness
+    result = state.execute(rpc_schemas.GetTellers())
+    liveness = state.execute(GetStatus()).liveness
     output.exit_if_json({**msgspec.to_builtins(result), "liveness": liveness})
     missing = set() if liveness.tellers is None else {teller.member for teller in liveness.tellers.missing}
     rows = [

@@ -65,9 +65,11 @@ def _run_checks(
     from coopnode.node.runtime.doctor.network_checks import check_network
     from coopnode.node.state.refusals import RefusalKind
 
-    env, client = Environment(), SocketRpcClient.find(data_dir)
+    env = Environment()
+    client = SocketRpcClient.find(data_dir)
     report = run_checks(data_dir, env, key_passphrase, timeout_s)
-    findings, is_disconnected = list(report.results), report.has_other_members
+    findings = list(report.results)
+    is_disconnected = report.has_other_members
     peer_access = None
     if client is None:
         findings.append(note_result("node", "The node is not running.", "Start it with `coopnode run`."))

@@ -31,7 +31,8 @@ def set_stock(state: CliContext, sku: str, quantity: str) -> None:
         request = rpc_schemas.SetStock(sku, available=quantity == "in")
         label = "in stock" if request.available else "out of stock"
     else:
-        request, label = rpc_schemas.SetStock(sku, parse_quantity_option(quantity)), quantity
+        request = rpc_schemas.SetStock(sku, parse_quantity_option(quantity))
+        label = quantity
     output.print_published(state.execute(request), f"{sku}: {label}")
 
 
@@ -155,8 +156,10 @@ def _print_product(item: rpc_schemas.InventoryItemDetails) -> None:
     from coopnode.node.inventory.detail_fields import DETAIL_FIELDS
 
     listing = item.listing
-    currency, unit = listing.get("currency", ""), listing.get("unit")
-    is_gross, regular_minor = listing.get("tax_included", True), listing.get("regular_price_minor")
+    currency = listing.get("currency", "")
+    unit = listing.get("unit")
+    is_gross = listing.get("tax_included", True)
+    regular_minor = listing.get("regular_price_minor")
     tax = "" if is_gross else "added"
     if "tax_bp" in listing:
         tax = f"{format_tax_rate(listing['tax_bp'])} % {tax or 'included'}"

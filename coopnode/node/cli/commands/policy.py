@@ -55,7 +55,8 @@ def _print_parameter(parameter: PolicyParameterView, *, history: bool) -> None:
     if parameter.description:
         output.print_line(f"Meaning: {parameter.description.removesuffix(BASIS_POINTS_SUFFIX)}.")
     if parameter.bounds_text and parameter.allowed_range_text:
-        bounds, step = " to ".join(parameter.bounds_text), " to ".join(parameter.allowed_range_text)
+        bounds = " to ".join(parameter.bounds_text)
+        step = " to ".join(parameter.allowed_range_text)
         output.print_line(f"Allowed range: {bounds}. A single decision can set it from {step}.")
     elif parameter.choices:
         output.print_line(f"Allowed values: {', '.join(parameter.choices)}.")

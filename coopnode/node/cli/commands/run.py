@@ -232,7 +232,8 @@ def restart(state: CliContext) -> None:
 
 def restart_node(data_dir: DataDirectory, running: SocketRpcClient) -> str:
     """Restart the running node, wait for it and return its URL. Raises NodeError if it exits instead."""
-    pid, previous_mtime_ns = running.runtime_info.pid, data_dir.runtime_file.stat().st_mtime_ns
+    pid = running.runtime_info.pid
+    previous_mtime_ns = data_dir.runtime_file.stat().st_mtime_ns
     running.execute(RestartNode())
     deadline = time.monotonic() + STOP_TIMEOUT_S
     while time.monotonic() < deadline:

@@ -144,7 +144,8 @@ def peers(state: CliContext) -> None:
 
 def _format_peer_row(peer: rpc_schemas.ConnectedPeer) -> tuple[object, ...]:
     since = output.format_time(peer.connected_at_ms) if peer.connected_at_ms else ""
-    received, sent = output.format_size(peer.bytes_in), output.format_size(peer.bytes_out)
+    received = output.format_size(peer.bytes_in)
+    sent = output.format_size(peer.bytes_out)
     stores = REPLICA_LABELS.get(peer.replica, peer.replica)
     return peer.name, peer.member[:12], stores, peer.software, peer.supported_rules, peer.url, since, received, sent
 
@@ -158,13 +159,16 @@ def _print_publish_result(result: PublishResult, message: str) -> None:
 
 def watch_status(client: RpcClient) -> None:
     """Poll and display the node's status until Ctrl-C. JSON output is one line per poll."""
-    previous, polled_at = None, 0.0
+    previous = None
+    polled_at = 0.0
     with suppress(KeyboardInterrupt), _open_display() as draw:
         while True:
-            status, now = client.execute(rpc_schemas.GetStatus()), time.monotonic()
+            status = client.execute(rpc_schemas.GetStatus())
+            now = time.monotonic()
             assert status.runtime is not None
             draw(status, build_status_rows(status, previous, now - polled_at))
-            previous, polled_at = status.runtime.metrics, now
+            previous = status.runtime.metrics
+            polled_at = now
             time.sleep(POLL_INTERVAL_S)
 
 
@@ -172,7 +176,8 @@ def build_status_rows(status: NodeStatus, previous: NodeMetrics | None, elapsed_
     """Return (label, value) rows for a running node. Rates are computed against `previous`, taken `elapsed_s` ago."""
     assert status.runtime is not None
     metrics = status.runtime.metrics
-    database, process = metrics.database, metrics.process
+    database = metrics.database
+    process = metrics.process
 
     def get_rate(get_counter: Callable[[NodeMetrics], int]) -> float:
         return 0.0 if previous is None else max(0.0, (get_counter(metrics) - get_counter(previous)) / elapsed_s)

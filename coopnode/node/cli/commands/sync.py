@@ -122,7 +122,8 @@ def _describe_success(report: SyncReport, other_members: int) -> str:
 
 def print_transfers(transfers: TransferReport) -> None:
     """Print a line for each syncing catalog, and a total."""
-    streams, totals = transfers.streams, transfers.totals
+    streams = transfers.streams
+    totals = transfers.totals
     for stream in streams[:MAX_TRANSFER_LINES]:
         name = f"{stream.name} ({stream.member[:12]})"
         if stream.is_active:

@@ -29,7 +29,8 @@ def print_procedure(proposal: ProposalView) -> None:
     """Print who is recused, the amendments, and the candidates with their answers."""
     from coopnode.node.governance.minutes_document import list_change_lines
 
-    procedure, short_id = proposal.procedure, proposal.id[:SHORT_ID_LENGTH]
+    procedure = proposal.procedure
+    short_id = proposal.id[:SHORT_ID_LENGTH]
     output.print_lines(procedure.notes)
     amendments = [(f"Minutes entry {adopted.block}: {adopted.text}", adopted.changes) for adopted in procedure.adopted]
     for pending in procedure.pending:
@@ -79,7 +80,8 @@ def print_poll_status(proposal: ProposalView) -> None:
         )
     if proposal.rule and proposal.state in ("proposed", "notice", "open"):
         output.print_line(f"Voting rule: {proposal.rule.text}.")
-    last_count, tally = proposal.last_count, proposal.tally
+    last_count = proposal.last_count
+    tally = proposal.tally
     if last_count:
         label = "Earlier count" if proposal.state in ("open", "counting") else "Final count"
         output.print_line(

@@ -105,7 +105,8 @@ def revoke_open_invitations(tx: Transaction, context: NodeContext) -> None:
 
 
 def _load_own_invitations(tx: Transaction, context: NodeContext) -> list[statements.SignedStatement]:
-    invitations, now_ms = tx.gossip_items.list_statements(statements.INVITATION.encode()), context.env.now_ms()
+    invitations = tx.gossip_items.list_statements(statements.INVITATION.encode())
+    now_ms = context.env.now_ms()
     return [item for item in invitations if item.member_id == context.member_id and item.fields["until_ms"] >= now_ms]
 
 

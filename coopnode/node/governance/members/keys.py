@@ -61,7 +61,8 @@ def _check_sheet_is_not_due(tx: Transaction, context: NodeContext) -> None:
     if context.membership is None or not context.keys.is_sheet_pending or context.publisher.is_confirmed:
         return
     state = context.require_roster()
-    proposal, rule = sheet_replacement.find_proposal(tx, state), state.charter[ADMISSION]
+    proposal = sheet_replacement.find_proposal(tx, state)
+    rule = state.charter[ADMISSION]
     if proposal is not None and context.env.now_ms() >= proposal.revision // 1_000 + rule.notice_ms + rule.window_ms:
         raise NodeError(
             "Your new recovery sheet may have taken effect meanwhile. Let the node connect to another member first."
@@ -122,7 +123,8 @@ def get_recovery_sheet(
     tx: Transaction, context: NodeContext, request: rpc_schemas.GetRecoverySheet
 ) -> rpc_schemas.RecoverySheet:
     """Verify a recovery key and return the member it belongs to. Raises NodeError if it is not current or pending."""
-    keys, seed = context.keys, keystore.parse_recovery_key(request.recovery_key)
+    keys = context.keys
+    seed = keystore.parse_recovery_key(request.recovery_key)
     if not keystore.is_current_recovery_key(keys, seed) and not keystore.is_pending_recovery_key(keys, seed):
         raise NodeError(
             "This is not the member's current recovery key. It belongs to another member or has been replaced. "
@@ -174,7 +176,8 @@ def _get_rotation_base(keys: keystore.MemberKeys, known: MemberIdentity) -> keys
 
 def get_key(tx: Transaction, context: NodeContext, request: rpc_schemas.GetKey) -> rpc_schemas.KeyStatus:
     """Return whether the co-op accepts this node's key. If that needs a vote, include the request for one."""
-    identity, current = _get_replicated_identity(context), context.keys.identity.current
+    identity = _get_replicated_identity(context)
+    current = context.keys.identity.current
     state: rpc_schemas.KeyState = "valid"
     claim = own_statement = None
     if identity is not None and context.require_roster().members.get(context.member_id) is not None:
@@ -225,7 +228,8 @@ def recover_keys(
     members = membership.roster.members
     candidates = [(candidate, member_names.get(candidate, candidate.hex())) for candidate in members]
     member_id = catalog_member_names.resolve_member(request.member, candidates, "coopnode coop roster")
-    entry, identity = members[member_id], membership.get_identity(member_id)
+    entry = members[member_id]
+    identity = membership.get_identity(member_id)
     name = member_names.get(member_id, member_id.hex())
     if not entry.is_current:
         raise NotFoundError("{name} is no longer a member of the co-op. Join as a new member.", name=name)
@@ -238,7 +242,8 @@ def recover_keys(
         )
     else:
         recovery_seed = context.env.random_bytes(32)
-        lost_keys, seed = keystore.MemberKeys(b"", b"", ()), keystore.parse_recovery_key(request.recovery_key)
+        lost_keys = keystore.MemberKeys(b"", b"", ())
+        seed = keystore.parse_recovery_key(request.recovery_key)
         # A search for a backup shows holders with release 0.3 a key of the next era, and they could publish that.
         searched_era = identity.current.era + 1
         keys = keystore.recover_keys(

@@ -58,7 +58,8 @@ def list_applications(tx: Transaction, context: NodeContext, request: ListApplic
     criteria = parameters.get_criteria(state.policy) if parameters.get_int_parameter(state.policy, "attesters") else {}
     applications = []
     for application in proposal_builder.get_pending_applications(tx):
-        member_id, fields = application.member_id, application.fields
+        member_id = application.member_id
+        fields = application.fields
         invitation = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, fields["invitation"])
         inviter = None if invitation is None else statements.decode_statement(invitation).member_id
         applications.append(
@@ -77,7 +78,8 @@ def list_applications(tx: Transaction, context: NodeContext, request: ListApplic
 
 def attest_member(tx: Transaction, context: NodeContext, request: AttestMember) -> AttestationView:
     """Attest that a member or applicant meets a membership criterion. An `until_ms` of 0 revokes that."""
-    criteria, criterion = parameters.get_criteria(context.require_roster().policy), request.criterion
+    criteria = parameters.get_criteria(context.require_roster().policy)
+    criterion = request.criterion
     if criterion not in criteria:
         raise InvalidInputError(
             "Unknown criterion '{criterion}'. Adopted criteria: {criteria}.",
@@ -171,7 +173,8 @@ def _find_newcomer(tx: Transaction, context: NodeContext, text: str) -> bytes:
 
 def rewind_chain(tx: Transaction, context: NodeContext, request: RewindChain) -> MembershipChange:
     """Discard the blocks dated more than a day ahead. Raises NodeError if there are none or our clock seems wrong."""
-    now_ms, clocks = context.env.now_ms(), peer_clocks.get_comparison(tx)
+    now_ms = context.env.now_ms()
+    clocks = peer_clocks.get_comparison(tx)
     if clocks.is_outvoted:
         raise NodeError("This computer's clock differs from the other members'. Correct the wrong clocks first.")
     is_confirmed = clocks.has_peers and context.consensus.heartbeats.is_node_running

@@ -49,7 +49,8 @@ def compare_wording(
             _("Term"): labels.format_duration(effect["term_ms"] if effect["kind"] == "elect" else 0),
         }
 
-    old, new = describe(before), describe(after)
+    old = describe(before)
+    new = describe(after)
     return tuple(
         WordingChangeSchema(part=part, before=old[part], after=new[part]) for part in old if old[part] != new[part]
     )
@@ -57,7 +58,8 @@ def compare_wording(
 
 def describe_statement(statement: SignedStatement, poll: PollState | None, current: PollState | None) -> Phrase:
     """Describe a procedural statement that a block records. The polls are the one it names before and after it."""
-    fields, member = statement.fields, statement.member_id
+    fields = statement.fields
+    member = statement.member_id
     if statement.kind == statements.RESIGNATION:
         return make_phrase("{member} resigns from office: {name}.", member=member, name=fields["office"])
     if statement.kind == statements.VERSION:

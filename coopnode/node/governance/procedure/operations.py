@@ -116,7 +116,8 @@ def _amend_effect(effect: Effect, values: Mapping[str, str]) -> Effect:
 
 def endorse_amendment(tx: Transaction, context: NodeContext, request: rpc_schemas.EndorseAmendment) -> ProposalView:
     """Support a pending amendment."""
-    prefix, pending = request.amendment.strip().lower(), views.list_pending(tx, statements.AMENDMENT)
+    prefix = request.amendment.strip().lower()
+    pending = views.list_pending(tx, statements.AMENDMENT)
     matches = [amendment for amendment in pending if prefix and amendment.statement_id.hex().startswith(prefix)]
     if len(matches) != 1:
         raise NotFoundError(
@@ -168,7 +169,8 @@ def resign_office(
     tx: Transaction, context: NodeContext, request: rpc_schemas.ResignOffice
 ) -> rpc_schemas.ResignationResult:
     """Resign from an elected office."""
-    state, offices = context.require_roster(), list_own_offices(context)
+    state = context.require_roster()
+    offices = list_own_offices(context)
     if not offices:
         raise NodeError(
             "You hold no elected office. To stop helping to record decisions, turn off the setting `teller`."

@@ -74,7 +74,8 @@ def _localize(local: datetime, zone: tzinfo, name: str) -> datetime:
 
 def format_moment(time_ms: int, zone_name: str | None) -> str:
     """Format a time in the shop's zone, or else in the given one, or UTC: "14 Mar 2027, 18:00 CET (Europe/Berlin)"."""
-    zone, moment = find_zone(zone_name), i18n.to_datetime(time_ms)
+    zone = find_zone(zone_name)
+    moment = i18n.to_datetime(time_ms)
     if i18n.get_zone() is not UTC or zone is None or moment is None or moment >= datetime(9999, 1, 1, tzinfo=UTC):
         return i18n.format_datetime(time_ms)
     local = moment.astimezone(zone)

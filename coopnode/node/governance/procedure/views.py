@@ -35,15 +35,18 @@ def serialize_procedure(
     tx: Transaction, context: NodeContext, governance: GovernanceView, proposal: SignedStatement
 ) -> ProposalProcedure:
     """Return a proposal's amendments, candidates and recusal, and what this member can do."""
-    poll_id, member_id = proposal.statement_id, context.member_id
-    stage, poll = governance.get_state(poll_id), context.require_roster().polls.get(poll_id)
+    poll_id = proposal.statement_id
+    member_id = context.member_id
+    stage = governance.get_state(poll_id)
+    poll = context.require_roster().polls.get(poll_id)
     if poll is None and poll_id in governance.chain.last_tallies:
         poll = governance.chain.last_tallies[poll_id][1].poll
     # A secret poll can still be waiting for its key after the notice period.
     in_notice = poll if stage == "notice" and poll and context.env.now_ms() < poll.opens_at_ms else None
     is_controller = in_notice is not None and in_notice.is_controlled_by(member_id)
     is_voter = in_notice is not None and member_id in in_notice.electorate
-    kind, candidates = proposal.effect["kind"], tuple(_iter_candidates(governance, poll))
+    kind = proposal.effect["kind"]
+    candidates = tuple(_iter_candidates(governance, poll))
     own_status = next((entry.status for entry in candidates if entry.member == member_id.hex()), None)
     notes = [] if poll is None else list(_iter_notes(governance, poll, member_id, stage in ("notice", "open")))
     if hold := get_holds_in_force(context).get(poll_id):
@@ -93,7 +96,8 @@ def iter_pending_amendments(
     tx: Transaction, governance: GovernanceView, poll: PollState, member_id: bytes
 ) -> Iterator[PendingAmendment]:
     """Yield a poll's amendments that are not adopted yet, as a member sees them."""
-    get_name, endorsements = governance.get_member_name, list_pending(tx, statements.ENDORSEMENT)
+    get_name = governance.get_member_name
+    endorsements = list_pending(tx, statements.ENDORSEMENT)
     for amendment in list_pending(tx, statements.AMENDMENT):
         if amendment.fields["proposal"] != poll.poll_id:
             continue
@@ -127,9 +131,13 @@ def _iter_adopted_amendments(governance: GovernanceView, poll_id: bytes) -> Iter
 
 def serialize_proxies(tx: Transaction, context: NodeContext) -> ProxyOverview:
     """Return the proxies that this member has given or holds."""
-    state, member_id = context.require_roster(), context.member_id
-    get_name, now_ms = GovernanceView(tx, context).get_member_name, context.env.now_ms()
-    given, held, lines = None, [], []
+    state = context.require_roster()
+    member_id = context.member_id
+    get_name = GovernanceView(tx, context).get_member_name
+    now_ms = context.env.now_ms()
+    given = None
+    held = []
+    lines = []
     for giver_id, holder_id in proxies.get_valid_proxies(state).items():
         until_ms = state.proxies[giver_id].until_ms
         if until_ms <= now_ms:  # No block is made just because a proxy has expired.

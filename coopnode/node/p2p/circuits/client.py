@@ -97,8 +97,10 @@ class CircuitRelayClient:
     """Reserves circuit relays while the node is not reachable, and picks up the callers that they announce."""
 
     def __init__(self, host: PeerHost, gossiper: GossipService, reachability: ReachabilityService) -> None:
-        self._host, self._context = host, host.context
-        self._gossiper, self._reachability = gossiper, reachability
+        self._host = host
+        self._context = host.context
+        self._gossiper = gossiper
+        self._reachability = reachability
         self._links: dict[bytes, RelayLink] = {}
         self._backoffs: dict[bytes, DialBackoff] = {}
         self._refusals: dict[bytes, ReservationStatus] = {}
@@ -145,7 +147,8 @@ class CircuitRelayClient:
             self._wake.clear()
             with contain_errors():
                 self._update_links(dialer)
-                relays, now_ms = self.status.relays, self._context.env.monotonic_ms()
+                relays = self.status.relays
+                now_ms = self._context.env.monotonic_ms()
                 if relays != self._announced and not self._announcements.try_consume(now_ms, 1):
                     await announce(relays)
                     self._announced = relays
@@ -185,9 +188,11 @@ class CircuitRelayClient:
             return
         # Callers are picked up at the URL that is known to work. Anyone on the LAN may be behind an mDNS address.
         pickup = next((address for address in allowed if address.url == connection.url), allowed[0])
-        link.url, link.source = pickup.url, pickup.source
+        link.url = pickup.url
+        link.source = pickup.source
         link.shared_address = next((address for address in allowed if address.source != AddressSource.MDNS), None)
-        link.connection, link.deadline_ms = connection, now_ms + RESERVE_TIMEOUT_MS
+        link.connection = connection
+        link.deadline_ms = now_ms + RESERVE_TIMEOUT_MS
         connection.send(ReserveMessage())
 
     def _is_allowed(self, address: PeerAddressRow) -> bool:
@@ -203,7 +208,8 @@ class CircuitRelayClient:
 
         Ties are broken by rendezvous hashing, which spreads members over the relays.
         """
-        own_id, roster = self._context.member_id, self._context.require_roster()
+        own_id = self._context.member_id
+        roster = self._context.require_roster()
         connections = self._get_direct_connections()
         backoffs = {
             member_id: self._backoffs.get(member_id) or DialBackoff()
@@ -250,7 +256,8 @@ class CircuitRelayClient:
         return next((link for link in self._links.values() if link.connection is connection), None)
 
     def _on_reservation(self, connection: PeerConnection, message: ReservationMessage) -> None:
-        link, relay_id = self._find_link(connection), connection.peer
+        link = self._find_link(connection)
+        relay_id = connection.peer
         if link is None or relay_id is None:
             return
         if message.status != ReservationStatus.ACCEPTED:
@@ -259,7 +266,8 @@ class CircuitRelayClient:
             self._drop_relay(relay_id)
         elif not link.is_reserved:
             log.info("Reachable through the circuit relay of %s", relay_id.hex()[:8])
-            link.is_reserved, link.reserved_at_ms = True, self._context.env.monotonic_ms()
+            link.is_reserved = True
+            link.reserved_at_ms = self._context.env.monotonic_ms()
             self._refusals.pop(relay_id, None)
             connection.mark_reservation(is_held=True)
             self._wake.set()
@@ -267,7 +275,8 @@ class CircuitRelayClient:
     # Circuits
 
     def _on_caller(self, connection: PeerConnection, message: CallerMessage) -> None:
-        link, relay_id = self._find_link(connection), connection.peer
+        link = self._find_link(connection)
+        relay_id = connection.peer
         if link is None or relay_id is None or not link.is_reserved:
             return
         # The relay enforces the limit. This only stops a malicious one, and allows for circuits that are closing.

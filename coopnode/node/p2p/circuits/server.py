@@ -104,15 +104,18 @@ class CircuitRelayServer:
     def __init__(
         self, host: PeerHost, gossiper: GossipService, reachability: ReachabilityService, peer_bans: PeerBanList
     ) -> None:
-        self._host, self._context = host, host.context
-        self._reachability, self._peer_bans = reachability, peer_bans
+        self._host = host
+        self._context = host.context
+        self._reachability = reachability
+        self._peer_bans = peer_bans
         self._reservations: dict[bytes, Reservation] = {}
         self._silent: list[Circuit] = []
         """Callers whose first frame has yet to arrive, oldest first."""
         self._tokens: dict[tuple[bytes, bytes], Circuit] = {}
         """Callers that wait to be picked up, by member ID and token."""
         self._traffic = self._saved_traffic = self._context.database.read(load_traffic)
-        self._member_traffic, self._network_traffic = DailyTraffic[bytes](), DailyTraffic[str]()
+        self._member_traffic = DailyTraffic[bytes]()
+        self._network_traffic = DailyTraffic[str]()
         self._caller_traffic = DailyTraffic[tuple[bytes, str]]()
         """By the member that is called and the caller's network."""
         self._saved_ms = self._context.env.monotonic_ms()
@@ -308,7 +311,8 @@ class CircuitRelayServer:
         """Count a frame before it is forwarded. Raises ConnectionError if the caller has used up its daily budget."""
         if self._is_caller_over_budget(circuit):
             raise ConnectionAbortedError
-        now_ms, byte_count = self._context.env.now_ms(), len(frame) + FRAME_OVERHEAD_BYTES
+        now_ms = self._context.env.now_ms()
+        byte_count = len(frame) + FRAME_OVERHEAD_BYTES
         self._traffic = self._traffic.roll_over(now_ms).add(byte_count)
         self._member_traffic.add(circuit.member_id, byte_count, now_ms)
         if (network := get_network(circuit.client)) is not None:
@@ -318,7 +322,8 @@ class CircuitRelayServer:
             self._check_reservations()
 
     async def _save_traffic(self) -> None:
-        traffic, self._saved_ms = self._traffic, self._context.env.monotonic_ms()
+        traffic = self._traffic
+        self._saved_ms = self._context.env.monotonic_ms()
         if traffic == self._saved_traffic:
             return
         try:

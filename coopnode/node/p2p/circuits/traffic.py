@@ -14,7 +14,8 @@ from coopnode.protocol.durations import DAY_MS
 K = TypeVar("K")
 MAX_DAILY_COUNTS = 10_000
 """Beyond this many counts, the smaller half is forgotten."""
-_MONTH_KEY, _BYTES_KEY = "circuit_relay_month", "circuit_relay_bytes"
+_MONTH_KEY = "circuit_relay_month"
+_BYTES_KEY = "circuit_relay_bytes"
 
 
 class MonthlyTraffic(Struct, frozen=True):
@@ -48,7 +49,8 @@ class DailyTraffic(Generic[K]):
     def add(self, key: K, byte_count: int, now_ms: int) -> None:
         """Add to today's count for *key*."""
         if now_ms // DAY_MS != self._day:
-            self._day, self._byte_counts = now_ms // DAY_MS, Counter()
+            self._day = now_ms // DAY_MS
+            self._byte_counts = Counter()
         if len(self._byte_counts) > MAX_DAILY_COUNTS:
             self._byte_counts = Counter(dict(self._byte_counts.most_common(MAX_DAILY_COUNTS // 2)))
         self._byte_counts[key] += byte_count

@@ -55,7 +55,8 @@ class MessageDeliveryService:
     def __init__(self, host: PeerHost, client: PeerClient) -> None:
         self._host = host
         self._client = client
-        self._wake, self._wake_count = asyncio.Event(), 0
+        self._wake = asyncio.Event()
+        self._wake_count = 0
         self._deliveries: dict[bytes, asyncio.Task[None]] = {}
         """Deliveries in progress, by member ID."""
         self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_DELIVERIES)
@@ -136,7 +137,8 @@ class MessageDeliveryService:
 
     async def _start_due_deliveries(self) -> None:
         """Start a delivery for each member with due messages."""
-        context, connected = self._host.context, frozenset(self._host.get_connections())
+        context = self._host.context
+        connected = frozenset(self._host.get_connections())
         if context.membership is None:
             return
         if reconnected := connected - self._connected_peers:  # retry immediately for peers that have reconnected
@@ -175,7 +177,8 @@ class MessageDeliveryService:
                     wake_count = self._wake_count
                     has_more = await self._host.write_without_sync(record_results) or wake_count != self._wake_count
                 except (PeerRequestError, ProtocolError) as error:
-                    error_message, relay_counts = str(error), await self._send_to_relays(batch)
+                    error_message = str(error)
+                    relay_counts = await self._send_to_relays(batch)
                     await self._host.write_without_sync(
                         lambda tx: outbox.record_unreachable(tx, context, batch, error_message, relay_counts)
                     )
@@ -303,10 +306,12 @@ def _read_outbox(
 
 
 def _set_envelope_aside(context: NodeContext, data: bytes, error: Exception, tx: Transaction) -> None:
-    key, sender = "", b""
+    key = ""
+    sender = b""
     with suppress(Exception):  # decoding may be what failed
         packet = messaging_envelopes.decode_packet(data)
-        key, sender = packet.fields["message_id"].hex(), packet.member_id
+        key = packet.fields["message_id"].hex()
+        sender = packet.member_id
     set_aside(tx, send_receive.INBOX_JOB, key, error, context.env.now_ms(), member_id=sender)
 
 
@@ -367,7 +372,8 @@ def _sign_fetch_request(tx: Transaction, context: NodeContext, relay: bytes, ack
 
 # The HTTP requests that carry direct messages. See protocol/spec/messaging.md section 6.
 
-MESSAGES_PATH, RELAY_FETCH_PATH = "/coop/v1/messages", "/coop/v1/messages/fetch"
+MESSAGES_PATH = "/coop/v1/messages"
+RELAY_FETCH_PATH = "/coop/v1/messages/fetch"
 RESPONSE_TIMEOUT_S = 30.0
 
 

@@ -13,7 +13,8 @@ from coopnode.node.storage.tables.jobs import JobRow
 
 
 def _handle_again(tx: Transaction, context: NodeContext, job: JobRow) -> None:
-    mailbox, (kind, thread, *_) = MessageBox(tx, context), f"{job.key} ".split(" ")
+    mailbox = MessageBox(tx, context)
+    (kind, thread, *_) = f"{job.key} ".split(" ")
     if not thread and kind in get_modules():
         run_module_maintenance(mailbox, get_modules()[kind])
     elif not thread:

@@ -20,7 +20,8 @@ from coopnode.protocol.limits import ENCRYPTION_KEY_ROTATION_MS, RELAY_RETENTION
 
 def ensure_current_key(tx: Transaction, context: NodeContext) -> bytes:
     """Return the public key with which others encrypt messages to us. Rotate it if due and delete expired keys."""
-    now_ms, stored_keys = context.get_confirmed_time_ms(), tx.relay.list_keys()
+    now_ms = context.get_confirmed_time_ms()
+    stored_keys = tx.relay.list_keys()
     for later, earlier in pairwise(stored_keys):
         if later.created_at_ms + RELAY_RETENTION_MS + DAY_MS < now_ms:
             tx.relay.delete_key(earlier.key_id)

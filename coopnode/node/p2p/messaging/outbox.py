@@ -150,7 +150,9 @@ def record_delivery_results(
     """Record the recipient's answer to each message of a batch. Raises ProtocolError if the counts differ."""
     if len(results) != len(batch.envelopes):
         raise ProtocolError(RejectionReason.WRONG_SHAPE, "the response must have exactly one result per envelope")
-    membership, now_ms, retries = context.require_membership(), context.env.now_ms(), []
+    membership = context.require_membership()
+    now_ms = context.env.now_ms()
+    retries = []
     for envelope, (status, data) in zip(batch.envelopes, results, strict=True):
         entry = envelope.entry
         try:
@@ -180,7 +182,8 @@ def record_unreachable(
 
     *relay_counts* gives, for each message, how many relay nodes stored it for the recipient.
     """
-    now_ms, retries = context.env.now_ms(), []
+    now_ms = context.env.now_ms()
+    retries = []
     for envelope, relay_count in zip(batch.envelopes, relay_counts, strict=True):
         entry = replace(envelope.entry, relay_count=max(envelope.entry.relay_count, relay_count))
         if entry.receipt is not None and relay_count:

@@ -28,7 +28,8 @@ def verify_receipt(
     membership: CoopMembership, data: bytes, message_id: bytes, *, sender: bytes, to: bytes
 ) -> MessagePacket:
     """Verify and return *sender*'s receipt for a message. Raises ProtocolError (proof_mismatch)."""
-    receipt, identity = envelopes.decode_packet(data), membership.get_identity(sender)
+    receipt = envelopes.decode_packet(data)
+    identity = membership.get_identity(sender)
     matches = (receipt.kind, receipt.member_id, receipt.recipient_id) == (RECEIPT, sender, to)
     if identity is None or not matches or receipt.fields["message_id"] != message_id:
         raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the receipt does not match the message")

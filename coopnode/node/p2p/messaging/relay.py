@@ -51,7 +51,8 @@ class MessageRelay:
                 )
         for key in limits:
             self._usage_bytes[key] += size
-        data, now_ms = envelope.to_bytes(), self._context.env.now_ms()
+        data = envelope.to_bytes()
+        now_ms = self._context.env.now_ms()
         tx.relay.add_envelope(envelope.packet_id, envelope.recipient_id, envelope.member_id, data, now_ms)
 
 

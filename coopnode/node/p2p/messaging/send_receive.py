@@ -43,7 +43,8 @@ MAX_TIMERS_PER_RUN = 200
 """Keeps the write transaction short. The rest waits for the next run."""
 INBOX_JOB = "inbox"
 """The message is neither stored nor acknowledged, so its sender keeps it."""
-OUTBOX_JOB, THREAD_JOB = "outbox", "thread"
+OUTBOX_JOB = "outbox"
+THREAD_JOB = "thread"
 
 
 class MessageThread(Struct, frozen=True):
@@ -194,7 +195,8 @@ class MessageBox:
         membership = context.require_membership()
         if not (seat and self.can_send_for_guests):
             require_can_send(context)
-        author, thread = messages.make_party_id(context.member_id, seat), self.load_thread(thread_id)
+        author = messages.make_party_id(context.member_id, seat)
+        thread = self.load_thread(thread_id)
         private_data = None
         if private is not None:
             private_data = messages.encode_private_part(private, context.env.random_bytes(messages.SALT_BYTES))
@@ -293,7 +295,8 @@ class MessageBox:
         return results
 
     def _receive_one(self, data: bytes, *, from_relay: bool) -> DeliveryResult:
-        envelope, membership = envelopes.decode_packet(data), self.context.membership
+        envelope = envelopes.decode_packet(data)
+        membership = self.context.membership
         if membership is None:
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "this node does not belong to a co-op yet")
         identity = membership.get_identity(envelope.member_id)
@@ -312,7 +315,8 @@ class MessageBox:
             # This copy may be the one that is switched off for good. The sender retries until one has taken over.
             raise ProtocolError(RejectionReason.WRONG_RELAY, "this node has halted until its operator repairs it")
         self._receive_message(envelope, membership)
-        message_id, now_ms = envelope.fields["message_id"], self.context.env.now_ms()
+        message_id = envelope.fields["message_id"]
+        now_ms = self.context.env.now_ms()
         self.tx.jobs.delete(kind=INBOX_JOB, key=message_id.hex())
         receipt = receipts.sign_receipt(self.tx, self.context, message_id, envelope.member_id, now_ms)
         if from_relay:
@@ -322,7 +326,8 @@ class MessageBox:
 
     def _receive_message(self, envelope: MessagePacket, membership: CoopMembership) -> None:
         """Decrypt an incoming direct message and store it unless it is a duplicate. Raises ProtocolError."""
-        context, tx = self.context, self.tx
+        context = self.context
+        tx = self.tx
         message, private = envelopes.decrypt_envelope(
             envelope, membership.origin_id, keys.get_private_key(tx, context, envelope.fields["key"])
         )
@@ -391,7 +396,9 @@ class MessageBox:
         A receive time is taken only from the receipt that we signed then, so that a sender cannot pass off a new
         message as an old one. Raises ProtocolError (proof_mismatch) for an invalid receipt.
         """
-        own_id, other, data = self.context.member_id, envelope.member_id, envelope.fields["receipt"]
+        own_id = self.context.member_id
+        other = envelope.member_id
+        data = envelope.fields["receipt"]
         is_own = message.member_id == own_id
         if data is None:
             return message.sent_at_ms if is_own else None
@@ -420,7 +427,8 @@ class MessageBox:
 
     def _resend_displaced(self) -> None:
         """Resend, under new sequence numbers, the messages that reused an old number after we restored a backup."""
-        displaced, self._displaced = self._displaced, []
+        displaced = self._displaced
+        self._displaced = []
         for message, private in displaced:
             self.send(
                 message.kind,

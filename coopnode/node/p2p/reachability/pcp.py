@@ -26,13 +26,16 @@ _UNSUPPORTED_VERSION = 1
 """The same result code in both protocols."""
 _IPV4_MAPPED_PREFIX = bytes(10) + b"\xff\xff"
 
-_PCP_VERSION, _PCP_MAP = 2, 1
+_PCP_VERSION = 2
+_PCP_MAP = 1
 # RFC 6887 sections 7.1 and 11.1: version, opcode, lifetime, client address; nonce, protocol, ports, external address.
 _PCP_REQUEST = struct.Struct("!BB2xI16s12sB3xHH16s")
 # Sections 7.2 and 11.1: lifetime; nonce, protocol, ports, external address.
 _PCP_RESPONSE = struct.Struct("!4xI16x12sB3xHH16s")
 
-_PMP_VERSION, _PMP_GET_ADDRESS, _PMP_MAP_TCP = 0, 0, 2
+_PMP_VERSION = 0
+_PMP_GET_ADDRESS = 0
+_PMP_MAP_TCP = 2
 # RFC 6886 section 3.3: version, opcode, internal port, external port, lifetime.
 _PMP_MAP_REQUEST = struct.Struct("!BB2xHHI")
 _PMP_MAP_RESPONSE = struct.Struct("!8xHHI")
@@ -43,7 +46,9 @@ class PcpClient:
     """Maps *port* by PCP. The router accepts changes to a mapping only with the *nonce* that created it."""
 
     def __init__(self, route: GatewayRoute, port: int, nonce: bytes) -> None:
-        self._route, self._port, self._nonce = route, port, nonce
+        self._route = route
+        self._port = port
+        self._nonce = nonce
 
     async def add_mapping(self, external_port: int, lease_s: int) -> PortMapping:
         """Create or renew the mapping."""
@@ -81,7 +86,8 @@ class NatPmpClient:
     """Maps *port* by NAT-PMP."""
 
     def __init__(self, route: GatewayRoute, port: int) -> None:
-        self._route, self._port = route, port
+        self._route = route
+        self._port = port
 
     async def add_mapping(self, external_port: int, lease_s: int) -> PortMapping:
         """Create or renew the mapping."""

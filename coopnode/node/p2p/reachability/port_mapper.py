@@ -62,7 +62,9 @@ class PortMapper:
     ) -> None:
         self._required_port = required_port
         self._find_route = find_route
-        self._port, self._nonce, self._env = port, nonce, env
+        self._port = port
+        self._nonce = nonce
+        self._env = env
         self._lease: _Lease | None = None
         """The latest lease. It outlasts failures, because the router may still have it."""
         self._retry_s = MIN_INTERVAL_S
@@ -89,16 +91,19 @@ class PortMapper:
         except PortMappingError as error:
             # A router that has worked before also refuses while it is reconnecting.
             return self._back_off(error.message, MAX_OUTAGE_RETRY_S if self._lease else MAX_REFUSAL_RETRY_S)
-        self.problem, self._retry_s = None, MIN_INTERVAL_S
+        self.problem = None
+        self._retry_s = MIN_INTERVAL_S
         mapping = self._lease.mapping
         if previous is None or previous.url != mapping.url:
-            address, port = mapping.external_address, mapping.external_port
+            address = mapping.external_address
+            port = mapping.external_port
             log.info("The router forwards %s:%d to this node (%s)", address, port, mapping.protocol)
         return max(MIN_INTERVAL_S, min(POLL_INTERVAL_S, (self._lease.renew_ms - self._env.monotonic_ms()) / 1000))
 
     async def close(self) -> None:
         """Remove the mapping. If the router does not answer, it ends with its lease."""
-        lease, self._lease = self._lease, None
+        lease = self._lease
+        self._lease = None
         if lease is not None:
             await _remove_mapping(lease.client, lease.mapping)
 

@@ -72,7 +72,8 @@ class UrlCheck(Struct):
             self.verdict = verdict
             self.is_other_address = DialBackOutcome.FAILED not in outcomes and not verdict.is_reachable
         if verdict.is_reachable:
-            self.due_ms, self.retry_ms = now_ms + RECHECK_INTERVAL_MS, FIRST_RETRY_MS
+            self.due_ms = now_ms + RECHECK_INTERVAL_MS
+            self.retry_ms = FIRST_RETRY_MS
         else:
             self.due_ms, self.retry_ms = now_ms + self.retry_ms, min(2 * self.retry_ms, RECHECK_INTERVAL_MS)
 
@@ -83,7 +84,8 @@ class ReachabilityService:
     def __init__(
         self, host: PeerHost, gossiper: GossipService, announce: Callable[[Sequence[str]], Awaitable[None]]
     ) -> None:
-        self._host, self._context = host, host.context
+        self._host = host
+        self._context = host.context
         self._gossiper = gossiper
         self._announce = announce
         self._announced_urls: list[str] = []
@@ -193,7 +195,8 @@ class ReachabilityService:
 
     def set_router_address(self, address: IPv4Address) -> None:
         """Record the router's public address. If it has changed, reconnect and recheck the configured URL."""
-        previous, self._router_address = self._router_address, address
+        previous = self._router_address
+        self._router_address = address
         if previous in (None, address):
             return
         for url in self._checks.keys() & self._configured_urls:
@@ -210,7 +213,8 @@ class ReachabilityService:
         """Request the dial-backs that are due, and publish the advertised URLs if they have changed."""
         connections = self._get_direct_connections()
         self._has_internet_peers = self._has_internet_peers or any(map(_is_from_internet, connections.values()))
-        members, env = frozenset(connections), self._context.env
+        members = frozenset(connections)
+        env = self._context.env
         for url, check in self._select_checks().items():
             if not check.is_due(members, env.monotonic_ms()):
                 continue
@@ -255,7 +259,8 @@ class ReachabilityService:
         if self._context.config.uses_port_mapping:
             self._mapper = PORT_MAPPERS.require("port_mapping")(self._context, self._port, None)
         while self._should_search:
-            delay_s, urls = POLL_INTERVAL_S, self._find_public_urls()
+            delay_s = POLL_INTERVAL_S
+            urls = self._find_public_urls()
             if self._mapper is not None and not has_public_address(socket.AF_INET):
                 with contain_errors():
                     delay_s = await self._mapper.refresh()
@@ -269,7 +274,8 @@ class ReachabilityService:
 
     def _find_public_urls(self) -> list[str]:
         """Return a URL for each of this machine's public addresses on which the node listens."""
-        host, is_dual_stack = urlsplit(self.listen_url).hostname, self._context.config.is_peer_only
+        host = urlsplit(self.listen_url).hostname
+        is_dual_stack = self._context.config.is_peer_only
         urls = []
         for family, wildcard, template in ((socket.AF_INET, "0.0.0.0", "{}"), (socket.AF_INET6, "::", "[{}]")):  # noqa: S104
             if (is_dual_stack or host == wildcard) and has_public_address(family):

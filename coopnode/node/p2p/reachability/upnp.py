@@ -37,14 +37,16 @@ _SEARCH_REQUEST = (
 _LOCATION = re.compile(rb"^location:[ \t]*(http://[!-~]+)", re.IGNORECASE | re.MULTILINE)
 _CONNECTION_SERVICE = re.compile(r"urn:schemas-upnp-org:service:WAN(IP|PPP)Connection:")
 # Error codes of the WANIPConnection service.
-_PORT_IN_USE, _ONLY_PERMANENT_LEASES = 718, 725
+_PORT_IN_USE = 718
+_ONLY_PERMANENT_LEASES = 725
 
 
 class UpnpClient:
     """Maps *port* by UPnP."""
 
     def __init__(self, route: GatewayRoute, port: int) -> None:
-        self._route, self._port = route, port
+        self._route = route
+        self._port = port
         self._service: UpnpService | None = None
 
     async def add_mapping(self, external_port: int, lease_s: int) -> PortMapping:

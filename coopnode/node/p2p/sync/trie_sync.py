@@ -143,7 +143,8 @@ class TrieSyncDriver:
         timeout_s = min([POLL_INTERVAL_S, *(max(1, deadline_ms - now_ms) / 1000 for deadline_ms in deadlines)])
         done, _ = await asyncio.wait(tasks, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
         if self._staging is not None and self._staging in done:
-            staging, self._staging = self._staging, None
+            staging = self._staging
+            self._staging = None
             staging.result()
         for task in done & self._in_flight.keys():
             await self._handle_response(task, self._in_flight.pop(task))  # type: ignore[arg-type]

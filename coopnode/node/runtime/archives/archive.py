@@ -132,7 +132,8 @@ def extract_archive(
     max_disk_mb: int = 0,
 ) -> None:
     """Extract an archive to a directory. Raises NodeError if it is damaged, too large or has unexpected files."""
-    extracted, size_bytes = set(), 0
+    extracted = set()
+    size_bytes = 0
     try:
         with tarfile.open(mode="r|gz", fileobj=cast("IO[bytes]", decryptor)) as archive:
             for member in archive:

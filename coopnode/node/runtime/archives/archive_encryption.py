@@ -51,7 +51,8 @@ def open_encryptor(file: BinaryIO, code: bytes) -> Iterator[BinaryIO]:
     """Yield a stream that encrypts to `file`. Discard the file if the block raises."""
     import pyrage
 
-    recipient, target = _derive_identity(code).to_public(), _FileAdapter(file)
+    recipient = _derive_identity(code).to_public()
+    target = _FileAdapter(file)
     reader, writer = os.pipe()
 
     def encrypt() -> None:
@@ -111,11 +112,13 @@ class _FileAdapter:
     """A file wrapper that saves I/O errors, which the pyrage library would hide. Reads return `prefix` first."""
 
     def __init__(self, file: BinaryIO, prefix: bytes = b"") -> None:
-        self._file, self._prefix = file, prefix
+        self._file = file
+        self._prefix = prefix
         self._error: OSError | None = None
 
     def read(self, size: int) -> bytes:
-        data, self._prefix = self._prefix[:size], self._prefix[size:]
+        data = self._prefix[:size]
+        self._prefix = self._prefix[size:]
         with self._record_error():
             return data or self._file.read(size)
 
@@ -154,7 +157,8 @@ def _format_identity(key: bytes) -> str:
     prefix = _IDENTITY_PREFIX.encode()
     check = 1
     for word in (*(byte >> 5 for byte in prefix), 0, *(byte & 31 for byte in prefix), *words, *bytes(6)):
-        top, check = check >> 25, (check & 0x1FFFFFF) << 5 ^ word
+        top = check >> 25
+        check = (check & 0x1FFFFFF) << 5 ^ word
         for index, generator in enumerate(_BECH32_GENERATOR):
             check ^= generator * (top >> index & 1)
     words += [(check ^ 1) >> shift & 31 for shift in range(25, -1, -5)]

@@ -141,7 +141,8 @@ def prune(tx: Transaction, context: NodeContext) -> None:
     """Retire the logs that their owners have abandoned, and delete those whose retention has ended."""
     if context.is_clock_ahead() or not context.publisher.is_confirmed:
         return  # the date or the roster may be wrong
-    now_ms, state = context.env.now_ms(), context.require_membership().roster
+    now_ms = context.env.now_ms()
+    state = context.require_membership().roster
     for owner_id in _list_owners(context.data_dir):
         items = tx.gossip_items.list_by_kind(ItemKind.STATEMENT, owner_id)
         # The signing time too, because a restored node receives old statements again.

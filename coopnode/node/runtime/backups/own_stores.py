@@ -35,7 +35,9 @@ class DirectoryStore:
     expires_logs = False
 
     def __init__(self, root: Path, folder: str, now_ms: Callable[[], int]) -> None:
-        self.label, self._directory, self._now_ms = str(root), LogDirectory(root / folder), now_ms
+        self.label = str(root)
+        self._directory = LogDirectory(root / folder)
+        self._now_ms = now_ms
 
     async def list_logs(self, before_ms: int = 0) -> list[StoredLog]:
         """See `BackupStore`."""
@@ -79,10 +81,12 @@ class S3Store:
     expires_logs = False
 
     def __init__(self, url: str, folder: str, now_ms: Callable[[], int]) -> None:
-        self._url, self._now_ms = URL(url), now_ms
+        self._url = URL(url)
+        self._now_ms = now_ms
         self._bucket, *parts = self._url.path.strip("/").split("/")
         self._root = "".join(f"{part}/" for part in parts)
-        self._prefix, self.label = f"{self._root}{folder}/", str(self._url.with_user(None))
+        self._prefix = f"{self._root}{folder}/"
+        self.label = str(self._url.with_user(None))
         self._sizes: dict[str, dict[int, int]] = {}
         """Log -> offset -> size of each object."""
         self._retired_ms: dict[str, int] = {}
@@ -130,7 +134,8 @@ class S3Store:
         times_ms: dict[str, list[int]] = {}
         for item in self._client.list_objects(self._bucket, self._prefix, recursive=True):
             if match := _OBJECT_NAME.fullmatch(item.object_name.removeprefix(self._prefix)):
-                name, time_ms = match[1], int(item.last_modified.timestamp() * 1_000)
+                name = match[1]
+                time_ms = int(item.last_modified.timestamp() * 1_000)
                 if match[2] == "retired":
                     self._retired_ms[name] = time_ms
                 elif not 0 < before_ms <= time_ms:
@@ -160,7 +165,8 @@ class S3Store:
         import urllib3
         from minio import Minio
 
-        url, pool = self._url, urllib3.PoolManager(timeout=REQUEST_TIMEOUT_S, retries=1)
+        url = self._url
+        pool = urllib3.PoolManager(timeout=REQUEST_TIMEOUT_S, retries=1)
         return Minio(
             str(url.host_port_subcomponent), url.user, url.password, secure=url.scheme == "https", http_client=pool
         )

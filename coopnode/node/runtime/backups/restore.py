@@ -318,7 +318,8 @@ class _SheetRestore:
                     "Nothing was changed. Ask a member whom you know for their address, or to export your backup."
                 )
             if not found:
-                found, self._reader = branches, reader
+                found = branches
+                self._reader = reader
         return found
 
     async def _read_holders(self, search: HolderSearch, reader: BackupReader) -> list[BackupBranch]:
@@ -358,7 +359,8 @@ class _SheetRestore:
 
     def _recover_keys(self, branch: BackupBranch) -> MemberKeys:
         """Return keys of a new era. Raises NodeError if the recovery key has been replaced."""
-        last_era, known = backups.get_era(branch.name), self._reader.identity
+        last_era = backups.get_era(branch.name)
+        known = self._reader.identity
         if known is None:  # No member has told us of earlier restores, but the names of the logs do.
             eras = map(backups.get_era, self._reader.downloader.list_names())
             last_era = min(max(eras), last_era + MAX_SKIPPED_ERAS)

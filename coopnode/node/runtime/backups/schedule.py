@@ -80,7 +80,8 @@ class BackupScheduler:
 
     def get_next_due_ms(self) -> int | None:
         """Return when the next backup is due, or None if scheduled backups are off."""
-        config, now_ms = self._context.config, self._context.env.now_ms()
+        config = self._context.config
+        now_ms = self._context.env.now_ms()
         if not config.schedules_backups:
             return None
         if self.failure is not None:

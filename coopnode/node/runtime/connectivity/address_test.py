@@ -43,7 +43,8 @@ async def run_address_test(node: NodeRuntime) -> ConnectivityFinding:
 
 def is_publicly_reachable(tx: Transaction, report: ConnectivityReport) -> bool:
     """Return whether the shop has a public address that other members or the latest test have reached."""
-    buyers, peers = report.buyer_access, report.peer_access
+    buyers = report.buyer_access
+    peers = report.peer_access
     if buyers is None or peers is None or buyers.url is None or buyers.state not in ("https", "http"):
         return False
     return peers.state in ("direct", "hosted") or tx.meta.get(TESTED_URL_KEY) == buyers.url.encode()

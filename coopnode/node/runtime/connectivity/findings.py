@@ -125,7 +125,8 @@ def describe_departure(members: Iterable[NamedMember], leaves_at_ms: int) -> mod
 
 def describe_peer_access(access: models.PeerAccess) -> Iterator[models.ConnectivityFinding]:
     """Describe how other members can connect to the node."""
-    finding, urls = partial(models.ConnectivityFinding, "peer_access", access.state), ", ".join(access.urls)
+    finding = partial(models.ConnectivityFinding, "peer_access", access.state)
+    urls = ", ".join(access.urls)
     match access.state:
         case "direct" if access.port_mapping is not None:
             text = Message(
@@ -231,7 +232,8 @@ def describe_certificate(status: CertificateStatus) -> Iterator[models.Connectiv
     advice = status.problem
     if advice is not None and status.next_attempt_at_ms is not None:
         advice = Message("{problem} Next attempt: {time:datetime}.", problem=advice, time=status.next_attempt_at_ms)
-    host, time = status.host, status.expires_at_ms
+    host = status.host
+    time = status.expires_at_ms
     match status.state:
         case CertificateState.VALID if advice is None:
             text = Message(
@@ -257,7 +259,8 @@ def describe_certificate(status: CertificateStatus) -> Iterator[models.Connectiv
 
 def describe_relay_usage(relay: models.RelayUsage) -> Iterator[models.ConnectivityFinding]:
     """Describe what the node relays for others, if anything."""
-    used, limit = relay.bytes_this_month // MIB, relay.max_bytes_per_month // MIB
+    used = relay.bytes_this_month // MIB
+    limit = relay.max_bytes_per_month // MIB
     if relay.is_enabled and relay.bytes_this_month >= relay.max_bytes_per_month:
         text = Message(
             "This node has stopped relaying until next month: it has reached its limit of {limit:,} MB.", limit=limit

@@ -97,7 +97,8 @@ def take_snapshot(node: NodeRuntime) -> NetworkSnapshot:
 
 def build_report(tx: Transaction, context: NodeContext, snapshot: NetworkSnapshot) -> ConnectivityReport:
     """Interpret a snapshot and resolve the members' names."""
-    catalog, server = CatalogReader(tx, context), snapshot.relay_server
+    catalog = CatalogReader(tx, context)
+    server = snapshot.relay_server
     members = _get_connections(tx, context, snapshot, catalog)
     address_change = _get_address_change(tx, context, snapshot.connected)
     peer_access = _get_peer_access(context.config, snapshot, catalog)
@@ -203,7 +204,8 @@ def _get_connections(
 def _get_peer_access(config: NodeConfig, snapshot: NetworkSnapshot, catalog: CatalogReader) -> PeerAccess:
     if config.hosting_url:
         return PeerAccess("hosted", [config.hosting_url])
-    direct, client = snapshot.reachability, snapshot.relay_client
+    direct = snapshot.reachability
+    client = snapshot.relay_client
     state: PeerAccessState
     if direct.is_reachable and direct.is_local:
         state = "local"

@@ -106,7 +106,8 @@ def run_checks(
     results.append(key_result)
     urls: list[str] = []
     alerts: list[CheckResult] = []
-    cut_off_since_ms, has_other_members = None, False
+    cut_off_since_ms = None
+    has_other_members = False
     database_url = _get_database_url(data_dir)
     if database_url or data_dir.database.exists():
 
@@ -283,7 +284,8 @@ def _check_high_water_mark(data_dir: DataDirectory, tx: Transaction, keys: Membe
         ]
     except integrity.CORRUPTION_ERRORS:
         return
-    mark, latest = high_water_mark.load_mark(data_dir.high_water), max(versions, default=None)
+    mark = high_water_mark.load_mark(data_dir.high_water)
+    latest = max(versions, default=None)
     message = ""
     if mark is None and latest is not None:
         message = (

@@ -137,7 +137,8 @@ def verify_chain(tx: Transaction) -> tuple[CoopMembership | None, int | None]:
     with suppress(*integrity.CORRUPTION_ERRORS, AssertionError):
         return local_coop_state.load_membership(tx), None
     try:
-        bundle, coop_id = tx.blocks.get_genesis(), tx.meta.get("coop_id")
+        bundle = tx.blocks.get_genesis()
+        coop_id = tx.meta.get("coop_id")
         if bundle is None or coop_id is None:
             return None, -1
         membership_state = local_coop_state.membership_from_genesis(blocks.verify_genesis(bundle, coop_id))

@@ -70,7 +70,8 @@ def check_network(
         yield from _check_public_url(config, own_id, env, is_confirmed=is_confirmed, is_reported=is_reported)
     if not is_running:
         yield from _check_port(config)
-    offsets_ms, tried = [], [url for url in urls if url != config.public_url][:MAX_PEERS]
+    offsets_ms = []
+    tried = [url for url in urls if url != config.public_url][:MAX_PEERS]
     for url in tried:
         with suppress(OSError, HTTPException, ValueError):
             if (peer_ms := probe_node(url).now_ms) is not None:
@@ -104,7 +105,8 @@ def _check_public_url(
     config: NodeConfig, own_id: bytes | None, env: Environment, *, is_confirmed: bool, is_reported: bool
 ) -> Iterator[CheckResult]:
     # The connectivity report covers a certificate that the node manages, whose lifetime may be only a few days.
-    url, is_managed = config.public_url, config.https == HTTPS_AUTO
+    url = config.public_url
+    is_managed = config.https == HTTPS_AUTO
     try:
         probe = probe_node(url)
     except ssl.SSLCertVerificationError as error:

@@ -49,7 +49,8 @@ def request_certificate(
     Raises:
         CertificateError: No certificate was issued.
     """
-    key, ip = generate_private_key(), parse_ip(host)
+    key = generate_private_key()
+    ip = parse_ip(host)
     csr = crypto_util.make_csr(key, [host]) if ip is None else crypto_util.make_csr(key, ipaddrs=[ip])
     jwk = JWKEC.load(account_key)
     with _connect(config.acme_directory_url, jwk, env) as authority:
@@ -113,14 +114,18 @@ def _connect(directory_url: str, account_key: JWK | None, env: Environment) -> I
 
 
 def _translate_error(error: Exception, url: str, response: requests.Response | None, now_ms: int) -> CertificateError:
-    status, retry_after_ms = HTTPStatus.OK.value, 0
+    status = HTTPStatus.OK.value
+    retry_after_ms = 0
     if response is not None and not response.ok:
-        status, retry_after_ms = response.status_code, _parse_retry_after(response, now_ms)
+        status = response.status_code
+        retry_after_ms = _parse_retry_after(response, now_ms)
     problem = error.error if isinstance(error, errors.IssuanceError) else error
     if isinstance(problem, messages.Error):
-        code, detail = problem.code, _get_detail(problem)
+        code = problem.code
+        detail = _get_detail(problem)
     else:
-        code, detail = None, f"HTTP {status}, {type(error).__name__}"
+        code = None
+        detail = f"HTTP {status}, {type(error).__name__}"
     if code == "rateLimited" or status == HTTPStatus.TOO_MANY_REQUESTS:
         return CertificateError(
             "The certificate authority's rate limit was reached: {detail:sentence} The node waits as long as the "

@@ -37,7 +37,9 @@ class NodeCertificates:
         """Why the HTTP or HTTPS port could not be opened. No certificate is requested while this is set."""
         self.get_router_problem: Callable[[], Awaitable[Message | None]] | None = None
         """Waits until the router has been asked to forward the ports, and returns why it does not."""
-        self._data_dir, self._config, self._env = data_dir, config, env
+        self._data_dir = data_dir
+        self._config = config
+        self._env = env
         self._tasks = tasks
 
     @staticmethod
@@ -87,7 +89,9 @@ class ServedDomains:
     """Follows `ModuleService.list_domains`. A domain belongs to the first service that lists it."""
 
     def __init__(self, services: ModuleServices, certificates: NodeCertificates, *, is_hosted: bool) -> None:
-        self._services, self._certificates, self._is_hosted = services, certificates, is_hosted
+        self._services = services
+        self._certificates = certificates
+        self._is_hosted = is_hosted
         self._reports: dict[Path, dict[str, DomainStatus]] = {}
 
     async def run(self) -> None:

@@ -103,7 +103,8 @@ class CertificateManager(NodeCertificates):
             manager = self.domains[domain] = CertificateManager(
                 self._data_dir, self._config, self._env, domain, self._tasks
             )
-            manager.port_problem, manager._lock = self.port_problem, self._domain_lock
+            manager.port_problem = self.port_problem
+            manager._lock = self._domain_lock
             manager.load()
             self._domain_tasks[domain] = manager.start()
 
@@ -112,9 +113,12 @@ class CertificateManager(NodeCertificates):
         """The current status."""
         if not self._host:
             return CertificateStatus(CertificateState.OFF)
-        state, expires_at_ms, consequence = CertificateState.MISSING, None, self._unusable_reason
+        state = CertificateState.MISSING
+        expires_at_ms = None
+        consequence = self._unusable_reason
         if self._certificate is not None:
-            state, expires_at_ms = CertificateState.VALID, self._certificate.expires_at_ms
+            state = CertificateState.VALID
+            expires_at_ms = self._certificate.expires_at_ms
             if self._env.now_ms() > expires_at_ms:
                 state = CertificateState.EXPIRED
                 consequence = Message("The certificate has expired, so browsers and peers refuse to connect.")
@@ -182,7 +186,8 @@ class CertificateManager(NodeCertificates):
         # The request is made in any case, since the operator may have forwarded the ports by hand.
         router_problem = None if self.get_router_problem is None else await self.get_router_problem()
         try:
-            self._certificate, self._unusable_reason = await _run_in_daemon_thread(self._obtain), None
+            self._certificate = await _run_in_daemon_thread(self._obtain)
+            self._unusable_reason = None
             if self._env.now_ms() >= self._certificate.renew_at_ms:  # without a back-off this would loop
                 raise CertificateError("The new certificate is already due for renewal. Correct this machine's clock.")
         except CertificateError as error:

@@ -27,7 +27,8 @@ class RouterPorts:
     """
 
     def __init__(self, context: NodeContext, on_address: Callable[[IPv4Address], None]) -> None:
-        self._on_address, self._supervisor = on_address, context.tasks
+        self._on_address = on_address
+        self._supervisor = context.tasks
         config = context.config
         self._mappers: list[ForwardedPort] = []
         self._tasks: list[asyncio.Task[None]] = []

@@ -60,7 +60,8 @@ async def get_report(node: NodeRuntime) -> models.LivenessReport:
 
 def list_connected_members(node: NodeRuntime) -> list[bytes] | None:
     """Return the connected members, or None while the node makes its first connections. Call on the event loop."""
-    connected, membership = node.cut_off_monitor.list_connected_members(), node.context.membership
+    connected = node.cut_off_monitor.list_connected_members()
+    membership = node.context.membership
     has_peers = node.context.is_member and membership is not None and len(membership.roster.current) > 1
     return None if has_peers and not connected and node.cut_off_monitor.check() is None else connected
 
@@ -81,13 +82,16 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
         )
     calls = find_reconvene_calls(ctx)
     due_ms = get_due_since_ms(ctx, calls)
-    since_ms, missing = None, set[bytes]()
+    since_ms = None
+    missing = set[bytes]()
     # An alert names these causes. Blaming the other tellers as well would mislead.
     clocks = peer_clocks.get_comparison(tx)
     if connected is not None and not (is_key_refused(tx, context) or clocks.is_outvoted):
         since_ms, missing = _find_stall(ctx, context.member_id, connected, due_ms, calls)
-    state, stall = ctx.roster, None
-    candidates, reconvene = state.members.teller_candidates, describe_calls(tx, context, calls, missing)
+    state = ctx.roster
+    stall = None
+    candidates = state.members.teller_candidates
+    reconvene = describe_calls(tx, context, calls, missing)
     tellers = models.TellerAvailability(
         total=len(state.tellers),
         quorum=quorum_size(len(state.tellers)),
@@ -317,7 +321,8 @@ def find_silent_tellers(ctx: ValidationContext) -> set[bytes]:
 
     Meaningful only once a block is overdue: by then, every working teller has done so.
     """
-    state, silent = ctx.roster, set[bytes]()
+    state = ctx.roster
+    silent = set[bytes]()
     latest_slots = dict.fromkeys(state.tellers, state.slot)
     for item in ctx.tx.gossip_items.list_by_topic(CONSENSUS_TOPIC):
         vote = statements.decode_statement(item.data)
@@ -336,8 +341,10 @@ def find_silent_tellers(ctx: ValidationContext) -> set[bytes]:
 
 def find_skipped_tellers(ctx: ValidationContext) -> set[bytes]:
     """Return the tellers that missed their latest turn to propose a block and have signed no certificate since."""
-    state, skipped = ctx.roster, set[bytes]()
-    slot_count, previous_slot = 2 * len(state.tellers), None
+    state = ctx.roster
+    skipped = set[bytes]()
+    slot_count = 2 * len(state.tellers)
+    previous_slot = None
     for data in ctx.tx.blocks.list_after(state.slot - slot_count, slot_count):
         certificate = blocks.decode_certificate(data)
         for block in certificate.blocks:

@@ -42,7 +42,8 @@ JsonLdConverter = Callable[[schemas.Json], schemas.Json]
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the catalog API routes."""
-    node, cache = services.node, services.cache
+    node = services.node
+    cache = services.cache
     proofs = ProofService(node)
     respond = partial(respond_from_snapshot, node, cache)
 
@@ -108,7 +109,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def get_member(request: web.Request) -> web.Response:
         """Return one member."""
-        member_id, membership = parse_member_id(request.match_info["member"]), require_coop(node)
+        member_id = parse_member_id(request.match_info["member"])
+        membership = require_coop(node)
 
         def build(tx: Transaction, catalog: CatalogReader) -> schemas.Json:
             from coopnode.node.catalog import testimonials
@@ -210,7 +212,8 @@ def build_link_header(request: web.Request, value: schemas.Json) -> str:
         return f'<?{url.update_query(cursor=value["cursor"]).raw_query_string}>; rel="next"'
     if "offset" not in value:
         return ""
-    limit, offset = value["limit"], value["offset"]
+    limit = value["limit"]
+    offset = value["offset"]
     max_offset = schemas.MAX_OFFSET if "listings" in value else schemas.MAX_ROW_OFFSET
     offsets = {}
     if offset + limit < value["total"] and offset + limit <= max_offset:

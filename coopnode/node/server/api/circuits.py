@@ -55,7 +55,8 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
 @asynccontextmanager
 async def _open_websocket(request: web.Request) -> AsyncIterator[web.WebSocketResponse]:
     """Upgrade a request to a WebSocket, and close it afterwards even if the other end has stopped reading."""
-    websocket, transport = await accept_websocket(request), request.transport
+    websocket = await accept_websocket(request)
+    transport = request.transport
     try:
         yield websocket
     finally:

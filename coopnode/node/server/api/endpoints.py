@@ -20,9 +20,13 @@ from coopnode.node.catalog import product_api_schemas
 from coopnode.node.catalog import schemas as catalog_schemas
 from coopnode.node.governance import schemas as governance_schemas
 
-JSON, MSGPACK, CALENDAR = "application/json", "application/msgpack", "text/calendar"
-JSON_LD, XML = "application/ld+json", "application/xml"
-NDJSON, EVENT_STREAM = "application/x-ndjson", "text/event-stream"
+JSON = "application/json"
+MSGPACK = "application/msgpack"
+CALENDAR = "text/calendar"
+JSON_LD = "application/ld+json"
+XML = "application/xml"
+NDJSON = "application/x-ndjson"
+EVENT_STREAM = "text/event-stream"
 _PATH_PATTERN = re.compile(r":[^}]*")
 
 

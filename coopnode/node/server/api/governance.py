@@ -32,7 +32,8 @@ from coopnode.protocol.governance.charter import DEFAULT_RULES
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the governance API routes."""
-    node, cache = services.node, services.cache
+    node = services.node
+    cache = services.cache
     proofs = ProofService(node)
 
     async def respond(request: web.Request, build: Callable[[PublicGovernanceView], ApiResponse]) -> web.Response:

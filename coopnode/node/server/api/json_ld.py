@@ -66,7 +66,8 @@ def _describe_listing(listing: ListingView) -> Json:
 
 def build_offer(listing: ListingView, site_url: str) -> Json:
     """Describe a listing as a schema.org Offer with price, availability and seller."""
-    price, stock = listing["price"], listing["stock"]
+    price = listing["price"]
+    stock = listing["stock"]
     availability = quantity = None
     if stock:
         availability = f"{SCHEMA_ORG_CONTEXT}/{'InStock' if stock[0]['available'] else 'OutOfStock'}"
@@ -98,7 +99,8 @@ def build_offer(listing: ListingView, site_url: str) -> Json:
 def build_organization(member: Json, site_url: str, *, coop: str = "") -> Json:
     """Describe a member as a schema.org Organization. `coop` is the name of the member's co-op."""
     profile = member["profile"]
-    place, website = profile.get("place"), profile.get("url", "")
+    place = profile.get("place")
+    website = profile.get("url", "")
     address = {
         "@type": "PostalAddress",
         "streetAddress": profile.get("address"),

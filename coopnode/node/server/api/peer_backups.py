@@ -25,7 +25,8 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
     context = node.context
 
     def identify_owner(request: web.Request) -> bytes:
-        membership, handshake_hash = context.require_membership(), request.get_extra_info(HANDSHAKE_HASH_INFO, b"")
+        membership = context.require_membership()
+        handshake_hash = request.get_extra_info(HANDSHAKE_HASH_INFO, b"")
         proof = request.headers.get(hdrs.AUTHORIZATION, "")
         member_id = identify_dialer(membership, proof, handshake_hash)
         if member_id is None and request.method == hdrs.METH_GET:
@@ -45,7 +46,8 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
     async def read_backup(request: web.Request) -> web.Response:
         """Return part of a log."""
         directory = holder.get_directory(context.data_dir, identify_owner(request))
-        offset, size = _parse_number(request, "offset"), min(_parse_number(request, "size"), CHUNK_BYTES)
+        offset = _parse_number(request, "offset")
+        size = min(_parse_number(request, "size"), CHUNK_BYTES)
         try:
             return web.Response(body=await asyncio.to_thread(directory.read, request.match_info["name"], offset, size))
         except OSError:

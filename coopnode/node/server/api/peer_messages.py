@@ -53,7 +53,8 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
         """Return the encrypted messages that this node relays for a member. With `wait`, long-poll for them."""
         wait_s = parse_query(request, RelayPollRequest).wait
         envelope = messaging_envelopes.decode_packet(await _read_body(request))
-        arrived, pollers = asyncio.Event(), node.delivery_loop.pollers
+        arrived = asyncio.Event()
+        pollers = node.delivery_loop.pollers
         pollers[envelope.member_id].add(arrived)  # register before the first check so that no arrival is missed
         node.recent_changes.close_callbacks.add(arrived.set)  # otherwise shutdown would wait for this poll
         try:

@@ -62,11 +62,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def get_product(request: web.Request) -> web.Response:
         """Return all offers of a product."""
-        params, product_id = parse_query(request, product_api_schemas.ProductRequest), parse_product_id(request)
+        params = parse_query(request, product_api_schemas.ProductRequest)
+        product_id = parse_product_id(request)
         query = models.SearchQuery(**_get_offer_filters(params))
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            service, seller = services.search, bytes.fromhex(params.described_by)
+            service = services.search
+            seller = bytes.fromhex(params.described_by)
             comparison = None if product_id is None else service.compare_offers(tx, product_id, query, seller=seller)
             origin = {"note": listing_lookup.get_outage_note(node)}
             product = _format_comparison(service, tx, catalog, comparison)

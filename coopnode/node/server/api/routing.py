@@ -58,7 +58,8 @@ async def _get_preflight(_: web.Request) -> web.Response:
 
 def parse_query(request: web.Request, request_type: type[RequestT]) -> RequestT:
     """Parse the query string. Raises InvalidInputError naming the invalid parameter."""
-    fields, values = get_query_schemas(request_type), dict[str, object]()
+    fields = get_query_schemas(request_type)
+    values = dict[str, object]()
     for name, text in request.query.items():
         if name not in values and (field := fields.get(name)) is not None:
             values[name] = int(text) if field.get("type") == "integer" and _NUMBER.fullmatch(text) else text
@@ -88,7 +89,8 @@ def _describe_constraint(name: str, field: dict[str, Any]) -> Message:
     if not ({"enum", "pattern", "maxLength"} & field.keys() or {"minimum", "maximum"} <= field.keys()):
         return Message("'{name}' has an invalid format. Expected: {expected}", name=name, expected=field.get("type"))
     if field.get("type") == "integer":
-        minimum, maximum = field["minimum"], field["maximum"]
+        minimum = field["minimum"]
+        maximum = field["maximum"]
         return Message(
             "'{name}' must be an integer from {minimum} to {maximum}.", name=name, minimum=minimum, maximum=maximum
         )

@@ -59,7 +59,8 @@ def abort_on_error(request: web.Request) -> Iterator[None]:
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the streaming routes."""
     node = services.node
-    exports, event_streams = ClientUsage(), ClientUsage()
+    exports = ClientUsage()
+    event_streams = ClientUsage()
     read_lock = asyncio.Lock()
 
     async def export_listings(request: web.Request) -> web.StreamResponse:
@@ -114,7 +115,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 await response.write(f"id: {_format_event_id(node, seq)}\nretry: {RETRY_AFTER_S * 1000}\n\n".encode())
                 while not node.recent_changes.is_closed:
                     changes = node.recent_changes.get_changes_after(seq)
-                    previous, (shown, hidden) = shown, await node.read(_find_hidden_changes, node, changes or ())
+                    previous = shown
+                    (shown, hidden) = await node.read(_find_hidden_changes, node, changes or ())
                     for member_id in sorted({target.member_id for target in shown.targets ^ previous.targets}):
                         await response.write(
                             _encode_event({"kind": CatalogChangeKind.CATALOG, "member": member_id.hex()})

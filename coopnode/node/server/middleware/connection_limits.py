@@ -104,7 +104,8 @@ class ConnectionLimiter:
         if not rate.bucket.try_consume(now_ms, 1):
             return True
         if now_ms - rate.since_ms > BLOCK_DURATION_MS:
-            rate.since_ms, rate.rejected_count = now_ms, 0
+            rate.since_ms = now_ms
+            rate.rejected_count = 0
         if rate_limit.is_private_address(address):
             return False  # never block a private address: it may be an unconfigured proxy serving all buyers
         rate.rejected_count += 1
@@ -149,7 +150,8 @@ class ConnectionLimiter:
     def sweep(self, connections: Iterable[web.RequestHandler]) -> int:
         """Abort stalled and excess connections and return their number. `connections` must be oldest first."""
         now_ms = self._env.monotonic_ms()
-        previous, self._progress = self._progress, {}
+        previous = self._progress
+        self._progress = {}
         by_client: defaultdict[str | None, list[web.RequestHandler]] = defaultdict(list)
         aborted = 0
         for connection in connections:
@@ -182,7 +184,8 @@ class ConnectionLimiter:
         self, connection: web.RequestHandler, transport: asyncio.Transport, progress: ConnectionProgress, now_ms: int
     ) -> bool:
         """Return whether a client has made no progress for too long in sending its request or reading the response."""
-        request, unsent = self._active_requests.get(connection), transport.get_write_buffer_size()
+        request = self._active_requests.get(connection)
+        unsent = transport.get_write_buffer_size()
         awaiting_body = request is not None and not request.content.is_eof()
         read_bytes = request.content.total_bytes if request is not None else 0
         progressed = (
@@ -191,8 +194,10 @@ class ConnectionLimiter:
             or (not awaiting_body and unsent != progress.unsent_bytes)
         )
         if progressed or not (awaiting_body or unsent):
-            progress.at_ms, progress.request = now_ms, request
-            progress.read_bytes, progress.unsent_bytes = read_bytes, unsent
+            progress.at_ms = now_ms
+            progress.request = request
+            progress.read_bytes = read_bytes
+            progress.unsent_bytes = unsent
         return now_ms - progress.at_ms >= STALL_TIMEOUT_MS
 
     def _abort_one(self, connections: list[web.RequestHandler]) -> int:

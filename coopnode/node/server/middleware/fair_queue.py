@@ -158,7 +158,8 @@ def create_search_limit_middleware(node: NodeRuntime) -> Middleware:
 
     @web.middleware
     async def limit_searches(request: web.Request, handler: Handler) -> web.StreamResponse:
-        resource, client = request.match_info.route.resource, get_client_key(request)
+        resource = request.match_info.route.resource
+        client = get_client_key(request)
         if resource is None or (resource.canonical not in SEARCH_ROUTES and _IS_SEARCH_KEY not in request):
             return await handler(request)
         is_full_replica = node.context.scope.replica is ReplicaMode.FULL

@@ -91,7 +91,8 @@ class ClientRateLimiter:
         )
 
     def _get_bucket(self, party: Party, scope: str, now_ms: int) -> TokenBucket:
-        key, rate = (party.name, scope), party.level.client_count * self._per_minute
+        key = (party.name, scope)
+        rate = party.level.client_count * self._per_minute
         bucket = self._buckets.pop(key, None) or TokenBucket(rate, rate, now_ms)
         self._buckets[key] = bucket  # reinsert as most recently used
         if len(self._buckets) > self._max_clients:

@@ -47,9 +47,11 @@ class CachedResponse(Struct):
         """Return the cached response with current data ages (`age_s`), or 304 if the client's ETag matches."""
         if responses.matches_etag(request, self.etag):
             return responses.not_modified_response(self.headers)
-        body, headers = self.render_body(now_ms), self.headers
+        body = self.render_body(now_ms)
+        headers = self.headers
         if len(body) >= responses.MIN_COMPRESS_BYTES and responses.accepts_gzip(request):
-            body, headers = self.render_body(now_ms, compressed=True), {**headers, hdrs.CONTENT_ENCODING: "gzip"}
+            body = self.render_body(now_ms, compressed=True)
+            headers = {**headers, hdrs.CONTENT_ENCODING: "gzip"}
             responses.add_vary_accept_encoding(headers)
         response = web.Response(body=body, headers=headers)
         response.etag = ETag(self.etag, is_weak=True)
@@ -59,7 +61,8 @@ class CachedResponse(Struct):
         """Return the cached body with each `age_s` advanced to the present."""
         elapsed_s = now_ms // 1_000 - self.created_at_ms // 1_000
         if elapsed_s != self._elapsed_s:
-            self._elapsed_s, self._bodies = elapsed_s, {}
+            self._elapsed_s = elapsed_s
+            self._bodies = {}
         if compressed not in self._bodies:
             self._bodies[compressed] = (
                 responses.gzip_body(self.render_body(now_ms)) if compressed else self._advance_ages(elapsed_s)
@@ -123,7 +126,8 @@ def create_cache_middleware(node: NodeRuntime, cache: ResponseCache) -> Middlewa
         )
         # Read the version before running the handler, so a concurrent write can only make the entry newer than its
         # label.
-        version, now_ms = get_data_version(node), node.context.env.now_ms()
+        version = get_data_version(node)
+        now_ms = node.context.env.now_ms()
         entry = cache.get(key, version, now_ms)
         if entry is None:
             response = await handler(request)

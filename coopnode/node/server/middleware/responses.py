@@ -162,15 +162,22 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
     try:
         return await handler(request)
     except NodeError as error:
-        status, code, detail = error.status, error.code, error.message
+        status = error.status
+        code = error.code
+        detail = error.message
     except (StorageUnavailableError, StaleDatabaseError):  # buyers cannot fix this; the admin pages show the details
-        status, code = 503, "storage"
+        status = 503
+        code = "storage"
         detail = Message("The shop cannot save changes right now. Nothing was changed. Try again later.")
     except StorageError as error:
-        status, code, detail = 503, "storage", getattr(error, "message", str(error))
+        detail = getattr(error, "message", str(error))
+        status = 503
+        code = "storage"
     except CorruptIndexError as error:
         log.error("The search index is corrupt")
-        status, code, detail = 503, "search_index", str(error)
+        detail = str(error)
+        status = 503
+        code = "search_index"
     except web.HTTPException as error:
         if error.status < 400:
             raise
@@ -185,7 +192,9 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
         if error is request.content.exception():  # the client has disconnected, or broken the body's framing
             return web.Response(status=400)
         log.exception("Request failed: %s %s", request.method, _get_route_pattern(request))
-        status, code, detail = 500, "internal", Message("Internal server error. See the server log for details.")
+        detail = Message("Internal server error. See the server log for details.")
+        status = 500
+        code = "internal"
     if status == 503:
         headers["Retry-After"] = str(RETRY_AFTER_S)
     response = await error_response(request, status, code, detail)

@@ -20,7 +20,8 @@ from coopnode.common.environment import Environment
 from coopnode.node.server.request_bodies import FORM_CHECK_KEY, PostedForm
 
 ID_FIELD = "page_id"
-MAX_SUBMISSIONS, MAX_PAGE_BYTES = 200, 64_000
+MAX_SUBMISSIONS = 200
+MAX_PAGE_BYTES = 64_000
 REDIRECT_TTL_MS, PAGE_TTL_MS = 3_600_000, 10_000
 """The shorter time applies to a response with a body or a cookie, which may be secret or go out of date."""
 _LOCAL_FORM = re.compile(r'<form(?=[^>]* method="post")(?![^>]* action="[^/])[^>]*>')

@@ -22,9 +22,16 @@ _SKF_NET_OFF = 0xFFF00000
 """Offset of the network-layer header."""
 _IPV4_SOURCE, _IPV6_SOURCE = _SKF_NET_OFF + 12, _SKF_NET_OFF + 8
 """Offsets of the source address."""
-_LOAD, _LOAD_BYTE, _SHIFT_RIGHT, _JUMP, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x30, 0x74, 0x05, 0x15, 0x06
-_STORE, _LOAD_STORED = 0x02, 0x60
-_DROP, _ACCEPT = 0, 0xFFFFFFFF
+_LOAD = 0x20
+_LOAD_BYTE = 0x30
+_SHIFT_RIGHT = 0x74
+_JUMP = 0x05
+_JUMP_IF_EQUAL = 0x15
+_RETURN = 0x06
+_STORE = 0x02
+_LOAD_STORED = 0x60
+_DROP = 0
+_ACCEPT = 0xFFFFFFFF
 
 
 class BpfInstruction(NamedTuple):
@@ -61,7 +68,8 @@ def _to_words(client: str) -> tuple[int, ...]:
 
 
 def _build_program(clients: list[tuple[int, ...]]) -> list[BpfInstruction]:
-    ipv4, ipv6 = [], []
+    ipv4 = []
+    ipv6 = []
     for address in clients:
         if len(address) == 1:
             ipv4 += [BpfInstruction(_JUMP_IF_EQUAL, 0, 1, address[0]), BpfInstruction(_RETURN, 0, 0, _DROP)]

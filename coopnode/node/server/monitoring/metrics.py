@@ -28,7 +28,9 @@ class MetricsCollector:
     """Collects a node's metrics, such as readiness, peer traffic, disk usage and search index lag."""
 
     def __init__(self, node: NodeRuntime, request_metrics: RequestMetrics, readiness: ReadinessChecker) -> None:
-        self._node, self.request_metrics, self._readiness = node, request_metrics, readiness
+        self._node = node
+        self.request_metrics = request_metrics
+        self._readiness = readiness
         self._index_current_at_ms: int | None = None
 
     async def collect(self) -> metric_definitions.NodeMetrics:
@@ -39,7 +41,8 @@ class MetricsCollector:
         )
         syncs = await node.sync_scheduler.get_progress()
         is_ready = not await self._readiness.get_unready_reasons()
-        connections, closed_totals = node.gossiper.connections, node.gossiper.closed_traffic
+        connections = node.gossiper.connections
+        closed_totals = node.gossiper.closed_traffic
         free, database_size, memory, files = await asyncio.to_thread(_read_system_metrics, node.context)
         process = metric_definitions.ProcessMetrics(
             is_ready=is_ready,
@@ -87,7 +90,8 @@ METRICS_KEY = web.AppKey("metrics", MetricsCollector)
 def _read_database_metrics(tx: Transaction, context: NodeContext) -> metric_definitions.DatabaseMetrics:
     from coopnode.node.governance import views
 
-    membership, (message_count, since_ms) = context.membership, tx.messages.get_backlog()
+    membership = context.membership
+    (message_count, since_ms) = tx.messages.get_backlog()
     governance = None if membership is None else views.GovernanceView(tx, context, CatalogReader(tx, context))
     return metric_definitions.DatabaseMetrics(
         members=0 if membership is None else len(membership.roster.current),

@@ -133,7 +133,8 @@ async def format_transfers(node: NodeRuntime, streams: list[StreamSyncProgress])
 
 def sum_progress(streams: list[StreamSyncProgress]) -> rpc_schemas.TransferTotals:
     """Sum the sync progress of several catalogs."""
-    missing, rate = sum(entry.missing for entry in streams), sum(entry.rate for entry in streams)
+    missing = sum(entry.missing for entry in streams)
+    rate = sum(entry.rate for entry in streams)
     return rpc_schemas.TransferTotals(
         streams=len(streams),
         active_streams=sum(entry.is_active for entry in streams),

@@ -28,7 +28,9 @@ class ReadinessChecker:
         self._node = node
         self.is_shutting_down = False
         """Set when the process stops accepting connections."""
-        self._version, self._checked_at_ms, self._is_writable = -1, 0, True
+        self._version = -1
+        self._checked_at_ms = 0
+        self._is_writable = True
 
     @property
     def is_alive(self) -> bool:
@@ -64,11 +66,14 @@ class ReadinessChecker:
         return reasons
 
     async def _can_write(self) -> bool:
-        database, now_ms = self._node.context.database, self._node.context.env.monotonic_ms()
+        database = self._node.context.database
+        now_ms = self._node.context.env.monotonic_ms()
         if database.write_error:  # the disk-full handler retries by itself
             return False
         if database.version != self._version:
-            self._version, self._checked_at_ms, self._is_writable = database.version, now_ms, True
+            self._version = database.version
+            self._checked_at_ms = now_ms
+            self._is_writable = True
         elif now_ms - self._checked_at_ms >= (PROBE_INTERVAL_MS if self._is_writable else PROBE_RETRY_MS):
             self._checked_at_ms = now_ms
             try:

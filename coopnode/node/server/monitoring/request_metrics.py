@@ -66,7 +66,9 @@ class RequestMetrics:
 
         @web.middleware
         async def record_request(request: web.Request, handler: Handler) -> web.StreamResponse:
-            clock, kind, status = asyncio.get_running_loop().time, get_request_kind(request), CLIENT_GONE_STATUS
+            clock = asyncio.get_running_loop().time
+            kind = get_request_kind(request)
+            status = CLIENT_GONE_STATUS
             started_s = clock()
             self.untrusted_proxy = detect_untrusted_proxy(request) or self.untrusted_proxy
             try:

@@ -45,7 +45,9 @@ def get_postponed(tx: Transaction) -> PostponedBlock | None:
 
 def postpone_if_doubtful(ctx: ValidationContext, certificate: FinalityCertificate, own_id: bytes) -> bool:
     """Return whether a verified certificate must not be applied now, and record that for the operator."""
-    meta, time_ms, block_id = ctx.tx.meta, certificate.blocks[-1].time_ms, ctx.roster.block_id
+    meta = ctx.tx.meta
+    time_ms = certificate.blocks[-1].time_ms
+    block_id = ctx.roster.block_id
     callers = {call.member_id for call in certificate.calls}
     needs_consent = (
         bool(callers)
@@ -73,7 +75,8 @@ def _is_backdated(ctx: ValidationContext, call: SignedStatement) -> bool:
         return None if data is None else items.get_by_id(get_object_id(data))
 
     items = ctx.tx.gossip_items
-    heartbeat, stored_call = find(statements.HEARTBEAT), find(statements.RECONVENE, b"")
+    heartbeat = find(statements.HEARTBEAT)
+    stored_call = find(statements.RECONVENE, b"")
     waited_ms = 0 if stored_call is None else ctx.now_ms - stored_call.received_ms
     return (
         heartbeat is not None
@@ -105,7 +108,8 @@ def discard_future(tx: Transaction, now_ms: int) -> bool:
 
     The caller must reload the co-op's state.
     """
-    limit_ms, is_changed = now_ms + MAX_BLOCK_AGE_MS, False
+    limit_ms = now_ms + MAX_BLOCK_AGE_MS
+    is_changed = False
     for data in tx.blocks.list_after(0, 1_000_000):
         chain = blocks.decode_certificate(data).blocks
         if chain[-1].time_ms > limit_ms:

@@ -61,7 +61,8 @@ def find_fork(
     with suppress(ProtocolError):
         theirs = [*map(blocks.decode_certificate, chain)]
         ours = [*map(blocks.decode_certificate, tx.blocks.list_after(0, _ALL_BLOCKS))]
-        our_ids, their_ids = _get_block_ids(ours), _get_block_ids(theirs)
+        our_ids = _get_block_ids(ours)
+        their_ids = _get_block_ids(theirs)
         if not ours or membership.roster.block_id in their_ids:
             return None
         tip = _replay(membership, theirs)

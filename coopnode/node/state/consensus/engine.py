@@ -130,7 +130,9 @@ class ConsensusEngine:
 
     def reset_cache(self) -> None:
         """Drop in-memory state after a transaction rollback."""
-        self._rounds, self._block_retry_ms, self._may_have_failed = None, 0, True
+        self._rounds = None
+        self._block_retry_ms = 0
+        self._may_have_failed = True
         self._mempool_cache = (None, False)
         self._early_counts_cache = (None, 0, [])
         self._calls_cache = (None, {})
@@ -200,7 +202,8 @@ class ConsensusEngine:
         if isinstance(outcome.error, ProtocolError):
             raise outcome.error
         block = blocks.decode_certificate(data).blocks[0]
-        key, leader = f"{block.slot} {block.block_id.hex()}", block.leader
+        key = f"{block.slot} {block.block_id.hex()}"
+        leader = block.leader
         leader = leader if leader in membership.roster.members else self._member_id
         isolation.set_aside(
             tx, isolation.BLOCK_JOB, key, outcome.error, self._env.now_ms(), member_id=leader, payload=data
@@ -212,7 +215,8 @@ class ConsensusEngine:
         """Return the monotonic time at which to call `advance` again, or None if no timer is running."""
         if self._rounds is None:
             return None
-        steady_ms, now_ms = self._env.monotonic_ms(), self._env.now_ms()
+        steady_ms = self._env.monotonic_ms()
+        now_ms = self._env.now_ms()
         join_times_ms = (calls.join_ms or NEVER_MS for calls in self._calls_cache[1].values())
         wall_deadlines = (*self._get_deadlines_ms(self._rounds.parent), *join_times_ms)
         times = [
@@ -258,7 +262,9 @@ class ConsensusEngine:
 
         Pass a `revision` from `next_revision` if the fields depend on it.
         """
-        identity, revision = self._publisher.keys.identity, revision or self.next_revision(tx)  # may start an epoch
+        # may start an epoch
+        identity = self._publisher.keys.identity
+        revision = revision or self.next_revision(tx)
         if statements.is_salted(kind):
             fields = {**fields, "salt": self._env.random_bytes(statements.SALT_BYTES)}
         statement = statements.sign_statement(
@@ -347,7 +353,8 @@ class ConsensusEngine:
         """Sign what is due from a teller, if this node is one. Return whether another step may be possible."""
         if rounds.parent.time_ms > ctx.now_ms + MAX_BLOCK_AGE_MS:
             return False  # Our clock is wrong, or the chain must be rewound.
-        tx, tellers = ctx.tx, rounds.base_state.tellers
+        tx = ctx.tx
+        tellers = rounds.base_state.tellers
         if self._member_id not in tellers or not self.catch_up.can_vote_in(tx, rounds.base_state):
             return False
         if self._must_abstain(tx, rounds):
@@ -439,7 +446,8 @@ class ConsensusEngine:
         self, ctx: ValidationContext, rounds: ConsensusRounds, proof: tuple[SignedStatement, ...]
     ) -> ConsensusRounds | None:
         """Return the consensus state of the tellers who replace unresponsive ones, or None if they cannot start yet."""
-        current, callers = self._recovery_rounds, frozenset(call.member_id for call in proof)
+        current = self._recovery_rounds
+        callers = frozenset(call.member_id for call in proof)
         if current is None or (current.base_state.block_id, current.callers) != (rounds.parent.block_id, callers):
             try:
                 base_state = reconvene.apply_calls(
@@ -489,7 +497,8 @@ class ConsensusEngine:
                 fields["block"] = vote.block_id
             output.statements.append(self.publish_statement(ctx.tx, vote.kind.value, fields))
             return True
-        parent, slot = rounds.parent, rounds.simplex.slot
+        parent = rounds.parent
+        slot = rounds.simplex.slot
         if witnesses or parent.time_ms > ctx.now_ms + MAX_CLOCK_SKEW_MS:
             return False
         if slot in rounds.proposed_slots or not rounds.simplex.can_propose(steady_ms, is_pending=is_pending):
@@ -512,7 +521,8 @@ class ConsensusEngine:
             or self._rounds.base_state is not ctx.roster
             or self._rounds_identities is not identities
         ):
-            base_state, self._rounds_identities = ctx.roster, identities
+            base_state = ctx.roster
+            self._rounds_identities = identities
             self._rounds = ConsensusRounds(base_state, self._make_block_context(ctx), self._member_id)
             self._recovery_rounds = None
             self._last_seq = 0
@@ -679,7 +689,8 @@ class ConsensusEngine:
 
         Skipped if every block needs all tellers' votes. The teller then fetches its lost votes from the others instead.
         """
-        tellers, nonce = rounds.base_state.tellers, ctx.tx.meta.get(RECOVERY_NONCE_KEY)
+        tellers = rounds.base_state.tellers
+        nonce = ctx.tx.meta.get(RECOVERY_NONCE_KEY)
         if len(tellers) <= MAX_UNANIMOUS_TELLERS:
             return None
         announcements = ctx.iter_statements(statements.RETURN.encode(), statements.RETURN)
@@ -692,7 +703,8 @@ class ConsensusEngine:
 
     def _finalize(self, tx: Transaction, data: bytes) -> bool:
         """Verify a certificate and apply it, unless its date is doubtful. Return whether it was applied."""
-        before, certificate = self._get_membership(), blocks.decode_certificate(data)
+        before = self._get_membership()
+        certificate = blocks.decode_certificate(data)
         ctx = ValidationContext(tx, before, self._env.now_ms())
         get_ballots = self.ballot_counter.make_ballot_lookup(ctx)
         after = before.apply_certificate(certificate, get_ballots)
@@ -707,7 +719,8 @@ class ConsensusEngine:
             after = after.with_identities(
                 {**after.identities, **local_coop_state.load_identities(tx, after, member_id)}
             )
-        self._ingest.membership, self._ingest.reconvened_state = after, None
+        self._ingest.membership = after
+        self._ingest.reconvened_state = None
         for member_id in changed_ids:
             if after.get_identity(member_id) != before.get_identity(member_id):
                 self._ingest.reverify_member(tx, member_id)
@@ -719,7 +732,8 @@ class ConsensusEngine:
         if self._confirms_return(tx, certificate):
             tx.meta.set(RECOVERY_NONCE_KEY, None)
         ctx = structs.replace(ctx, membership=after)
-        old_entry, new_entry = before.roster.members.get(self._member_id), after.roster.members.get(self._member_id)
+        old_entry = before.roster.members.get(self._member_id)
+        new_entry = after.roster.members.get(self._member_id)
         if old_entry is not None and new_entry is not None and old_entry.epoch < new_entry.epoch:
             resubmit_after_key_change.queue_voided_statements(tx, new_entry.epoch)
         statement_pruning.archive_polls(ctx, certificate, get_ballots, self._member_id)

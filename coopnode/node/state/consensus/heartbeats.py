@@ -99,7 +99,8 @@ class HeartbeatMonitor:
 
     def publish_heartbeat(self, ctx: ValidationContext, group: bytes) -> list[GossipItem]:
         """Sign a heartbeat if one is due, or if the `group` with which this node would reconvene has changed."""
-        entry, interval_ms = ctx.roster.members[self._own_id], presence.get_heartbeat_interval_ms(ctx.roster)
+        entry = ctx.roster.members[self._own_id]
+        interval_ms = presence.get_heartbeat_interval_ms(ctx.roster)
         # Commands on a stopped node keep the member's vote, but must not keep their seat.
         if not self.is_node_running and entry.ready_ms is not None:
             return []
@@ -206,7 +207,8 @@ class HeartbeatMonitor:
     def get_silent_actions(self, state: CoopState, now_ms: int) -> list[Action]:
         """Return the `silent` actions to propose. The roster is scanned only when the result can have changed."""
         if self._scanned_state is not state or now_ms >= self._next_scan_ms:
-            self._scanned_state, self._next_scan_ms = state, NEVER_MS
+            self._scanned_state = state
+            self._next_scan_ms = NEVER_MS
             self._silent_actions = list(self._iter_silent_actions(state, now_ms))
         return self._silent_actions
 
@@ -214,7 +216,8 @@ class HeartbeatMonitor:
         # Propose a little later than tellers accept, so that differences between clocks do not cost a round.
         margin_ms = min(MAX_CLOCK_SKEW_MS, presence.get_heartbeat_interval_ms(state))
         for is_dormant in (True, False):
-            period_ms, silent = presence.get_silence_ms(state, is_dormant=is_dormant), []
+            period_ms = presence.get_silence_ms(state, is_dormant=is_dormant)
+            silent = []
             for entry in state.members.values():
                 if presence.can_be_silenced(entry, is_dormant=is_dormant):
                     due_ms = self._get_silent_from_ms(state, entry.member_id, period_ms) + margin_ms

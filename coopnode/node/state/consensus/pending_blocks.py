@@ -135,7 +135,8 @@ class ConsensusRounds:
 
         Where every teller is needed, an honest one implies that all others have accepted the block.
         """
-        tellers, identity = self.base_state.tellers, self._block_context.get_identity(self._own_id)
+        tellers = self.base_state.tellers
+        identity = self._block_context.get_identity(self._own_id)
         if final.teller != self._own_id or quorum_size(len(tellers)) < len(tellers) or identity is None:
             return False
         accepts = (

@@ -39,7 +39,8 @@ def build_state_proof(tx: Transaction, membership: CoopMembership, keys: Sequenc
         raise InternalError("a state proof must not disclose a members-only entry")
     if membership.preview_slot:
         membership = membership_from_genesis(membership.genesis)
-    paths, state = _load_epoch_paths(tx, membership), membership.roster
+    paths = _load_epoch_paths(tx, membership)
+    state = membership.roster
     if state.teller_epoch not in paths:
         raise InternalError("the current tellers cannot be derived from earlier blocks")
     steps = _collect_steps(paths, paths[state.teller_epoch])
@@ -78,7 +79,8 @@ def update_epoch_path(tx: Transaction, before: CoopState, membership: CoopMember
 
     Call after appending the latest block. `before` is the co-op state that preceded it.
     """
-    state, data = membership.roster, tx.blocks.get_by_slot(membership.roster.slot)
+    state = membership.roster
+    data = tx.blocks.get_by_slot(membership.roster.slot)
     assert data is not None
     full_certificate = blocks.decode_certificate(data)
     if full_certificate.calls:
@@ -105,7 +107,8 @@ def _store_reconvened_path(
     tx: Transaction, before: CoopState, membership: CoopMembership, certificate: FinalityCertificate
 ) -> None:
     """Store the proof of the tellers that the members' calls in `certificate` appointed. Raises InternalError."""
-    state, paths = membership.roster, _load_epoch_paths(tx, membership)
+    state = membership.roster
+    paths = _load_epoch_paths(tx, membership)
     anchor, steps = (
         _find_shortest_path(membership, paths, before, _load_certificate(tx, before), ())
         if before.slot
@@ -168,7 +171,8 @@ def _find_shortest_path(
 
 def _find_anchors(paths: EpochPaths, certificate: FinalityCertificate, state: CoopState) -> list[TellerTermRow]:
     """Return the already proven sets of tellers of which a quorum signed `certificate`, shortest proof first."""
-    signing_epoch, signers = certificate.blocks[-1].teller_epoch, {final.member_id for final in certificate.finals}
+    signing_epoch = certificate.blocks[-1].teller_epoch
+    signers = {final.member_id for final in certificate.finals}
     anchors = []
     for path in paths.values():
         tellers = _split_member_ids(path.tellers)

@@ -88,7 +88,8 @@ def prune_statements(
 
     `ctx` holds the new co-op state and `before` the old one.
     """
-    items, after = ctx.tx.gossip_items, ctx.roster
+    items = ctx.tx.gossip_items
+    after = ctx.roster
     topics = [CONSENSUS_TOPIC, *(kind.encode() for kind in PENDING_KINDS)]
     if after.tellers != before.tellers:  # Only ballot lists from current tellers count.
         topics.extend(poll.poll_id for poll in after.polls.values() if poll.due_ms and poll.due_ms <= after.time_ms)

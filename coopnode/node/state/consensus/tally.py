@@ -203,7 +203,8 @@ class BallotCounter:
         previous_lists = len(ballot_box.list_statements), ballot_box.tellers
         ballot_box.tellers = ctx.roster.tellers
         if ballot_box.members is not ctx.roster.members or ballot_box.poll is not poll:
-            ballot_box.members, ballot_box.poll = ctx.roster.members, poll
+            ballot_box.members = ctx.roster.members
+            ballot_box.poll = poll
             ballot_box.count_actions.clear()
             for ballot in ballot_box.ballots.values():
                 self._add_ballot(ctx, poll, ballot_box, ballot)

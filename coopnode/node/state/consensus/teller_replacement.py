@@ -45,11 +45,13 @@ class ReconveneCalls(Struct):
 
     def add(self, statement: SignedStatement, received_ms: int) -> None:
         """Add a call or confirmation by a member of the electorate."""
-        member_id, group = statement.member_id, statement.fields["group"]
+        member_id = statement.member_id
+        group = statement.fields["group"]
         if group:
             self.confirmations.setdefault(group, {})[member_id] = statement
         else:
-            self.calls[member_id], self.received_ms[member_id] = statement, received_ms
+            self.calls[member_id] = statement
+            self.received_ms[member_id] = received_ms
 
     @property
     def start_ms(self) -> int | None:

@@ -82,7 +82,8 @@ class TrusteeBoard:
 
     def load_step(self, tx: Transaction, poll: PollState, state: CoopState) -> TrusteeStep | None:
         """Return a waiting poll's current step, or None while a message of an earlier step is missing."""
-        secret, transcript = poll.require_secret(), []
+        secret = poll.require_secret()
+        transcript = []
         for ids in secret.message_ids if secret.is_generating_key else ():
             messages = [self.find_message(tx, poll.poll_id, message_id) for message_id in ids]
             if None in messages:
@@ -150,7 +151,8 @@ class TrusteeService:
 
     def make_message(self, tx: Transaction, step: TrusteeStep, own_id: bytes) -> bytes | None:
         """Return this trustee's data for a step and store its secrets, or None if secrets or ballots are missing."""
-        poll_id, stored = step.poll.poll_id, trustee_secrets.load_secrets(tx).get(step.poll.poll_id)
+        poll_id = step.poll.poll_id
+        stored = trustee_secrets.load_secrets(tx).get(step.poll.poll_id)
         if stored is None and step.secret.step is SecretStep.KEYS:
             stored = TrusteeSecret(step.secret.attempt, self._random_bytes(SEED_BYTES))
         if stored is None:

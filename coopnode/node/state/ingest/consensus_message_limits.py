@@ -42,7 +42,9 @@ class ConsensusVoteLimiter:
         *state* determines who the tellers are.
         """
         self._update_counts(tx)
-        epoch, slot, teller_count = state.teller_epoch, statement.fields["slot"], len(state.tellers)
+        epoch = state.teller_epoch
+        slot = statement.fields["slot"]
+        teller_count = len(state.tellers)
         latest = sorted((self._latest_slots.get((epoch, teller), state.slot) for teller in state.tellers), reverse=True)
         # A slot reached by at least one honest teller, and by more than this teller alone.
         reached = latest[min(max(max_faulty(teller_count), 1), teller_count - 1)]
@@ -61,7 +63,8 @@ class ConsensusVoteLimiter:
         for item in tx.gossip_items.list_by_topic(CONSENSUS_TOPIC, after=self._seq):
             self._seq = item.seq
             statement = statements.decode_statement(item.data)
-            epoch, slot = statement.fields["teller_epoch"], statement.fields["slot"]
+            epoch = statement.fields["teller_epoch"]
+            slot = statement.fields["slot"]
             self._counts[statement.member_id, statement.kind, epoch, slot] += 1
             if statement.kind == BLOCK:
                 self._block_items[parse_block(statement).block_id] = statement.statement_id

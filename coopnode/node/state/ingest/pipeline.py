@@ -135,8 +135,10 @@ class IngestPipeline:
         with isolate(tx) as outcome:
             result = self.ingest_uncounted(tx, kind, data)
         if outcome.error is not None:
-            self.membership, self._vote_limiter = membership, None
-            key, author = f"{kind.value} {get_object_id(data).hex()}", self._find_author(tx, kind, data)
+            self.membership = membership
+            self._vote_limiter = None
+            key = f"{kind.value} {get_object_id(data).hex()}"
+            author = self._find_author(tx, kind, data)
             set_aside(tx, GOSSIP_JOB, key, outcome.error, self._now_ms(), member_id=author, payload=data)
             tx.meta.set_int(DEFERRED_KEY, 1)  # fetch it again after a restart, even if its job is discarded
             result = IngestResult(IngestStatus.REJECTED, detail="internal error")
@@ -191,7 +193,9 @@ class IngestPipeline:
             interval_elapsed or self._has_new_dependency or self.membership is not self._last_retry_membership
         ):
             return []
-        self._last_retry_ms, self._last_retry_membership, self._has_new_dependency = now_ms, self.membership, False
+        self._last_retry_membership = self.membership
+        self._last_retry_ms = now_ms
+        self._has_new_dependency = False
         deferred = list(self._deferred.items())
         self._deferred.clear()
         return [self.ingest_received(tx, kind, data, is_retry=True) for (kind, _), data in deferred]

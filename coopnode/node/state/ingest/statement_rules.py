@@ -182,7 +182,8 @@ def _require_proposal(proposal_id: bytes, validation: ValidationContext) -> None
 
 def _validate_procedure(statement: SignedStatement, validation: ValidationContext) -> bytes:
     """Validate a statement such as an amendment or a proxy by trying it on the next block's state."""
-    state, proposal_id = validation.roster, statement.fields.get("proposal")
+    state = validation.roster
+    proposal_id = statement.fields.get("proposal")
     if proposal_id is not None and proposal_id not in state.polls and proposal_id not in state.outcomes:
         _require_proposal(proposal_id, validation)  # It waits for the poll to open.
     elif statement.kind == statements.AMENDMENT:

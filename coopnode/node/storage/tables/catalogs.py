@@ -33,7 +33,8 @@ from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement
 
 MAX_DELTA_BYTES = 8 * MIB
 """Size of the deltas retained per catalog. Peers that are further behind compare Merkle tries instead."""
-MAX_BOUNDED_RECORDS, MAX_BOUNDED_BYTES = 10_000, 4 * 1024 * 1024
+MAX_BOUNDED_RECORDS = 10_000
+MAX_BOUNDED_BYTES = 4 * 1024 * 1024
 MAX_CACHED_STATES = 1_000
 MAX_DELTA_COUNT = 4_096
 """Maximum number of catalog versions for which deltas are retained."""
@@ -95,7 +96,8 @@ class CatalogTable(Table):
     def begin_read(self, data_version: int | None) -> None:
         """Let a read-only transaction reuse what earlier ones with the same *data_version* have loaded."""
         if data_version != self._data_version or len(self._states) > MAX_CACHED_STATES:
-            self._data_version, self._states = data_version, {}
+            self._data_version = data_version
+            self._states = {}
 
     def clear_cache(self) -> None:
         """Discard cached data after a rollback."""
@@ -272,7 +274,8 @@ class CatalogTable(Table):
 
     def list_bounded(self, stream: StreamId, collection: str) -> list[tuple[bytes, bytes]]:
         """Like `iter_records`, for a small collection that pages read whole. Its author could publish millions."""
-        rows, size = [], 0
+        rows = []
+        size = 0
         for row in islice(self.iter_records(stream, collection), MAX_BOUNDED_RECORDS):
             if (size := size + len(row[1])) > MAX_BOUNDED_BYTES:
                 break
@@ -458,7 +461,8 @@ class CatalogTable(Table):
             self._db.execute(
                 "DELETE FROM deltas WHERE stream_id = ? AND epoch = ? AND rev = ?", (state.stream_id, *oldest)
             )
-            count, total = count - 1, total - size
+            count = count - 1
+            total = total - size
 
     def get_delta_chain(self, state: StreamState, epoch: int, from_rev: int) -> list[tuple[int, bytes]]:
         """Return a catalog's consecutive changes since *from_rev* as (revision, encoded changes), or []."""

@@ -49,8 +49,11 @@ _IN_EVERY_PART = f"part IN {tuple(range(256))}"
 _SEEK, _SCAN = f"has_listing = 1 AND {_IN_EVERY_PART}", "has_listing + 0 = 1"
 """Text and categories are not in the indexes of the sort orders. The sum keeps the planner off the indexes."""
 _SORT_CHARS = 60
-_MAX_SORTED_TEXT_MATCHES, _MAX_SORTED_CATEGORY_MATCHES = 8_000, 12_000
-_MIN_SKIPPED_ROWS, _SAMPLE_RATIO, _ESTIMATE_RATIO = 1_000, 16, 128
+_MAX_SORTED_TEXT_MATCHES = 8_000
+_MAX_SORTED_CATEGORY_MATCHES = 12_000
+_MIN_SKIPPED_ROWS = 1_000
+_SAMPLE_RATIO = 16
+_ESTIMATE_RATIO = 128
 _KEYS_PER_QUERY = 250
 _NO_LISTING = (0, 0, "", "", "", "", "", -1)
 _LISTING_COLUMNS = (
@@ -93,7 +96,8 @@ class InventoryTable(Table):
         self, inventory_filter: InventoryFilter, sort: str, limit: int, offset: int = 0
     ) -> tuple[list[str], int]:
         """Return a page of the SKUs of matching products, and their total number. *sort* is a key of `SORT_ORDERS`."""
-        (condition, values), order = _build_where(inventory_filter), SORT_ORDERS[sort]
+        (condition, values) = _build_where(inventory_filter)
+        order = SORT_ORDERS[sort]
         is_text = bool(inventory_filter.text.strip())
         max_sorted = _MAX_SORTED_TEXT_MATCHES if is_text else _MAX_SORTED_CATEGORY_MATCHES
         if (
@@ -121,7 +125,8 @@ class InventoryTable(Table):
         end = last - first - 1
         for start in range(len(sample))[len(sample) // 3 :: -isqrt(first)] if offset >= _MIN_SKIPPED_ROWS else ():
             if (skipped := self._count(condition + bound.format(before), (*values, *sample[start]))) <= offset:
-                condition, values = condition + bound.format(f"{after}="), [*values, *sample[start]]
+                condition = condition + bound.format(f"{after}=")
+                values = [*values, *sample[start]]
                 end = min(end, start + _add_margin(((offset := offset - skipped) + limit) // _SAMPLE_RATIO))
                 break
         if end < len(sample):
@@ -180,7 +185,8 @@ class InventoryTable(Table):
         """Return the entries for those of the listing keys that have a listing or stock at the default location."""
         if not keys or not self._exists("SELECT 1 FROM inventory_index LIMIT 1"):
             return {}
-        skus_by_part, entries = defaultdict[int, list[str]](list), {}
+        skus_by_part = defaultdict[int, list[str]](list)
+        entries = {}
         for key in keys:
             skus_by_part[get_part(key)].append(_to_sku(key))
         sql = "SELECT sku, has_listing, is_published, quantity_milli FROM inventory_index WHERE part = ? AND sku IN"
@@ -317,7 +323,8 @@ class _IndexedStock(msgspec.Struct, gc=False):
     available: bool | None = None
 
 
-_LISTING_DECODER, _STOCK_DECODER = msgspec.msgpack.Decoder(_IndexedListing), msgspec.msgpack.Decoder(_IndexedStock)
+_LISTING_DECODER = msgspec.msgpack.Decoder(_IndexedListing)
+_STOCK_DECODER = msgspec.msgpack.Decoder(_IndexedStock)
 
 
 def _decode(decoder: msgspec.msgpack.Decoder[T], value: bytes | None) -> T | None:
@@ -332,7 +339,8 @@ def _to_sku(key: bytes) -> str:
 
 
 def _to_listing_row(key: bytes, value: bytes | None, *, is_published: bool) -> tuple[Any, ...]:
-    sku, listing = _to_sku(key), _decode(_LISTING_DECODER, value)
+    sku = _to_sku(key)
+    listing = _decode(_LISTING_DECODER, value)
     if listing is None:
         return get_part(key), sku, *_NO_LISTING
     return (

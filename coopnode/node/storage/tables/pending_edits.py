@@ -80,7 +80,8 @@ class PendingEditTable(Table):
         """Like `add`, for listings or stock that the caller has indexed. *blob_id* is a blob that has these edits."""
         if not block.keys:
             return
-        keys, bounds = set(block.keys), (hash_key(block.keys[0]), hash_key(block.keys[-1]))
+        keys = set(block.keys)
+        bounds = (hash_key(block.keys[0]), hash_key(block.keys[-1]))
         if replaced := [
             (collection, key_hash) for key_hash, key, _ in self._list_rows(collection, *bounds) if key in keys
         ]:
@@ -220,6 +221,7 @@ def _override(older: list[HashedEdit], newer: list[HashedEdit]) -> list[HashedEd
 
 def _find_subtree_boundary(hashes: list[bytes]) -> int:
     """Return the index at which to split sorted key hashes without cutting the last Merkle subtree in two."""
-    first, last = hashes[0].hex(), hashes[-1].hex()
+    first = hashes[0].hex()
+    last = hashes[-1].hex()
     depth = 1 + next((index for index, digit in enumerate(first) if digit != last[index]), len(first))
     return bisect_left(hashes, bytes.fromhex(last[:depth].ljust(64, "0")))

@@ -41,11 +41,14 @@ class RelayTable(Table):
 
     def get_size_bytes(self, *, sender: bytes | None = None, member_id: bytes | None = None) -> int:
         """Return the total size of the encrypted messages held for relay, optionally for one sender or recipient."""
-        where, values = "1 = 1", []
+        where = "1 = 1"
+        values = []
         if sender is not None:
-            where, values = "sender = ?", [sender]
+            where = "sender = ?"
+            values = [sender]
         elif member_id is not None:
-            where, values = "member_id = ?", [member_id]
+            where = "member_id = ?"
+            values = [member_id]
         return self._get_int(f"SELECT coalesce(sum(length(data)), 0) FROM relayed_envelopes WHERE {where}", values)
 
     def list_envelopes(self, member_id: bytes, limit: int) -> list[bytes]:

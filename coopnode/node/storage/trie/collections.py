@@ -118,7 +118,8 @@ class CollectionStore:
 
     def _read_record(self, collection_id: int, key: bytes, root: bytes | None) -> bytes | None:
         key_hash = _sha256(key).digest()
-        key_hex, known = key_hash.hex(), self._known_chunks.get(collection_id)
+        key_hex = key_hash.hex()
+        known = self._known_chunks.get(collection_id)
         if known is not None and known.root == root:
             body = self._chunk_cache.get(known.ids.get(key_hex[: known.depth], 0))
             if body is not None:
@@ -437,7 +438,8 @@ class CollectionStore:
             if prefix in outline.chunks:
                 continue  # Already merged with its siblings.
             children = outline.get_children(prefix)
-            count, size = sum(child.count for child in children), sum(child.size for child in children)
+            count = sum(child.count for child in children)
+            size = sum(child.size for child in children)
             outline.inner.pop(prefix, None)
             if count <= MERGE_ENTRIES and size <= MERGE_BYTES:
                 self._merge_children(collection_id, outline, prefix)

@@ -87,7 +87,8 @@ class RecordPrefetcher:
     ) -> None:
         """Read the wanted catalog records from their storage chunks, using the cache or the database."""
         cached = {chunk_id: self._chunk_cache.get(chunk_id) for chunk_id, _ in chunk_locations.values()}
-        params, full_chunk_ids = [], set[int]()
+        params = []
+        full_chunk_ids = set[int]()
         for index, (chunk_id, size) in chunk_locations.items():
             if cached[chunk_id] is not None or chunk_id in full_chunk_ids:
                 continue
@@ -100,7 +101,8 @@ class RecordPrefetcher:
         if len(rows) < len(params):
             raise MissingChunkBodyError
         for index, entry, part in rows:
-            locator, chunk_id = locators[index], chunk_locations[index][0]
+            locator = locators[index]
+            chunk_id = chunk_locations[index][0]
             if chunk_id in full_chunk_ids:
                 cached[chunk_id] = self._chunk_cache.decode_and_put(chunk_id, part)
             elif entry is not None:

@@ -42,7 +42,8 @@ def scan_collection(db: sqlite3.Connection, collection_id: int, start: str, batc
     ).fetchall()
     chunk_count = 0
     for _, count in chunk_rows[:MAX_CHUNKS_PER_BATCH]:
-        chunk_count, batch_size = chunk_count + 1, batch_size - count
+        chunk_count = chunk_count + 1
+        batch_size = batch_size - count
         if batch_size <= 0:
             break
     records = _read_chunk_range(db, collection_id, first, chunk_rows[chunk_count - 1][0]) if chunk_rows else {}

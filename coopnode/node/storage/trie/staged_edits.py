@@ -76,7 +76,8 @@ def commit_staged_edits(tx: Transaction, stream: StreamId) -> dict[str, Collecti
         return {}
     changes = tx.catalogs.commit_staged(state, is_urgent=True)[1]
     for collection, keys in staging.removed.items():
-        changes[collection].removed, changes[collection].is_reset = keys, len(keys) > MAX_LISTED_REMOVALS
+        changes[collection].is_reset = len(keys) > MAX_LISTED_REMOVALS
+        changes[collection].removed = keys
     return {collection: changes[collection] for collection in staging.removed}
 
 

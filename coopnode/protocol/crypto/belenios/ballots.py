@@ -113,7 +113,8 @@ def check_ballot(election: Election, owner: BallotOwner, ballot: bytes) -> None:
     check_knowledge("ballot's signature", f"sig|{digest}|", fields.signature, [fields.credential])
     check_knowledge("ballot's owner proof", _owner_prefix(owner, digest), fields.owner_proof, [fields.credential])
 
-    key, context = election.public_key, _format_context(election, fields.credential)
+    key = election.public_key
+    context = _format_context(election, fields.credential)
     for ciphertext, proof in zip(ciphertexts, split_items(fields.individual_proofs, 2 * PROOF_BYTES), strict=True):
         prefix = _interval_prefix(context, ciphertext)
         check_disjunction("proof that an answer is 0 or 1", prefix, proof, key, [(ciphertext, 0), (ciphertext, 1)])
@@ -155,7 +156,8 @@ def _encode_choice(question: Question, selected: Collection[int] | None) -> list
 
 def _encrypt_choice(election: Election, credential: bytes, openings: Sequence[Opening], seed: bytes) -> bytes:
     """Return the fields of a ballot up to the signature."""
-    key, context = election.public_key, _format_context(election, credential)
+    key = election.public_key
+    context = _format_context(election, credential)
     ciphertexts = [encrypt(key, opening) for opening in openings]
     proofs = [
         prove_disjunction(_interval_prefix(context, ciphertext), key, [(opening, 0), (opening, 1)], seed)

@@ -265,7 +265,8 @@ def _is_share_valid(ceremony: KeyCeremony, dealer: int, index: int, fields: _Dea
 
 
 def _get_dealing_sizes(ceremony: KeyCeremony) -> tuple[int, ...]:
-    coefficients, shares = ceremony.threshold * POINT_BYTES, ceremony.size * SCALAR_BYTES
+    coefficients = ceremony.threshold * POINT_BYTES
+    shares = ceremony.size * SCALAR_BYTES
     return coefficients, PROOF_BYTES, PROOF_BYTES, POINT_BYTES, PROOF_BYTES, shares
 
 

@@ -98,7 +98,8 @@ def decrypt_totals(
     """
     weights = {index: _lagrange_coefficient(index, partials) for index in partials}
     factors = {index: _split_partial(question, partial)[0] for index, partial in partials.items()}
-    logarithms, point = {}, IDENTITY
+    logarithms = {}
+    point = IDENTITY
     for count in range(ballot_count + 1):
         logarithms[point] = count
         point = add(point, GENERATOR)

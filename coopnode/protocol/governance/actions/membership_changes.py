@@ -169,7 +169,8 @@ def apply_silent(action: Action, state: CoopState, block_context: BlockContext) 
     contradicts it, or no teller candidate would remain).
     """
     validation.check_fields(action, _SILENT)
-    is_dormant, entries = action["dormant"], [state.require_member(member_id) for member_id in action["members"]]
+    is_dormant = action["dormant"]
+    entries = [state.require_member(member_id) for member_id in action["members"]]
     latest_ms = state.time_ms - presence.get_silence_ms(state, is_dormant=is_dormant)
     for entry in entries:
         if not presence.can_be_silenced(entry, is_dormant=is_dormant):

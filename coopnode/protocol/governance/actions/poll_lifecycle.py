@@ -346,8 +346,10 @@ def _record_participation(state: CoopState, poll: PollState, voters: frozenset[b
     Absence is measured in time, not in polls, so flooding the co-op with polls cannot make others dormant. At least one
     teller candidate always remains, because the other active members' nodes may never run.
     """
-    now_ms, limit_ms = state.time_ms, parameters.get_int_parameter(state.policy, "dormant_ms")
-    changed, dormant = [], []
+    now_ms = state.time_ms
+    limit_ms = parameters.get_int_parameter(state.policy, "dormant_ms")
+    changed = []
+    dormant = []
     for entry in map(state.members.__getitem__, poll.voters):
         since_ms = 0 if entry.member_id in voters else entry.absent_since_ms or now_ms
         if since_ms != entry.absent_since_ms:

@@ -127,7 +127,8 @@ def _get_amendable_poll(statement: SignedStatement, state: CoopState) -> PollSta
 
 def _endorse(statement: SignedStatement, state: CoopState) -> CoopState:
     poll = _get_amendable_poll(statement, state)
-    endorsements, entry = poll.revisions.endorsements, (statement.fields["amendment"], statement.member_id)
+    endorsements = poll.revisions.endorsements
+    entry = (statement.fields["amendment"], statement.member_id)
     _require(entry not in endorsements, "the endorsement is already recorded")
     own_count = sum(member_id == statement.member_id for _, member_id in endorsements)
     _require(own_count < MAX_AMENDMENTS, f"a member can endorse at most {MAX_AMENDMENTS} amendments")
@@ -137,7 +138,8 @@ def _endorse(statement: SignedStatement, state: CoopState) -> CoopState:
 
 def _adopt(amendment: SignedStatement, state: CoopState) -> CoopState:
     poll = check_amendment(amendment, state)
-    supporters, adopted_ids = get_supporters(amendment, poll), poll.revisions.adopted_ids
+    supporters = get_supporters(amendment, poll)
+    adopted_ids = poll.revisions.adopted_ids
     if len(supporters & poll.electorate) >= count_majority(poll):
         changed = structs.replace(poll.revisions, base_id=amendment.statement_id, adopted_ids=(), endorsements=())
     else:
@@ -162,13 +164,15 @@ def _revise(poll: PollState, changed: ProposalRevisions, state: CoopState) -> Po
 
 
 def _nominate(statement: SignedStatement, state: CoopState) -> CoopState:
-    poll, candidate_id = _get_poll_in_notice(statement, state), statement.fields["candidate"]
+    poll = _get_poll_in_notice(statement, state)
+    candidate_id = statement.fields["candidate"]
     _require(poll.effect["kind"] == "elect", "the poll is not an election")
     _require(statement.member_id in poll.electorate, "only a voter can nominate", RejectionReason.NOT_ENTITLED)
     _require(state.is_active(candidate_id), "the candidate is not an active member", RejectionReason.NOT_MEMBER)
     _require(candidate_id not in list_candidates(poll.effect), "the member is already a candidate")
     _require(len(list_candidates(poll.effect)) < MAX_OPTIONS, f"an election has at most {MAX_OPTIONS} candidates")
-    nominations, responses = poll.revisions.nominations, poll.revisions.responses
+    nominations = poll.revisions.nominations
+    responses = poll.revisions.responses
     own_count = sum(nominator_id == statement.member_id != nominee_id for nominee_id, nominator_id in nominations)
     if candidate_id == statement.member_id:
         responses = tuple(sorted([*responses, (candidate_id, True)]))
@@ -181,7 +185,8 @@ def _nominate(statement: SignedStatement, state: CoopState) -> CoopState:
 
 
 def _respond(statement: SignedStatement, state: CoopState) -> CoopState:
-    poll, responses = _get_poll(statement, state), {statement.member_id: statement.fields["accept"]}
+    poll = _get_poll(statement, state)
+    responses = {statement.member_id: statement.fields["accept"]}
     _require(state.time_ms < poll.closes_at_ms, "voting has ended", RejectionReason.POLL_CLOSED)
     _require(statement.member_id in list_candidates(poll.effect), "not a candidate", RejectionReason.NOT_ENTITLED)
     # Declining is final, so that nobody can replay an earlier acceptance.
@@ -192,7 +197,8 @@ def _respond(statement: SignedStatement, state: CoopState) -> CoopState:
 
 
 def _resign(statement: SignedStatement, state: CoopState) -> CoopState:
-    office, member_id = statement.fields["office"], statement.member_id
+    office = statement.fields["office"]
+    member_id = statement.member_id
     # The end of the term identifies it, so a resignation cannot be replayed after a reelection.
     until_ms = effects.get_office_holders(state, office).get(member_id)
     _require(until_ms == statement.fields["until_ms"], "the member does not hold this office for this term")

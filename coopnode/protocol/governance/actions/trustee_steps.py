@@ -27,7 +27,8 @@ from coopnode.protocol.governance.secret_ballots.secrecy import count_required_t
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import MAX_COUNT_INDEX, MAX_OPTIONS, MAX_TELLERS
 
-_MEMBER, _HASH = validation.binary(MEMBER_ID_BYTES), validation.binary(32)
+_MEMBER = validation.binary(MEMBER_ID_BYTES)
+_HASH = validation.binary(32)
 _REQUIRED: dict[str, validation.FieldValidator] = {
     "kind": validation.one_of("trustees"),
     "poll": _HASH,
@@ -56,7 +57,8 @@ def apply_trustee_step(action: dict[str, Any], state: CoopState, block_context: 
     authors = tuple(author for author, _ in action["messages"])
     entitled = state.tellers if secret.step is SecretStep.KEYS else secret.trustees
     _require(authors == tuple(sorted(set(authors).intersection(entitled))), "one message per trustee, in order")
-    results, is_overdue = action.keys() & _RESULTS.keys(), state.time_ms >= secret.deadline_ms
+    results = action.keys() & _RESULTS.keys()
+    is_overdue = state.time_ms >= secret.deadline_ms
     recorded = replace(secret, message_ids=(*secret.message_ids, tuple(entry[1] for entry in action["messages"])))
     if secret.step is SecretStep.KEYS:
         has_all = set(state.tellers) <= {*authors, *secret.excluded}
@@ -92,7 +94,8 @@ def _begin_next_step(poll: PollState, secret: SecretProgress, state: CoopState) 
 
 def _open_voting(poll: PollState, secret: SecretProgress, keys: list[bytes], state: CoopState) -> CoopState:
     """Pin the election key. If it is late, voting is postponed as a whole."""
-    opens_at_ms, period_ms = max(poll.opens_at_ms, state.time_ms), poll.closes_at_ms - poll.opens_at_ms
+    opens_at_ms = max(poll.opens_at_ms, state.time_ms)
+    period_ms = poll.closes_at_ms - poll.opens_at_ms
     secret = replace(
         secret,
         step=SecretStep.VOTE,
@@ -115,12 +118,14 @@ def _start_over(poll: PollState, secret: SecretProgress, excluded: tuple[bytes, 
             last_count=None,
             is_reopened=False,
         )
-    attempt, earlier = secret.attempt + 1, (member for member in secret.excluded if member not in excluded)
+    attempt = secret.attempt + 1
+    earlier = (member for member in secret.excluded if member not in excluded)
     fresh = SecretProgress(secret.values, get_step_deadline_ms(state, attempt), attempt, (*earlier, *excluded))
     return state.with_poll(replace(poll, secret=fresh))
 
 
 def _decide(poll: PollState, secret: SecretProgress, totals: list[int], state: CoopState) -> CoopState:
-    result, voters = elections.count_totals(poll, totals), poll_lifecycle.decode_voter_bitmap(secret.voted, poll)
+    result = elections.count_totals(poll, totals)
+    voters = poll_lifecycle.decode_voter_bitmap(secret.voted, poll)
     finished = replace(secret, step=SecretStep.DONE, deadline_ms=0, encrypted_sum=b"")
     return poll_lifecycle.conclude_count(replace(poll, secret=finished), result, voters, state)

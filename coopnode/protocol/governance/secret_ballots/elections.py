@@ -97,7 +97,8 @@ def count_totals(poll: PollState, totals: Sequence[int]) -> CountResult:
 
     Raises ProtocolError (wrong_count) if no set of the counted number of ballots has these totals.
     """
-    question, (abstentions, *counts) = build_question(poll), totals
+    question = build_question(poll)
+    (abstentions, *counts) = totals
     cast_count = poll.require_secret().voter_count - abstentions
     if len(totals) != question.ciphertext_count or (
         max(counts) > cast_count if question.is_approval else sum(counts) != cast_count

@@ -34,7 +34,8 @@ def check_message(message: SignedStatement, state: CoopState) -> None:
     Its data is not checked: a false message is the evidence for excluding its author. Raises ProtocolError
     (unknown_proposal if it may be ahead of `state`; superseded, not_entitled, epoch_not_fenced).
     """
-    fields, poll = message.fields, state.polls.get(message.fields["poll"])
+    fields = message.fields
+    poll = state.polls.get(message.fields["poll"])
     secret = None if poll is None else poll.secret
     if secret is not None and secret.names_message(message.statement_id):
         return
@@ -109,7 +110,8 @@ class TrusteeStep(Struct, frozen=True, dict=True):
 
     def find_liar(self, message: SignedStatement) -> bytes | None:
         """Return whom a message exposes: its author if it is false, the dealer if it is a true complaint, or None."""
-        secret, data = self.secret, message.fields["data"]
+        secret = self.secret
+        data = message.fields["data"]
         try:
             if secret.step is SecretStep.KEYS:
                 key_generation.check_trustee_keys(data)
@@ -149,8 +151,10 @@ class TrusteeStep(Struct, frozen=True, dict=True):
 
     def _select_trustees(self, valid: list[SignedStatement], *, is_overdue: bool) -> dict[str, Any] | None:
         """Take everyone who is not excluded. After the deadline, readmit just enough of the others for a quorum."""
-        by_author, excluded = {message.member_id: message for message in valid}, self.secret.excluded
-        chosen, needed = by_author.keys() - excluded, count_required_trustees(self.state)
+        by_author = {message.member_id: message for message in valid}
+        excluded = self.secret.excluded
+        chosen = by_author.keys() - excluded
+        needed = count_required_trustees(self.state)
         if is_overdue:
             chosen.update([member for member in excluded if member in by_author][: max(0, needed - len(chosen))])
         elif not set(self.state.tellers) <= chosen.union(excluded):
@@ -163,7 +167,8 @@ class TrusteeStep(Struct, frozen=True, dict=True):
         return self._make_action(messages, keys=[election_key, *verification_keys])
 
     def _decrypt(self, messages: list[SignedStatement]) -> dict[str, Any]:
-        secret, question = self.secret, elections.build_question(self.poll)
+        secret = self.secret
+        question = elections.build_question(self.poll)
         partials = {secret.trustees.index(message.member_id): message.fields["data"] for message in messages}
         totals = tally.decrypt_totals(question, secret.encrypted_sum, partials, secret.voter_count)
         return self._make_action(messages, totals=[totals.abstentions, *totals.counts])

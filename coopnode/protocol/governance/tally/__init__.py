@@ -91,7 +91,8 @@ def count_choices(question: PollQuestion, choices: Iterable[BallotChoice]) -> Co
     for choice in choices:
         check_choice(question, choice)
         ballots[tuple(choice) if isinstance(choice, list) else choice] += 1
-    voters, abstain = ballots.total(), ballots.pop(ABSTAIN, 0)
+    voters = ballots.total()
+    abstain = ballots.pop(ABSTAIN, 0)
     if not ballots:
         return CountResult(voters, abstain, False, (), ())
     count = METHODS[question.method].count

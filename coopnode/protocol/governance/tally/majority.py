@@ -16,7 +16,8 @@ from coopnode.protocol.governance.tally.shared_types import (
     invalid_choice_error,
 )
 
-YES, NO = "yes", "no"
+YES = "yes"
+NO = "no"
 HALF = Fraction(1, 2)
 
 
@@ -28,7 +29,8 @@ def check_yes_no(question: PollQuestion, choice: BallotChoice) -> None:
 
 def count_yes_no(question: PollQuestion, ballots: Mapping[str, int]) -> MethodResult:
     """Compare the share of yes among yes and no votes with the threshold."""
-    yes, no = ballots.get(YES, 0), ballots.get(NO, 0)
+    yes = ballots.get(YES, 0)
+    no = ballots.get(NO, 0)
     share = Fraction(yes, yes + no)
     passed = share > HALF and share >= question.threshold and yes >= question.min_yes
     return passed, (), (("votes", (), (), (yes, no)),)

@@ -91,7 +91,8 @@ class _StvCount:
 
     def _transfer_pile(self, option: int, numerator: int, denominator: int) -> None:
         """Transfer all ballots of `option` at `numerator / denominator` of their value."""
-        pile, self.piles[option] = self.piles[option], {}
+        pile = self.piles[option]
+        self.piles[option] = {}
         for (ranking, value), count in pile.items():
             self._assign_ballots(ranking[1:], value * numerator // denominator, count)
 

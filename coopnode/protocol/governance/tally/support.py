@@ -15,7 +15,8 @@ SUPPORT_ROUND = "support"
 
 def count_support(question: PollQuestion, ballots: Mapping[tuple[int, ...], int]) -> CountRound:
     """Return the round that decides who can be elected. `ballots` maps each choice to its number of ballots."""
-    votes_for, votes_against = [0] * question.option_count, [0] * question.option_count
+    votes_for = [0] * question.option_count
+    votes_against = [0] * question.option_count
     for choice, count in ballots.items():
         # Leaving a candidate off a ranking is no vote against them, or STV would not be proportional.
         rejects_others = question.method != "ranked" or question.option_count in choice

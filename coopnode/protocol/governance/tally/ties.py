@@ -69,7 +69,8 @@ def _iter_ties(
             winners = tuple(option for option in tied if option in chosen)
             yield CountTie("finalists" if question.method == "star" else "result", rule, tied, winners)
     elif kind == "runoff" and totals[0] == totals[1]:
-        (loser,), points = set(affected).difference(chosen), count.rounds[0][3]
+        (loser,) = set(affected).difference(chosen)
+        points = count.rounds[0][3]
         rule = (
             _find_score_rule(chosen[0], [loser], (), ballots) if points[loser] == points[chosen[0]] else "total_score"
         )

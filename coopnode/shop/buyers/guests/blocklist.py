@@ -41,7 +41,8 @@ def identify_email(address: str) -> BlockedBuyer:
 
 def identify_guest(mailbox: MessageBox, order: OrderState) -> list[BlockedBuyer]:
     """Return an entry for each thing that identifies a non-member's order. Contact details arrive when it is placed."""
-    customer, company_id = loading.load_customer_details(mailbox, order), loading.get_customer_id(mailbox, order)
+    customer = loading.load_customer_details(mailbox, order)
+    company_id = loading.get_customer_id(mailbox, order)
     entries = [identify_email(customer.email)] if customer.email else []
     if digits := "".join(filter(str.isdigit, customer.phone))[-_PHONE_DIGITS:]:
         entries.append(BlockedBuyer(_hash(digits), "phone", f"…{digits[-3:]}"))

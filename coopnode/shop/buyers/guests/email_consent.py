@@ -61,7 +61,8 @@ def request_consent(
     """
     if not context.config.smtp_server or not address:
         return
-    address_key, sender = email_quotas.hash_address(context, address), email_quotas.identify_client(context)
+    address_key = email_quotas.hash_address(context, address)
+    sender = email_quotas.identify_client(context)
     if scope == GUEST_SIDE:
         is_allowed = not tx.table(EmailSubscriptionTable).is_blocked(address_key, context.env.now_ms())
     else:

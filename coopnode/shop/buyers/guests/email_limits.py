@@ -37,7 +37,8 @@ def limit_email(
     """
     if DeliveryChannel.EMAIL not in channels:
         return channels
-    start_key, count_key = f"email_window_{topic}{sender.hex()}", f"email_count_{topic}{sender.hex()}"
+    start_key = f"email_window_{topic}{sender.hex()}"
+    count_key = f"email_count_{topic}{sender.hex()}"
     count = tx.meta.get_int(count_key) + 1
     if not 0 <= now_ms - tx.meta.get_int(start_key) < WINDOW_MS:
         tx.meta.set_int(start_key, now_ms)

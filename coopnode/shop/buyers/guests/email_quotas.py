@@ -99,7 +99,9 @@ def reserve(tx: Transaction, context: NodeContext, purpose: EmailPurpose, addres
     Raises:
         EmailQuotaError: The sender or the site has sent too many. Nothing is counted.
     """
-    table, quota, now_ms = tx.table(EmailSubscriptionTable), QUOTAS[purpose], context.env.now_ms()
+    table = tx.table(EmailSubscriptionTable)
+    quota = QUOTAS[purpose]
+    now_ms = context.env.now_ms()
     parties = list_parties(sender)
     scale = max(1.0, context.config.guest_checkouts_per_hour / DEFAULT_GUEST_CHECKOUTS_PER_HOUR)
     site_quota = Quota(int(scale * quota.site.total), int(scale * quota.site.per_client))
@@ -154,11 +156,9 @@ def claim(tx: Transaction, context: NodeContext, purpose: EmailPurpose, address:
 
 def reserve_repeat(tx: Transaction, context: NodeContext, address: str, content: str) -> bool:
     """Count an email to an account's address. Returns False if it has had the same *content* too often this hour."""
-    table, address_key, now_ms = (
-        tx.table(EmailSubscriptionTable),
-        _hash_recipient(context, address),
-        context.env.now_ms(),
-    )
+    table = tx.table(EmailSubscriptionTable)
+    address_key = _hash_recipient(context, address)
+    now_ms = context.env.now_ms()
     content_key = keystore.derive_secret(context.keys, f"email content {address} {content}")[: 2 * KEY_BYTES]
     if table.count_reservations([_REPEAT], [content_key], now_ms - HOUR_MS, address_key)[1] >= MAX_REPEATS_PER_HOUR:
         return False

@@ -9,7 +9,8 @@ from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.jobs import JobRow
 from coopnode.shop.buyers.guests.email_quotas import EmailPurpose, reserve_repeat
 
-EMAIL_JOB, SIGN_IN_EMAIL_JOB = "email", "sign_in_email"
+EMAIL_JOB = "email"
+SIGN_IN_EMAIL_JOB = "sign_in_email"
 
 
 class QueuedEmail(msgspec.Struct, frozen=True):

@@ -39,7 +39,8 @@ def get_expiry(tx: Transaction, context: NodeContext, order: OrderState) -> Orde
 
     An order on which anything was paid, or whose goods have left the shop, is left to the seller.
     """
-    expiry, now_ms = _get_regular_expiry(tx, order), context.env.now_ms()
+    expiry = _get_regular_expiry(tx, order)
+    now_ms = context.env.now_ms()
     if expiry is None or expiry.at_ms > now_ms:
         return expiry
     at_ms = grace_period.get_grace_end_ms(tx, now_ms) or expiry.at_ms
@@ -51,7 +52,8 @@ def get_expiry(tx: Transaction, context: NodeContext, order: OrderState) -> Orde
 def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
     if order.quote is None or order.placement is None or order.paid_minor > order.refunded_minor:
         return None
-    is_guest, uncollected = order.buyer[-1] != 0, limits.list_uncollected(order)
+    is_guest = order.buyer[-1] != 0
+    uncollected = limits.list_uncollected(order)
     if is_entered_by_seller(order) or group_buys.is_group_buy_share(order) or len(uncollected) < len(order.shipments):
         return None
     if is_guest and order.status is OrderStatus.ORDERED:
@@ -70,7 +72,8 @@ def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | Non
         return OrderExpiry(latest.message.sent_at_ms + days * DAY_MS, automatic_texts.NOT_PAID)
     is_invoiced = kind is PaymentKind.INVOICE and order.invoices  # the buyer may well have the goods
     if is_guest and not is_invoiced and is_collected_in_person(order.quote, order.placement):
-        since_ms, (day, _hours) = latest.message.sent_at_ms, delivery_days.get_delivery_day(order)
+        since_ms = latest.message.sent_at_ms
+        (day, _hours) = delivery_days.get_delivery_day(order)
         if day:  # the end of the pickup day, to within the time zone's offset
             since_ms = max(since_ms, schedules.to_timestamp_ms(date.fromisoformat(day), 0, UTC) + DAY_MS)
         return OrderExpiry(since_ms + limits.load_limits(tx).pickup_days * DAY_MS, automatic_texts.NOT_COLLECTED)

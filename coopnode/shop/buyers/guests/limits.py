@@ -69,7 +69,8 @@ def get_share_percent(tx: Transaction, thread_id: bytes) -> int:
 
     It is larger if the buyer's address was confirmed on this site. Another member's node could merely assert that.
     """
-    settings, own_guest = load_limits(tx), tx.table(OrderTable).get(thread_id, GUEST_SIDE)
+    settings = load_limits(tx)
+    own_guest = tx.table(OrderTable).get(thread_id, GUEST_SIDE)
     consent = (
         EmailConsent.NONE if own_guest is None else tx.table(EmailSubscriptionTable).get_consent(own_guest.cart_id)
     )
@@ -87,7 +88,8 @@ def is_within_limit(tx: Transaction, terms: SellerTerms, thread_id: bytes, quant
         stock = terms.get_stock(sku)
         return "quantity_milli" in stock and 100 * held_milli > percent * (stock["quantity_milli"] + deducted_milli)
 
-    holds, exceeding = tx.table(OrderTable).get_unsecured_milli(thread_id, terms.now_ms, quantities_milli), set()
+    holds = tx.table(OrderTable).get_unsecured_milli(thread_id, terms.now_ms, quantities_milli)
+    exceeding = set()
     for sku, quantity_milli in quantities_milli.items():
         held_milli, deducted_milli = holds.get(sku, (0, 0))
         if is_over_limit(sku, held_milli + quantity_milli, deducted_milli):

@@ -66,7 +66,8 @@ def block_buyer(tx: Transaction, context: NodeContext, request: BlockBuyer) -> G
 
     Raises NotFoundError or InvalidInputError.
     """
-    blocked, text = blocklist.load_blocked(tx), request.buyer.strip()
+    blocked = blocklist.load_blocked(tx)
+    text = request.buyer.strip()
     if bool(text) == bool(request.order):
         raise InvalidInputError("Name either a buyer or one of their orders.")
     entries = _identify_by_order(tx, context, request) if request.order else [_find_buyer(tx, context, text)]
@@ -80,7 +81,8 @@ def block_buyer(tx: Transaction, context: NodeContext, request: BlockBuyer) -> G
 
 
 def _identify_by_order(tx: Transaction, context: NodeContext, request: BlockBuyer) -> list[BlockedBuyer]:
-    row, mailbox = find_order(tx, request.order, OrderSide.SELLER), MessageBox(tx, context)
+    row = find_order(tx, request.order, OrderSide.SELLER)
+    mailbox = MessageBox(tx, context)
     if request.site_only or not row.for_guest:
         return [_find_buyer(tx, context, row.member_id.hex())]
     if entries := blocklist.identify_guest(mailbox, load_order(mailbox, row.thread_id)):
@@ -91,7 +93,8 @@ def _identify_by_order(tx: Transaction, context: NodeContext, request: BlockBuye
 
 
 def _find_buyer(tx: Transaction, context: NodeContext, text: str) -> BlockedBuyer:
-    catalog, known = CatalogReader(tx, context), blocklist.load_blocked(tx)
+    catalog = CatalogReader(tx, context)
+    known = blocklist.load_blocked(tx)
     companies = {key: name for list_names in _BUSINESS_NAMES.load_all() for key, name in list_names(tx).items()}
     companies |= customer_accounts.get_accounts(tx).list_names(context.member_id)
     known |= {key.hex(): BlockedBuyer(key.hex(), "company", name) for key, name in companies.items()}
@@ -113,7 +116,8 @@ def _find_buyer(tx: Transaction, context: NodeContext, text: str) -> BlockedBuye
 
 def _review_orders(tx: Transaction, context: NodeContext, statuses: tuple[str, ...]) -> GuestSettingsView:
     """Have the sales with these statuses handled again under the new settings, and return those."""
-    open_orders, mailbox = OrderFilter(OrderSide.SELLER.value, statuses=statuses), MessageBox(tx, context)
+    open_orders = OrderFilter(OrderSide.SELLER.value, statuses=statuses)
+    mailbox = MessageBox(tx, context)
     for row in tx.table(OrderTable).search(open_orders, tx.table(OrderTable).count(open_orders)):
         tx.messages.set_timer(row.thread_id, ORDER_MESSAGE_KIND, 0)
     mailbox.run_timers()

@@ -22,7 +22,8 @@ from coopnode.shop.cart import checkout
 from coopnode.shop.site.admin.auth import Form
 from coopnode.shop.site.redirects import see_other
 
-PAGE_SIZE, MAX_PAGE = 10, 10_000
+PAGE_SIZE = 10
+MAX_PAGE = 10_000
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
@@ -50,12 +51,15 @@ def _create_order_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
     async def show_history(request: web.Request) -> web.Response:
         """List the orders, newest first, and offer a guest to sign in."""
-        session, page = await auth.find_session(request), parse_int_param(request, "page", 1, 1, MAX_PAGE)
+        session = await auth.find_session(request)
+        page = parse_int_param(request, "page", 1, 1, MAX_PAGE)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            tokens, total = [], 0
+            tokens = []
+            total = 0
             if session is not None:
-                account_id, rows = session.user.account_id, slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE)
+                account_id = session.user.account_id
+                rows = slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE)
                 tokens = order_history.list_access_tokens(tx, node.context, account_id, rows)
                 total = len(tx.table(BuyerAccountTable).list_checkouts(account_id))
             return {

@@ -74,7 +74,8 @@ def create_address_routes(
         """Add an address, or replace the one with the URL's `id`."""
 
         def save(tx: Transaction) -> None:
-            account_id, address = open_book(tx, session).account_id, parse_address(form)
+            account_id = open_book(tx, session).account_id
+            address = parse_address(form)
             saved_details.save_address(tx, account_id, address, _get_id(request), is_default="is_default" in form)
 
         try:
@@ -98,7 +99,8 @@ def create_address_routes(
 
 def get_checkout_defaults(tx: Transaction, session: BuyerSession, request: web.Request) -> dict[str, str]:
     """Return the checkout's initial values, with the address that has the URL's `id` or else the default one."""
-    user, saved = session.user, saved_details.list_addresses(tx, session.buying_account_id)
+    user = session.user
+    saved = saved_details.list_addresses(tx, session.buying_account_id)
     defaults = {"name": user.name, "email": user.email, "phone": user.phone}
     if address := saved.get(_get_id(request)) or next(iter(saved.values()), None):
         defaults |= to_address_fields(address) | {"name": address.name}

@@ -105,7 +105,8 @@ class BuyerAuth:
                 **build(tx, catalog),
             }
 
-        template, status = f"shop/account/{name}.html", 200 if error is None else error.status
+        template = f"shop/account/{name}.html"
+        status = 200 if error is None else error.status
         return mark_private(await rendering.render_page(self.node, request, template, build_page, status=status))
 
     # The session
@@ -139,7 +140,8 @@ class BuyerAuth:
 
     def list_recent_checkouts(self, tx: Transaction, request: web.Request) -> list[str]:
         """Return the access tokens of the latest checkouts in the visitor's account, and then in their browser."""
-        context, tokens = self.node.context, []
+        context = self.node.context
+        tokens = []
         if session := sign_in.find_session(tx, context, self.get_session_token(request)):
             tokens = order_history.list_access_tokens(
                 tx, context, session.user.account_id, slice(MAX_BROWSER_CHECKOUTS)

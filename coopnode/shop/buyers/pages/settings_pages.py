@@ -27,7 +27,9 @@ from coopnode.shop.users import admin_sessions, passkeys
 from coopnode.shop.users.admin.account import describe_user_agent
 
 PATH = f"{ACCOUNT_PATH}/settings"
-MAX_NAME_CHARS, MAX_PHONE_CHARS, MAX_PASSKEYS = 100, 40, 10
+MAX_NAME_CHARS = 100
+MAX_PHONE_CHARS = 40
+MAX_PASSKEYS = 10
 _DELETED = flash("deleted", "Your account has been deleted.", for_buyers=True)
 
 

@@ -45,7 +45,8 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     async def request_link(request: web.Request, form: Form) -> web.Response:
         if not auth.can_send_links:
             raise NodeError(_NO_LINKS, status=503, code="no_email")
-        email, next_path = form.get("email", ""), form.get("next", "")
+        email = form.get("email", "")
+        next_path = form.get("next", "")
         async with quota.acquire(request):
             await node.write(sign_in.request_link, node.context, email, get_locale(), next_path)
         values = {"minutes": sign_in.LINK_TTL_MINUTES}
@@ -94,7 +95,8 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         request: web.Request, authenticate: Callable[[Transaction], tuple[BuyerUserRow, str]]
     ) -> web.Response:
         """Replace the browser's session, and move the buyer's own orders from the browser to the account."""
-        old_token, checkouts = auth.get_session_token(request), auth.load_browser_checkouts(request)
+        old_token = auth.get_session_token(request)
+        checkouts = auth.load_browser_checkouts(request)
 
         def start(tx: Transaction) -> tuple[str, list[str], str]:
             user, next_path = authenticate(tx)

@@ -43,7 +43,8 @@ CHECKOUT_PATH = f"{rendering.CART_PATH}/checkout"
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the cart routes."""
-    node, checkout = services.node, services.get(create_checkout_service)
+    node = services.node
+    checkout = services.get(create_checkout_service)
 
     async def locate(request: web.Request, cart: ShoppingCart) -> LocationLookup:
         lookup = await look_up_location(node, cart.near, get_client_key(request))
@@ -121,8 +122,10 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def update_cart(request: web.Request) -> web.Response:
         """Save the cart form's quantities and shipping choices, then redirect to the cart or to checkout."""
         csrf.check_origin(request, node.context.config.public_url)
-        form, before = await read_posted_form(request), await load_cart(node, request)
-        removed, code = form.get_text("remove"), form.get_text("discount_code").strip()[:100]
+        form = await read_posted_form(request)
+        before = await load_cart(node, request)
+        removed = form.get_text("remove")
+        code = form.get_text("discount_code").strip()[:100]
         try:
             rows = cart_models.check_item_count(
                 zip(form.texts.get("item", ()), form.texts.get("quantity", ()), strict=False)
@@ -178,7 +181,8 @@ async def save_cart(
 
     An empty cart's cookie is deleted, and with it the destination, unless *keep_empty*.
     """
-    cookie, token = cart_models.encode_cart(cart), large_carts.get_token(_get_cookie(node, request))
+    cookie = cart_models.encode_cart(cart)
+    token = large_carts.get_token(_get_cookie(node, request))
     if len(cookie) > large_carts.MAX_COOKIE_CHARS:
         is_guest = await rendering.find_customer_id(node, request) is None
         cookie = await node.write(large_carts.save_large_cart, node.context, cart, token, is_guest=is_guest)
@@ -236,7 +240,8 @@ def _load_images(catalog: CatalogReader, seller_carts: Sequence[SellerCartSchema
     logos: Json = {}
     listings: dict[tuple[str, str], ListingView | None] = {}
     for seller_cart in seller_carts:
-        member, member_id = seller_cart.member, bytes.fromhex(seller_cart.member)
+        member = seller_cart.member
+        member_id = bytes.fromhex(seller_cart.member)
         logos[member] = catalog.get_member(member_id)["profile"].get("logo")
         listings |= {(member, line.sku): catalog.get_listing(member_id, line.sku) for line in seller_cart.lines}
     return {"logos": logos, "listings": listings}

@@ -121,12 +121,15 @@ class _CheckoutState:
 
 class _CheckoutPage:
     def __init__(self, node: NodeRuntime, service: CheckoutService) -> None:
-        self._node, self._service = node, service
-        self._auth, self._buyer_auth = AdminAuth(node), BuyerAuth(node)
+        self._node = node
+        self._service = service
+        self._auth = AdminAuth(node)
+        self._buyer_auth = BuyerAuth(node)
 
     async def show(self, request: web.Request) -> web.Response:
         """Show the checkout form."""
-        is_member, context = await self._auth.is_allowed(request, Permission.PURCHASING_WRITE), self._node.context
+        is_member = await self._auth.is_allowed(request, Permission.PURCHASING_WRITE)
+        context = self._node.context
         form = await self._node.read(_get_defaults, context, await load_cart(self._node, request), is_member)
         if not is_member and (buyer := await self._buyer_auth.find_session(request)):
             form |= await self._node.read(get_checkout_defaults, buyer, request)
@@ -159,7 +162,8 @@ class _CheckoutPage:
         review = await node.read(load_review)
         if review is None:
             return await self._confirm(state)
-        is_update, methods = "update" in form, parse_shipping_methods(form)
+        is_update = "update" in form
+        methods = parse_shipping_methods(form)
         state.changes = checkout_form.list_changes(review, form, methods, compare_totals=not is_update)
         if is_update or state.changes:
             form |= checkout_form.renumber_payment_methods(review, form)
@@ -181,7 +185,8 @@ class _CheckoutPage:
         ]
         for extension in extensions:
             await self._node.read(extension.complete_form)
-        cart, own_id = await load_cart(self._node, request), self._node.context.member_id
+        cart = await load_cart(self._node, request)
+        own_id = self._node.context.member_id
         if is_member:  # members cannot buy from themselves, so their own items stay in the cart
             cart = cart.remove_items(item.key for item in cart.items if item.seller == own_id)
         cart = dataclasses.replace(
@@ -190,7 +195,8 @@ class _CheckoutPage:
             vat_id=form.get("vat_id", ""),
         )
         if (country := form.get("shipping_country", "")) in addresses.list_country_codes():
-            region, postcode = form.get("shipping_region", "")[:3], form.get("shipping_postcode", "")[:16]
+            region = form.get("shipping_region", "")[:3]
+            postcode = form.get("shipping_postcode", "")[:16]
             cart = dataclasses.replace(cart, country=country, region=region, postcode=postcode)
         address = PostalAddress(postcode=form.get("shipping_postcode", ""), city=form.get("shipping_city", ""))
         sellers = (item.seller for item in cart.items)
@@ -238,7 +244,8 @@ class _CheckoutPage:
 
     async def _place_orders(self, state: _CheckoutState, review: CheckoutReview) -> None:
         """Order what the buyer has reviewed, unless the form has errors. Raises NodeError."""
-        form, request = state.form, state.request
+        form = state.form
+        request = state.request
         for extension in state.extensions:
             await self._node.read(extension.check)
         orders = [
@@ -271,7 +278,9 @@ class _CheckoutPage:
 
     async def _confirm(self, state: _CheckoutState) -> web.Response:
         """Take the ordered items out of the cart, and redirect to the order page or the payment page."""
-        node, request, access_token = self._node, state.request, state.form["access_token"]
+        node = self._node
+        request = state.request
+        access_token = state.form["access_token"]
         remaining = (await load_cart(node, request)).remove_items(
             (parse_member_id(order.member), item.sku)
             for order in checkout_form.parse_orders(state.form)

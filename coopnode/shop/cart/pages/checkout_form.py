@@ -91,7 +91,8 @@ class CheckoutReview:
 
     def get_date(self, part: schemas.SellerCartSchema) -> str:
         """Return the day chosen for one seller if it is available, or else ""."""
-        days, chosen = self.get_fixed_days(part), self.dates.get(part.member, "")
+        days = self.get_fixed_days(part)
+        chosen = self.dates.get(part.member, "")
         return chosen if days is not None and chosen in days.dates else ""
 
     def build_orders(self) -> list[schemas.SellerOrderInput]:
@@ -134,13 +135,15 @@ def list_changes(
 
     *methods* are the shipping methods that the buyer chose, by seller. Raises InvalidInputError.
     """
-    seen, current = parse_orders(form), review.build_orders()
+    seen = parse_orders(form)
+    current = review.build_orders()
     changes = list(_describe_item_changes(review, seen))
     if not changes and [(row.member, row.items) for row in seen] != [(row.member, row.items) for row in current]:
         changes.append(Message("Your cart has changed."))
     seen_by_key = {_get_order_key(order): order for order in seen}
     for order in current:
-        partner, before = review.partners[order.member], seen_by_key.get(_get_order_key(order))
+        partner = review.partners[order.member]
+        before = seen_by_key.get(_get_order_key(order))
         if before is None:
             continue
         chosen = methods.get(bytes.fromhex(order.member), before.shipping_method)

@@ -56,7 +56,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Show the products and prices for the lines in `file`, or else in `text`."""
         csrf.check_origin(request, node.context.config.public_url)
         form = await read_posted_form(request, MAX_UPLOAD_BYTES)
-        file, text = form.get_file("file"), form.get_text("text")
+        file = form.get_file("file")
+        text = form.get_text("text")
         try:
             if file is not None:
                 lines = await read_file(request, file)

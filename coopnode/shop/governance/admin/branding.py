@@ -23,7 +23,8 @@ PATH = "/admin/branding"
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes for proposing a logo and colors."""
-    node, uploader = admin.node, ImageUploader(admin.node)
+    node = admin.node
+    uploader = ImageUploader(admin.node)
 
     def get_current() -> CoopBranding:
         membership = node.context.membership
@@ -37,7 +38,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def propose_branding(request: web.Request, form: Form) -> web.StreamResponse:
         """Submit a proposal with the chosen colors, and with the uploaded logo or else the current one."""
-        errors, logo = FormErrors(), "" if "remove_logo" in form else get_current().logo
+        errors = FormErrors()
+        logo = "" if "remove_logo" in form else get_current().logo
         with errors.catch("file"):
             if digest := await uploader.store_form_file(request):
                 logo = f"{node.context.member_id.hex()}/{digest.hex()}"

@@ -133,7 +133,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return forms.require(form.get("kind", QUESTION_KIND))
 
         try:
-            review, voting_period = form.get("review", ""), form.get("voting_period", "").strip()
+            review = form.get("review", "")
+            voting_period = form.get("voting_period", "").strip()
             review_ms = admin.node.context.env.now_ms() + governance_parsing.parse_duration(review) if review else 0
             window_ms = governance_parsing.parse_duration(voting_period) if voting_period else None
             question = asdict((await admin.node.read(get_proposal_form)).parse(form))
@@ -147,7 +148,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(f"/votes/{proposal.id}", done=PROPOSED)
 
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot, rpc_schemas.CastBallot)
-    path, to = PROPOSAL_PATH, "/votes/{proposal}"
+    path = PROPOSAL_PATH
+    to = "/votes/{proposal}"
     yield operation_route(
         admin, f"{path}/second", rpc_schemas.SecondProposal, to, flash("seconded", "You seconded the proposal.")
     )
@@ -166,7 +168,8 @@ def build_ballot_form(
 ) -> BallotForm:
     """Return the values for a proposal's ballot form. Raises NotFoundError."""
     proposal = governance.require_proposal(proposal_id)
-    details, status = governance.serialize_detail(proposal), ballot_status.get_ballot_status(tx, context, proposal_id)
+    details = governance.serialize_detail(proposal)
+    status = ballot_status.get_ballot_status(tx, context, proposal_id)
     in_person = (ballot for ballot in details.ballots if ballot.proxy_holder is None)
     own_ballot = next((ballot for ballot in in_person if ballot.member == context.member_id.hex()), None)
     parameter = get_parameter_name(proposal.effect)
@@ -205,7 +208,9 @@ def _format_option_values(choice: BallotChoice | None, method: str, option_count
 
 def _parse_ballot(proposal: rpc_schemas.ProposalView, form: Form) -> BallotChoice:
     """Parse the ballot form. Raises NodeError."""
-    method, options, text = proposal.method, proposal.options, form.get("choice", "").strip()
+    method = proposal.method
+    options = proposal.options
+    text = form.get("choice", "").strip()
     if method == "approval":
         chosen = sorted({int(value) for value in text.split() if value.isdecimal() and len(value) < 4})
         return chosen or ABSTAIN
@@ -302,10 +307,12 @@ def _get_value_labels(effect_kind: str) -> dict[str, str]:
 def _create_member_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load(request: web.Request, form: Form) -> PageValues:
         """Show the member's proxies and elected offices."""
-        context, proxies = admin.node.context, await admin.execute(request, procedure_schemas.GetProxies())
+        context = admin.node.context
+        proxies = await admin.execute(request, procedure_schemas.GetProxies())
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            state, offices = context.require_roster(), operations.list_own_offices(context)
+            state = context.require_roster()
+            offices = operations.list_own_offices(context)
             return {
                 "proxies": proxies,
                 "holders": list_other_voters(GovernanceView(tx, context, catalog), context.member_id.hex()),

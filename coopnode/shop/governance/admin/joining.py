@@ -74,14 +74,16 @@ def get_main_field(command: CreateCoop | JoinCoop) -> str:
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes for a node that is not a member yet."""
-    node, lock = admin.node, asyncio.Lock()
+    node = admin.node
+    lock = asyncio.Lock()
 
     async def show_joining(request: web.Request) -> web.StreamResponse:
         """Offer to create or join a co-op, or show the wait for admission."""
         return await render(request, {}, FormErrors()) if is_waiting(node.context) else see_other("/admin")
 
     async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
-        context, membership = node.context, node.context.membership
+        context = node.context
+        membership = node.context.membership
         page = {
             "form": form,
             "errors": errors,

@@ -40,7 +40,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show the member's status, with forms to attest for others and to leave."""
         if node.context.membership is None:
             return see_other("/admin")
-        state, own_id = node.context.membership.roster, node.context.member_id.hex()
+        state = node.context.membership.roster
+        own_id = node.context.member_id.hex()
         roster = {entry.member: entry for entry in (await admin.execute(request, rpc_schemas.GetRoster())).members}
         applications = (await admin.execute(request, rpc_schemas.ListApplications())).applications
         others = (roster[member_id.hex()] for member_id in state.current if member_id.hex() != own_id)
@@ -128,7 +129,8 @@ def _create_invitation_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def create_invitation(request: web.Request, form: Form) -> web.StreamResponse:
         """Create an invitation."""
-        uses, days = _parse_count(form, "uses", MAX_USES), _parse_count(form, "days", founding.MAX_INVITATION_DAYS)
+        uses = _parse_count(form, "uses", MAX_USES)
+        days = _parse_count(form, "days", founding.MAX_INVITATION_DAYS)
         await admin.execute(request, rpc_schemas.CreateInvitation(uses, days, await _get_endpoints(node, request)))
         return see_other(INVITATIONS_PATH)
 

@@ -34,7 +34,8 @@ def compute_advertised_price(listing: ListingRecord) -> int:
     It is rounded as an order for one unit is, and excludes any deposit.
     """
     price_minor = round_half_up(Fraction(listing["price_minor"], listing.get("base_quantity", 1)))
-    tax, is_gross = get_tax_rate(listing), is_tax_included(listing)
+    tax = get_tax_rate(listing)
+    is_gross = is_tax_included(listing)
     if is_gross == prices_include_tax(listing["currency"]):
         return price_minor
     return round_half_up(tax.to_net(price_minor)) if is_gross else price_minor + tax.compute_tax(price_minor)

@@ -69,7 +69,8 @@ class InventorySnapshot:
         stocks: dict[str, list[ImportedStockLevel]] = {}
         for key, value in self._records[STOCK].items():
             try:
-                fields, (sku, location) = records.decode_record(STOCK, key, value), records.split_stock_key(key)
+                fields = records.decode_record(STOCK, key, value)
+                (sku, location) = records.split_stock_key(key)
             except ProtocolError:
                 continue
             level = ImportedStockLevel(location, fields.get("quantity_milli"), fields.get("available"))

@@ -27,7 +27,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def show_legal_page(request: web.Request) -> web.StreamResponse:
         """Show a member's legal text: the current one, or with `version` the one that an order names."""
-        kind, version = request.path.rpartition("/")[2], request.query.get("version", "")
+        kind = request.path.rpartition("/")[2]
+        version = request.query.get("version", "")
         is_site = "member" not in request.match_info
         member_id = node.context.member_id if is_site else parse_member_id(request.match_info["member"])
 

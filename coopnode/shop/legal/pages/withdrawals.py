@@ -45,7 +45,8 @@ MAX_LOOKUPS_PER_MINUTE = 6
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the withdrawal function."""
     node = services.node
-    limiter, buyer_auth = ClientRateLimiter(MAX_LOOKUPS_PER_MINUTE), BuyerAuth(node)
+    limiter = ClientRateLimiter(MAX_LOOKUPS_PER_MINUTE)
+    buyer_auth = BuyerAuth(node)
 
     async def redirect(_request: web.Request) -> web.Response:
         """Open the withdrawal function."""
@@ -70,11 +71,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def look_up(request: web.Request) -> web.Response:
         """Email the link to the order with this number and email address, if there is one."""
-        form, errors = await read_statement(request), FormErrors()
+        form = await read_statement(request)
+        errors = FormErrors()
         if limiter.acquire(get_client_key(request) or "", node.context.env.monotonic_ms()).wait_ms:
             errors[""] = Message("Too many actions. Wait a minute and try again.")
             return await render_lookup(request, form, errors, 429)
-        number, email = form.get("number", "")[:100], form.get("email", "")
+        number = form.get("number", "")[:100]
+        email = form.get("email", "")
         rows = await node.read(lambda tx: withdrawals.find_guest_orders(MessageBox(tx, node.context), number, email))
         for row in rows:
             await node.write(withdrawals.queue_link_email, node.context, row, email)
@@ -93,7 +96,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def confirm_statement(request: web.Request) -> web.Response:
         """Submit the statement for the order of a private link."""
-        form, errors, row = await read_statement(request), FormErrors(), await find_order(request)
+        form = await read_statement(request)
+        errors = FormErrors()
+        row = await find_order(request)
         with errors.catch():
             await submit(row, form, _parse_lines(form))
         return await render_statement(request, row, form, errors) if errors else see_other(request.path)
@@ -131,7 +136,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         }
 
     async def find_order(request: web.Request) -> OrderRow:
-        access_token, order = request.match_info["access_token"], request.match_info["order"]
+        access_token = request.match_info["access_token"]
+        order = request.match_info["order"]
         return await node.read(lambda tx: checkout.get_checkout_order(tx, access_token, order, guests_only=True))
 
     yield web.get("/withdraw", redirect)

@@ -37,7 +37,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         action: OrderEventKind, check: Callable[[OrderView], None], request: web.Request, form: Form
     ) -> web.StreamResponse:
         """Send an event on each selected order in its own transaction, and report those for which it fails."""
-        selection, failures = lists.parse_selection(form.get("order", "")), []
+        selection = lists.parse_selection(form.get("order", ""))
+        failures = []
         for order_id in selection:
             name = order_id[:8]
             try:
@@ -69,7 +70,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         selection = lists.parse_selection(request.query.get("orders", "").replace(",", "\n"))
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            mailbox, sheets, failures = MessageBox(tx, admin.node.context), [], []
+            mailbox = MessageBox(tx, admin.node.context)
+            sheets = []
+            failures = []
             for order_id in selection:
                 name = order_id[:8]
                 try:

@@ -65,7 +65,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def list_orders(request: web.Request) -> web.StreamResponse:
         """List orders. Query parameters: `side`, `status`, `payment`, `days`, `q`, `sort`, `page`."""
-        filters, page = await _parse_filters(admin, request), lists.parse_page(request)
+        filters = await _parse_filters(admin, request)
+        page = lists.parse_page(request)
         query = {
             name: request.query.get(name, "") for name in ("side", "status", "payment", "days", "sort", "customer")
         }
@@ -81,7 +82,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_order(request: web.Request) -> web.StreamResponse:
         """Show an order and mark it as read. `reply` prefills the message with a saved reply."""
-        order, side = request.match_info["order"], _get_side(request)
+        order = request.match_info["order"]
+        side = _get_side(request)
         response = await page.render(request)
         await admin.execute(request, rpc_schemas.MarkOrderRead(order, side))
         return response
@@ -132,7 +134,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def export_orders(request: web.Request) -> web.StreamResponse:
         """Download orders as CSV, one row per line item. Takes the list's filters."""
-        filters, offset = await _parse_filters(admin, request), 0
+        filters = await _parse_filters(admin, request)
+        offset = 0
         export = rpc_schemas.ExportOrders(
             filters.side,
             filters.status,
@@ -194,7 +197,8 @@ def _get_side(request: web.Request) -> str:
 async def _parse_filters(admin: AdminAuth, request: web.Request) -> rpc_schemas.ListOrders:
     """Return the order filters from the query string."""
     require_read_access(admin, request, _get_side(request))
-    status, days = request.query.get("status") or "placed", request.query.get("days", "")
+    status = request.query.get("status") or "placed"
+    days = request.query.get("days", "")
     return rpc_schemas.ListOrders(
         side=_get_side(request) or OrderSide.SELLER.value,
         needs_action=status == NEEDS_ACTION,
@@ -268,7 +272,8 @@ def _create_amendment_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 def _parse_changes(form: Form) -> OrderChanges:
     """Parse the form, whose items are the fields `sku0` and `quantity0` and so on. Raises InvalidInputError."""
-    currency, fee = form.get("currency", ""), form.get("shipping_fee", "").strip()
+    currency = form.get("currency", "")
+    fee = form.get("shipping_fee", "").strip()
     fee_minor = money.parse_price_input(fee, currency, "shipping_fee", is_signed=True) if fee else None
     discount_minor, discount_bp = money.parse_discount_input(form.get("discount", ""), currency)
     return OrderChanges(

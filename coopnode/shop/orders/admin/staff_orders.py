@@ -39,7 +39,8 @@ from coopnode.shop.site.redirects import see_other
 PATH = "/admin/orders"
 MAX_LISTED_PRODUCTS = 300
 """A shop with more products enters SKUs instead of choosing from a list."""
-MAX_ROWS, ROWS_PER_STEP = 99, 3
+MAX_ROWS = 99
+ROWS_PER_STEP = 3
 _ORDER_CREATED = flash("order_created", "Order created.")
 _ADDRESS_KINDS = ("shipping", "billing")
 
@@ -74,7 +75,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Create the order or, with `more`, add rows to the form."""
         if "more" in form:
             return await new_page.render(request, form)
-        errors, items = FormErrors(), []
+        errors = FormErrors()
+        items = []
         for row in _list_rows(form):
             with errors.catch(f"quantity{row}"):
                 if sku := form[f"sku{row}"].strip():
@@ -95,7 +97,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load_customers(request: web.Request, _form: Form) -> PageValues:
         """List the customers. Query parameters: `q` and `page`."""
-        page, text = lists.parse_page(request), request.query.get("q", "")
+        page = lists.parse_page(request)
+        text = request.query.get("q", "")
         result = await admin.execute(request, ListCustomers(text, lists.PAGE_SIZE, (page - 1) * lists.PAGE_SIZE))
         return {"result": result, "form": {"q": text}, "page": page, "page_size": lists.PAGE_SIZE}
 

@@ -66,7 +66,8 @@ def add_discount(order: OrderState, amount_minor: int, reason: str = "", sku: st
     The amount is spread over the goods in proportion to their price, so that each tax rate bears its share, and goods
     that come back are refunded at what was paid for them. The rest comes off the shipping fee.
     """
-    goods, goods_minor = _get_goods(order, sku), min(amount_minor, get_goods_minor(order, sku))
+    goods = _get_goods(order, sku)
+    goods_minor = min(amount_minor, get_goods_minor(order, sku))
     if rest_minor := amount_minor - goods_minor:
         order = set_shipping_fee(order, {"fee_minor": _get_shipping_minor(order) - rest_minor})
     if not goods_minor:

@@ -102,7 +102,8 @@ def _check_quantity(mailbox: MessageBox, thread_id: bytes, order: OrderState, sk
     fields = (listing or {}) if line is None else line.quoted
     if not fields:
         raise InvalidInputError("You have no product with the SKU '{sku}'.", sku=truncate_input(sku))
-    title, step = fields["title"], get_quantity_step(listing or cast(ListingDetails, fields))
+    title = fields["title"]
+    step = get_quantity_step(listing or cast(ListingDetails, fields))
     if line is not None and quantity < line.fulfilled:
         raise InvalidInputError(
             "{number} of '{title}' have already shipped. Receive a return instead.", number=line.fulfilled, title=title
@@ -121,7 +122,8 @@ def _check_quantity(mailbox: MessageBox, thread_id: bytes, order: OrderState, sk
 
 
 def _add_discount(draft: OrderState, changes: OrderChanges) -> OrderState:
-    sku, amount_minor = changes.discount_sku, changes.discount_minor
+    sku = changes.discount_sku
+    amount_minor = changes.discount_minor
     if not (amount_minor or changes.discount_bp):
         return draft
     if sku and sku not in repricing.get_quantities(draft):

@@ -111,10 +111,12 @@ def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> EventB
     """Return the amendment that answers a buyer's partial cancellation, or None if there is nothing to answer."""
     if order.status is OrderStatus.CANCELED or not has_catalog_prices(order) or not _has_new_cancellation(order):
         return None
-    before, state = get_quantities(order), OrderState(order.buyer, order.seller)
+    before = get_quantities(order)
+    state = OrderState(order.buyer, order.seller)
     canceled: list[tuple[str, Quantity]] = []
     for event in order.history:
-        previous, state = state, reducer.apply_message(state, event.message)
+        previous = state
+        state = reducer.apply_message(state, event.message)
         if event.reason is not None or event.is_proposal:
             continue
         if event.kind in (OrderEventKind.AMEND, OrderEventKind.ACCEPT_AMENDMENT):
@@ -137,7 +139,8 @@ def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]
     is_reduced = any(line.supplied < line.ordered for line in order.lines)
     if order.status is not OrderStatus.ACCEPTED or not is_reduced or not has_catalog_prices(order):
         return []
-    terms, quantities = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id), get_quantities(order)
+    terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
+    quantities = get_quantities(order)
     messages = []
     if code := _find_unearned_code(mailbox, order):
         messages.append(Message("This order is now below the minimum of its discount code {name}.", name=code))
@@ -217,7 +220,8 @@ def _reprice(mailbox: MessageBox, draft: OrderState, before: Quantities, *, can_
     prices = {}
     for number, line in enumerate(draft.lines):
         sku = line.quoted["sku"]
-        old, new = old_lines.get(sku, {}), new_lines.get(sku)
+        old = old_lines.get(sku, {})
+        new = new_lines.get(sku)
         if new is None or is_deposit(line.quoted) or old.get("unit_price_minor") == new["unit_price_minor"]:
             continue
         is_higher = decode_decimal(new["unit_price_minor"]) > decode_decimal(line.quoted["unit_price_minor"])
@@ -226,7 +230,8 @@ def _reprice(mailbox: MessageBox, draft: OrderState, before: Quantities, *, can_
             allowance = select_fields(get_price(line.quoted), "allowance_minor", "allowance_reason")
             prices[number] = get_price(new) | allowance
     draft = drafts.set_prices(draft, prices)
-    old_method, new_method = _find_method(draft, old_quote), _find_method(draft, new_quote)
+    old_method = _find_method(draft, old_quote)
+    new_method = _find_method(draft, new_quote)
     if old_method is None or new_method is None or old_method["fee_minor"] == new_method["fee_minor"]:
         return draft
     repriced = drafts.set_shipping_fee(draft, new_method)

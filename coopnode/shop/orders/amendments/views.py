@@ -18,7 +18,8 @@ from coopnode.shop.schemas import AmendedLineSchema, AmendmentSchema, AmountChan
 def build_amendment_view(order: OrderState, body: EventBody, message_id: bytes = b"") -> AmendmentSchema:
     """Return what an `amend` event that is valid for the order would change."""
     amended = amendments.preview_amendment(order, body)
-    old_total, total = order.total, amended.total
+    old_total = order.total
+    total = amended.total
 
     def compare(before_minor: int, after_minor: int) -> AmountChangeSchema:
         before, after = (PriceSchema.from_minor(minor, order.currency) for minor in (before_minor, after_minor))

@@ -270,7 +270,8 @@ def buy_items(
     MEMBER is a name or ID prefix. Without --max-total you get a quote first, which you accept with
     `coopnode order place`. Both addresses default to the one in your invoice settings.
     """
-    customer, price_limit = _parse_customer(details), None
+    customer = _parse_customer(details)
+    price_limit = None
     if max_total is not None:
         currency = currency or state.load_config().currency
         price_limit = rpc_schemas.OrderPriceLimit(
@@ -369,7 +370,8 @@ def amend_order(
 
     New items, higher prices and quantities beyond the weight tolerance wait for the buyer's consent.
     """
-    view, fee = state.execute(GetOrder(name, SELLER)), options["shipping_fee"]
+    view = state.execute(GetOrder(name, SELLER))
+    fee = options["shipping_fee"]
     discount_minor, discount_bp = parse_discount_input(options["discount"], view.currency)
     changes = OrderChanges(
         quantities=[_parse_line(line) for line in lines],

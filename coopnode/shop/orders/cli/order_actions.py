@@ -34,7 +34,8 @@ SHORT_ID_LENGTH = 8
 """Length of the ID prefix that identifies an order without a number."""
 DEPOSIT_SUFFIX = ":deposit"
 """Appended to a SKU to name its deposit, for returning empty containers."""
-SELLER, BUYER = "seller", "buyer"
+SELLER = "seller"
+BUYER = "buyer"
 _ADDRESS_OPTIONS = {
     "name": "person or company",
     "address": "street and number",
@@ -451,7 +452,8 @@ def print_order(view: rpc_schemas.OrderView) -> None:
     from coopnode.shop.orders import descriptions
 
     output.print_line(f"{_format_order_label(view)}, {view.side}: {descriptions.get_status_label(view.display_status)}")
-    counterparty, customer = "Buyer" if view.side == SELLER else "Seller", view.customer
+    counterparty = "Buyer" if view.side == SELLER else "Seller"
+    customer = view.customer
     output.print_line(f"{counterparty}: {view.member_name} ({view.member[:12]})")
     for text in filter(None, (customer.name, customer.phone, customer.email)):
         output.print_line(f"   {text}")

@@ -324,7 +324,8 @@ class OrderTable(FeatureTable):
 
     def find_by_reference(self, text: str) -> list[OrderRow]:
         """Return this member's orders that match an order number or a hexadecimal prefix of the order's ID."""
-        first, last = b"", b""
+        first = b""
+        last = b""
         if _THREAD_PREFIX.fullmatch(text):
             first, last = (bytes.fromhex(text.ljust(_THREAD_HEX_LENGTH, digit)) for digit in "0f")
         condition = "side <> 'guest' AND (number = ? OR thread BETWEEN ? AND ?)"

@@ -25,7 +25,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load(request: web.Request, form: Form) -> PageValues:
         """List own categories, the unclear ones first. `q` filters by name, and `page` counts from 1."""
         overview = await admin.execute(request, ListCategories(i18n.get_locale()))
-        text, page_text = request.query.get("q", "").strip(), request.query.get("page", "")
+        text = request.query.get("q", "").strip()
+        page_text = request.query.get("page", "")
         matches = [entry for entry in overview.own if text.casefold() in entry.name.casefold()]
         matches.sort(key=lambda entry: entry.result is not None)
         page_count = max(1, -(-len(matches) // ROWS_PER_PAGE))

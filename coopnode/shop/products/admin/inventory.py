@@ -80,7 +80,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def update_products(request: web.Request, form: Form) -> web.StreamResponse:
         """Apply a bulk action. One that needs a value or a confirmation first shows a form for it."""
-        action, skus = request.path.rpartition("/")[2], lists.parse_selection(form.get("sku", ""))
+        action = request.path.rpartition("/")[2]
+        skus = lists.parse_selection(form.get("sku", ""))
         errors = FormErrors()
         if action in ("publish", "unpublish") or "confirmed" in form:
             kind = "adjust_price" if action == "set_price" and form.get("mode") == "percent" else action

@@ -39,7 +39,8 @@ class ProductEditor:
     """Handlers of the product editor. The parameter or field `sku` names the product, and is empty for a new one."""
 
     def __init__(self, admin: AdminAuth) -> None:
-        self._admin, self._node = admin, admin.node
+        self._admin = admin
+        self._node = admin.node
         self._uploader = ImageUploader(admin.node)
 
     async def show(self, request: web.Request) -> web.StreamResponse:
@@ -52,7 +53,8 @@ class ProductEditor:
             product.rows = [VariantRow(row.values, price=row.price) for row in product.rows]
             product.values["title"] = _("Copy of {title}", title=product.values["title"])
             return await self._render(request, "", product, FormErrors(), is_unsaved=True)
-        errors, lookup = FormErrors(), None
+        errors = FormErrors()
+        lookup = None
         if gtin := request.query.get("gtin", "").strip():
             with errors.catch():
                 lookup = await self._look_up_barcode(gtin)
@@ -62,9 +64,11 @@ class ProductEditor:
 
     async def submit(self, request: web.Request, form: Form) -> web.StreamResponse:
         """Save the product. `command` names the button that was pressed, if it was not Save."""
-        sku, command = form.get("sku", ""), form.get("command", "")
+        sku = form.get("sku", "")
+        command = form.get("command", "")
         before, saved = await self._load(request, sku) if sku else (None, {})
-        product, errors = ProductForm.from_submission(form), FormErrors()
+        product = ProductForm.from_submission(form)
+        errors = FormErrors()
         if before is not None:
             product.keep_newer_values(before, set(form.get("shown", "").split()))
         new_values = [form.get(f"new_values{option}", "") for option in range(MAX_OPTIONS)]

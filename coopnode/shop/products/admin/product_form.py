@@ -195,7 +195,9 @@ class ProductForm:
 
     def add_option_values(self, entered: Sequence[str], errors: FormErrors) -> None:
         """Add a variant for each new combination. *entered* has comma-separated values for each option."""
-        rows, choices, added = [replace(row, values=list(row.values)) for row in self.rows], [], []
+        rows = [replace(row, values=list(row.values)) for row in self.rows]
+        choices = []
+        added = []
         for option, text in enumerate(entered):
             known = list(dict.fromkeys(row.values[option] for row in rows if row.values[option]))
             new = [value for value in dict.fromkeys(map(str.strip, text.split(","))) if value and value not in known]
@@ -265,10 +267,12 @@ class ProductForm:
             text = self.values[name]
             with errors.catch(name):
                 if name in _SHARED_FIELDS:
-                    key, value = _SHARED_FIELDS[name][0], _SHARED_FIELDS[name][1](text) if text else None
+                    key = _SHARED_FIELDS[name][0]
+                    value = _SHARED_FIELDS[name][1](text) if text else None
                 else:
                     detail = DETAIL_FIELDS[name]
-                    key, value = detail.key, detail.parse(text, self.values["currency"], None) if text else None
+                    key = detail.key
+                    value = detail.parse(text, self.values["currency"], None) if text else None
                 changes[key] = None if value in ([], {}) else value
                 _validate({key: changes[key]})
         with errors.catch("images"):
@@ -309,8 +313,11 @@ class ProductForm:
         return listing
 
     def _build_variant(self, index: int, listing: Json, before: ProductForm | None, errors: FormErrors) -> VariantInput:
-        row, title, currency = self.rows[index], self.values["title"], self.values["currency"]
-        options, old_names = self._get_options(row), before.options if before else ()
+        row = self.rows[index]
+        title = self.values["title"]
+        currency = self.values["currency"]
+        options = self._get_options(row)
+        old_names = before.options if before else ()
         attributes = {name: text for name, text in (listing.get("attributes") or {}).items() if name not in old_names}
         listing["attributes"] = attributes | options or None
         group = listing.get("variant_of") or self.rows[0].saved_sku or self.rows[0].sku or slugify(title)

@@ -88,7 +88,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
     async def show_search(request: web.Request) -> web.Response:
         catalog_api.parse_search_text(request)
-        tree, category_id = get_category_tree(node.context), request.match_info.get("category")
+        tree = get_category_tree(node.context)
+        category_id = request.match_info.get("category")
         if category_id is not None and tree.get(tuple(category_id.split("/"))) is None:
             raise NotFoundError("This category does not exist.")
         params = SearchParams({**request.query, "category": category_id} if category_id else request.query, tree)
@@ -130,7 +131,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             query = SearchQuery(near=location.to_location())
-            described_by, comparison = request.query.get("described_by", ""), None
+            described_by = request.query.get("described_by", "")
+            comparison = None
             if product_id is not None:
                 seller = bytes.fromhex(described_by) if is_member_id(described_by) else None
                 comparison = services.search.compare_offers(tx, product_id, query, seller=seller)
@@ -183,7 +185,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             | cast("ListingView", SellerTerms(tx, node.context, bytes.fromhex(offer["member"])).get_default_tax(offer))
             for offer in offers
         ]
-        offer, member_id = offers[0], bytes.fromhex(offers[0]["member"])
+        offer = offers[0]
+        member_id = bytes.fromhex(offers[0]["member"])
         holder_id = node.context.get_trading_names(tx).find_holder(offer.get("brand", ""), member_id)
         hits, similar = ((), ()) if comparison is None else (comparison.offers, comparison.similar)
         distances = {hit.member_id.hex(): hit.distance_m for hit in hits}
@@ -239,7 +242,8 @@ def find_alternatives(
 
 
 def _compare_listing(search_service: SearchService, tx: Transaction, listing: ListingView) -> OfferComparison | None:
-    product_id, seller = product_details.get_product_id(listing), bytes.fromhex(listing["member"])
+    product_id = product_details.get_product_id(listing)
+    seller = bytes.fromhex(listing["member"])
     return search_service.compare_offers(tx, product_id, SearchQuery(), seller=seller)
 
 

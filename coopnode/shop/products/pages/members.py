@@ -15,7 +15,8 @@ from coopnode.shop.products import maps
 from coopnode.shop.products.pages.catalog import get_seller_showcase
 from coopnode.shop.site.rendering import render_page
 
-MEMBERS_PER_PAGE, SHOWCASE_SIZE = 100, 12
+MEMBERS_PER_PAGE = 100
+SHOWCASE_SIZE = 12
 
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:

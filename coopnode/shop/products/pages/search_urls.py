@@ -76,7 +76,8 @@ class SearchParams:
         self._params = {name: value for name in SEARCH_PARAMS if (value := query.get(name, ANY).strip())}
         self._quote = cache(quote_plus)  # Not the shared cache, which must not keep a buyer's location.
         self.cursor = query.get("cursor", "")
-        self._tree, self._category = tree, parse_category_id(self._params.get("category", ANY))
+        self._tree = tree
+        self._category = parse_category_id(self._params.get("category", ANY))
         self._attributes = models.parse_attributes(self._params.get("attributes", ANY))
         self.explain = query.get("explain") == "1"
         is_known_radius = self._params.get("within", str(WITHIN_KM[0])) in map(str, WITHIN_KM)
@@ -204,9 +205,11 @@ class SearchParams:
         return "|".join(":".join(pair) for pair in self._attributes if normalize_code(pair[0]) != normalize_code(name))
 
     def _build_attribute_groups(self, facet: models.SearchFacet) -> Iterator[FilterGroup]:
-        selected, base = {attribute_term(*pair) for pair in self._attributes}, self.path(attributes=ANY)
+        selected = {attribute_term(*pair) for pair in self._attributes}
+        base = self.path(attributes=ANY)
         for key, buckets in group_attributes(facet.counts).items():
-            others, links = self._join_other_attributes(key), []
+            others = self._join_other_attributes(key)
+            links = []
             for bucket in buckets:
                 value = bucket.value.partition(":")[2]
                 is_selected = bool(selected) and attribute_term(key, value) in selected

@@ -65,7 +65,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def get_listings_sitemap(request: web.Request) -> web.Response:
         """Return one of the sitemap files that list a member's listing URLs."""
-        member_id, shard = parse_member_id(request.match_info["member"]), request.match_info["part"]
+        member_id = parse_member_id(request.match_info["member"])
+        shard = request.match_info["part"]
 
         def build(tx: Transaction) -> list[str]:
             catalog = node.open_catalog(tx)
@@ -82,7 +83,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def get_opensearch_description(_: web.Request) -> web.Response:
         """Return the OpenSearch 1.1 description."""
-        name, site_url = require_coop(node).roster.name, escape(get_site_url(node))
+        name = require_coop(node).roster.name
+        site_url = escape(get_site_url(node))
         body = [
             f"<ShortName>{escape(name[:16])}</ShortName>",
             f"<Description>Products from the members of {escape(name)}</Description>",

@@ -44,7 +44,9 @@ PageHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 FormHandler = Callable[[web.Request, Form], Awaitable[web.StreamResponse]]
 Access = Permission | type[RpcRequest[Any]]
 """Who may use a route: whoever may run an operation or, for a route without one of its own, has a permission."""
-ACCOUNT_PATH, CONFIRM_PATH, LOGOUT_PATH = "/admin/account", "/admin/confirm", "/admin/logout"
+ACCOUNT_PATH = "/admin/account"
+CONFIRM_PATH = "/admin/confirm"
+LOGOUT_PATH = "/admin/logout"
 SAVED_FORM_FIELD = "saved_form"
 """Carries a submitted form, encrypted, through the page that asks the user to authenticate again."""
 
@@ -136,10 +138,13 @@ class AdminAuth:
             action = f"{call.func.__module__.removesuffix('.admin').rpartition('.')[2]}.{call.func.__name__}"
             permission = access
         else:
-            action, permission = get_operation_name(access), access.permission
+            action = get_operation_name(access)
+            permission = access.permission
             fresh |= access.sensitive_action is not None
-        state, is_post = request[_STATE_KEY], request.method == "POST"
-        outcome, is_audited = AuditOutcome.FAILED, is_post and request.path != CONFIRM_PATH
+        state = request[_STATE_KEY]
+        is_post = request.method == "POST"
+        outcome = AuditOutcome.FAILED
+        is_audited = is_post and request.path != CONFIRM_PATH
         try:
             if not state.current.needs_second_factor:
                 self.require(request, permission)
@@ -155,7 +160,8 @@ class AdminAuth:
                 outcome = AuditOutcome.OK
             is_audited |= state.is_sensitive or response.headers.get(hdrs.CONTENT_DISPOSITION, "").startswith("attach")
         except PermissionDeniedError:
-            outcome, is_audited = AuditOutcome.DENIED, True
+            outcome = AuditOutcome.DENIED
+            is_audited = True
             raise permission_denied_error() from None
         except StaleAuthenticationError:
             is_audited = False
@@ -167,7 +173,8 @@ class AdminAuth:
         return mark_no_store(response)
 
     def _create_state(self, request: web.Request, current: UserSession) -> _AdminRequest:
-        is_fresh, address = self.node.context.env.now_ms() < current.session.fresh_until_ms, get_client_address(request)
+        is_fresh = self.node.context.env.now_ms() < current.session.fresh_until_ms
+        address = get_client_address(request)
         actor = Actor(AuditChannel.WEB, current.user.username, current.permissions, is_fresh, address, request.path)
         return _AdminRequest(current, actor)
 
@@ -262,7 +269,8 @@ class AdminAuth:
         self, request: web.Request, response: web.Response, user: UserRow, *, is_fresh: bool
     ) -> None:
         """Log the browser in as an authenticated user, ending the session that it had."""
-        old_token, user_agent = self.get_session_token(request), request.headers.get(hdrs.USER_AGENT, "")
+        old_token = self.get_session_token(request)
+        user_agent = request.headers.get(hdrs.USER_AGENT, "")
 
         def start(tx: Transaction) -> str:
             stored = tx.table(UserTable).get(user.user_id)
@@ -280,7 +288,8 @@ class AdminAuth:
 
     async def resume_session(self, request: web.Request) -> str:
         """Keep the user who has just recovered the keys logged in, and return the token for their new cookie."""
-        state, env = request[_STATE_KEY], self.node.context.env
+        state = request[_STATE_KEY]
+        env = self.node.context.env
         token = await self.node.write(
             admin_sessions.reissue_session, env, self.get_session_token(request), state.current.session
         )
@@ -295,7 +304,8 @@ class AdminAuth:
 
     async def _find_session(self, request: web.Request) -> UserSession | None:
         """Return the request's valid session, and periodically update its last-seen time."""
-        token, now_ms = self.get_session_token(request), self.node.context.env.now_ms()
+        token = self.get_session_token(request)
+        now_ms = self.node.context.env.now_ms()
         current = await self.node.read(admin_sessions.find_session, token, now_ms) if token else None
         if current is not None and now_ms - current.session.last_seen_ms > admin_sessions.LAST_SEEN_INTERVAL_MS:
             await self.node.write(lambda tx: tx.table(SessionTable).touch(current.session.token_hash, now_ms))
@@ -328,13 +338,15 @@ class AdminAuth:
         """Encrypt a form for this session and path. It may hold secrets, which pages never send back in the clear."""
         if form is None:
             return ""
-        context, label = self.node.context, self._get_form_label(request)
+        context = self.node.context
+        label = self._get_form_label(request)
         data = keystore.encrypt_secret(context.keys, msgspec.json.encode(form), label, context.env.random_bytes)
         return base64.urlsafe_b64encode(data).decode()
 
     def _restore_form(self, request: web.Request, saved_form: str) -> Form:
         try:
-            data, label = base64.urlsafe_b64decode(saved_form), self._get_form_label(request)
+            data = base64.urlsafe_b64decode(saved_form)
+            label = self._get_form_label(request)
             return msgspec.json.decode(
                 keystore.decrypt_secret(self.node.context.keys, data, label), type=dict[str, str]
             )

@@ -144,7 +144,8 @@ def list_tasks(tx: Transaction, context: NodeContext) -> list[MemberTask]:
 
 
 def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTask]:
-    roster, member_id = context.require_roster(), context.member_id
+    roster = context.require_roster()
+    member_id = context.member_id
     count = tx.table(OrderTable).count(OrderFilter("buyer", needs_action=True))
     path = "/admin/orders?side=buyer&status=needs_action"
     yield MemberTask(_("Purchases that need your attention"), count, path, "purchasing:read")
@@ -164,7 +165,8 @@ def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTa
     if get_term_end_warning(roster, context.env.now_ms()):
         yield MemberTask(_("A term of office ends soon. Propose an election."), 1, "/admin/propose", "governance:vote")
     for poll in roster.polls.values():
-        title, path = poll.proposal.fields["title"], f"/votes/{poll.poll_id.hex()}"
+        title = poll.proposal.fields["title"]
+        path = f"/votes/{poll.poll_id.hex()}"
         if context.env.now_ms() < poll.opens_at_ms:
             amendments = iter_pending_amendments(tx, GovernanceView(tx, context), poll, member_id)
             count = sum(amendment.can_endorse for amendment in amendments)

@@ -70,7 +70,8 @@ class InvalidFormError(InvalidInputError):
     def __init__(self, errors: FormErrors) -> None:
         field = next(iter(errors))
         super().__init__(errors[field])
-        self.field, self.errors = field, errors
+        self.field = field
+        self.errors = errors
 
 
 def parse_form(request_type: type[StructT], form: Mapping[str, str], /, **given: object) -> StructT:
@@ -124,7 +125,8 @@ def read_integer(form: Mapping[str, str], name: str) -> int | None:
 
 
 def _parse_value(field: InputField, form: Mapping[str, str], text: str) -> int | str:
-    name, kind = field.form_name, field.input and field.input.kind
+    name = field.form_name
+    kind = field.input and field.input.kind
     if field.value_type is str:
         return read_currency(form) if kind == "currency" and (text or field.is_required) else text
     if kind == "amount":

@@ -59,7 +59,8 @@ def get_checklist(
     """Return whether each setup task is done, or {} if the owner has hidden the checklist."""
     if tx.meta.get(HIDDEN_KEY):
         return {}
-    context, settings = node.context, load_invoice_settings(tx)
+    context = node.context
+    settings = load_invoice_settings(tx)
     shop = catalog.get_member(context.member_id, include_hidden=True)
     has_place = "place" in shop["profile"]
     methods = list_shipping_methods(tx, context, ListShippingMethods()).shipping_methods

@@ -23,7 +23,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_peers(request: web.Request) -> web.StreamResponse:
         """List the open connections and the undelivered messages."""
-        peers, outbox = await peer_status.list_peers(node), await admin.execute(request, ListOutbox())
+        peers = await peer_status.list_peers(node)
+        outbox = await admin.execute(request, ListOutbox())
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             publication = publication_status.get_publication_status(tx, node.context)

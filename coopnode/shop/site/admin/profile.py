@@ -23,7 +23,8 @@ from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.pages import AdminPage, PageValues
 from coopnode.shop.site.redirects import see_other
 
-_DAY, _TIME = f"({'|'.join(DAYS)})", r"((?:[01]\d|2[0-3]):\d\d)"
+_DAY = f"({'|'.join(DAYS)})"
+_TIME = r"((?:[01]\d|2[0-3]):\d\d)"
 _WEEKLY_RULE = re.compile(rf"{_DAY}(?:-{_DAY})? {_TIME}-{_TIME}(?:, ?{_TIME}-{_TIME})?")
 TEXT_FIELDS = ("text", "address", "country", "phone", "email", "url", "opening_hours")
 
@@ -100,7 +101,8 @@ def _join_hours(form: Form) -> str:
     """Reverse `_split_hours`. Raises InvalidInputError."""
     rules = []
     for times, group in groupby(range(7), lambda day: [form.get(f"hours{day}_{index}", "") for index in range(4)]):
-        days, periods = list(group), [period for period in (times[:2], times[2:]) if any(period)]
+        days = list(group)
+        periods = [period for period in (times[:2], times[2:]) if any(period)]
         if not all(map(all, periods)):
             raise InvalidInputError("Enter both when you open and when you close.").for_field(f"hours{days[0]}_0")
         if periods:

@@ -61,7 +61,9 @@ class SettingsPage(Struct, frozen=True):
 
     async def save(self, request: web.Request, form: Form) -> web.StreamResponse:
         """Save a page of settings, all or none."""
-        settings, errors, terms_url = self.admin.node.settings, FormErrors(), ""
+        settings = self.admin.node.settings
+        errors = FormErrors()
+        terms_url = ""
         values: dict[str, SettingValue] = {}
         for name in self.list_names():
             with errors.catch(name):
@@ -86,7 +88,8 @@ class SettingsPage(Struct, frozen=True):
         self, request: web.Request, form: Form | None = None, errors: FormErrors | None = None, **extra: object
     ) -> web.StreamResponse:
         """Render the page with the saved values, or with those of a rejected form."""
-        node, names = self.admin.node, self.list_names()
+        node = self.admin.node
+        names = self.list_names()
         saved = node.settings.load_saved()
         values = {name: format_setting(name, getattr(saved, name)) for name in names}
         for name in names:
@@ -245,7 +248,8 @@ def _read_field(form: Form, name: str) -> str | None:
 
 def _get_url_after_restart(request: web.Request, node: NodeRuntime, saved: NodeConfig) -> str:
     """Return where this browser will find the dashboard."""
-    running, port = node.context.config, urlsplit(node.url).port
+    running = node.context.config
+    port = urlsplit(node.url).port
     if running.public_url != saved.public_url != "" and request.host == urlsplit(running.public_url).netloc:
         return f"{saved.public_url}/admin"
     if saved.port not in (0, port) and request.url.port == port:

@@ -128,7 +128,8 @@ def _create_totp_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def enable_totp(request: web.Request, form: Form) -> web.StreamResponse:
         """Require a code from the authenticator app with the password, and show the recovery codes."""
-        secret, code = form.get("secret", "")[:32], form.get("totp_code", "")
+        secret = form.get("secret", "")[:32]
+        code = form.get("totp_code", "")
         try:
             return await _change_credentials(
                 admin, request, lambda tx, user: totp.enable_totp(tx, admin.node.context, user, secret, code)
@@ -158,7 +159,8 @@ def _create_totp_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 async def _change_credentials(admin: AdminAuth, request: web.Request, change: CredentialChange) -> web.Response:
     """Apply a change and, in the same transaction, end the user's other sessions."""
-    env, token = admin.node.context.env, admin.get_session_token(request)
+    env = admin.node.context.env
+    token = admin.get_session_token(request)
 
     def apply(tx: Transaction) -> tuple[list[str] | None, str]:
         before = admin_sessions.require_session(tx, token, env.now_ms())
@@ -178,7 +180,8 @@ async def _change_credentials(admin: AdminAuth, request: web.Request, change: Cr
 
 
 async def _render_account(admin: AdminAuth, request: web.Request, errors: FormErrors) -> web.Response:
-    context, token = admin.node.context, admin.get_session_token(request)
+    context = admin.node.context
+    token = admin.get_session_token(request)
 
     def build(tx: Transaction, _catalog: CatalogReader) -> Json:
         now_ms = context.env.now_ms()

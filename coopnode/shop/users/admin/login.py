@@ -87,7 +87,8 @@ def create_routes(admin: auth.AdminAuth) -> Iterator[web.RouteDef]:
             login = await authenticator.authenticate(request, form)
         except NodeError as error:
             return await render_login(request, form, error)
-        user, next_path = login.user, _get_safe_next_path(form.get("next", ""))
+        user = login.user
+        next_path = _get_safe_next_path(form.get("next", ""))
         if login.method == "link" and next_path == ADMIN_HOME and await node.read(_needs_credentials, user.user_id):
             next_path = auth.ACCOUNT_PATH
         response = see_other(next_path)
@@ -108,7 +109,8 @@ def create_routes(admin: auth.AdminAuth) -> Iterator[web.RouteDef]:
 
     async def confirm_identity(request: web.Request, form: auth.Form) -> web.StreamResponse:
         """Authenticate the user again, then continue with the page or form that asked for it."""
-        token, saved_form = admin.get_session_token(request), form.get(auth.SAVED_FORM_FIELD, "")
+        token = admin.get_session_token(request)
+        saved_form = form.get(auth.SAVED_FORM_FIELD, "")
         next_path = _get_safe_next_path(form.get("next", ""))
         try:
             await authenticator.authenticate(request, form, token)
@@ -169,7 +171,8 @@ class Authenticator:
 
     def __init__(self, node: NodeRuntime) -> None:
         self._node = node
-        self._password_throttle, self._code_throttle = LoginThrottle(), LoginThrottle()
+        self._password_throttle = LoginThrottle()
+        self._code_throttle = LoginThrottle()
         self._hash_slots = asyncio.Semaphore(MAX_CONCURRENT_HASHES)
 
     async def authenticate(self, request: web.Request, form: Form, session_token: str = "") -> Authentication:
@@ -177,7 +180,8 @@ class Authenticator:
 
         With *session_token*, only the credentials of that session's user are accepted.
         """
-        node, expected = self._node, None
+        node = self._node
+        expected = None
         if session_token:
             expected = (await node.read(admin_sessions.require_session, session_token, node.context.env.now_ms())).user
         if form.get("token"):
@@ -220,7 +224,8 @@ class Authenticator:
         return Authentication(user, "link")
 
     async def _check_passkey(self, request: web.Request, response: str, purpose: str) -> Authentication:
-        node, origin = self._node, request.headers.get("Origin", "")
+        node = self._node
+        origin = request.headers.get("Origin", "")
         passkey = await node.read(
             lambda tx: passkeys.verify_assertion(
                 tx.table(UserTable), node.context, response, purpose=purpose, origin=origin
@@ -261,7 +266,8 @@ class Authenticator:
 
     async def _check_code(self, user: UserRow, code: str, client: str | None) -> str:
         """Check the second factor of a user whose password was correct. Returns the method, or "" if it fails."""
-        context, now_ms = self._node.context, self._node.context.env.now_ms()
+        context = self._node.context
+        now_ms = self._node.context.env.now_ms()
         if user.totp_secret and not code:
             return ""
 
@@ -284,7 +290,8 @@ class Authenticator:
         return method
 
     async def _record(self, request: web.Request, user: UserRow, method: str, outcome: AuditOutcome) -> None:
-        is_sensitive, address = method == "recovery_code", get_client_address(request)
+        is_sensitive = method == "recovery_code"
+        address = get_client_address(request)
         await self._node.record_audit_event(
             AuditEvent(AuditChannel.WEB, user.username, f"login.{method}", request.path, outcome, is_sensitive, address)
         )

@@ -21,8 +21,10 @@ from coopnode.shop.site.flash import flash
 from coopnode.shop.site.redirects import see_other
 from coopnode.shop.users import rpc_schemas
 
-PATH, AUDIT_LOG_PATH = "/admin/users", "/admin/audit-log"
-ENTRIES_PER_PAGE, MAX_PAGE = 50, 1_000_000
+PATH = "/admin/users"
+AUDIT_LOG_PATH = "/admin/audit-log"
+ENTRIES_PER_PAGE = 50
+MAX_PAGE = 1_000_000
 _AUDIT_FILTERS = ("actor", "channel", "q", "since", "sensitive")
 _USER_CHANGED = flash("user_changed", "Saved. The change applies at once.")
 
@@ -54,7 +56,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def change_user(request: web.Request, form: Form) -> web.StreamResponse:
         """Change a user's role and right to vote, or disable, enable, reset or remove them, as `action` says."""
-        username, action = form.get("username", ""), form.get("action", "")
+        username = form.get("username", "")
+        action = form.get("action", "")
         if action == "reset":
             if username == admin.get_user(request).username:
                 raise InvalidInputError("Change your own credentials on your account page.")
@@ -71,8 +74,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_audit_log(request: web.Request) -> web.StreamResponse:
         """Show the audit log. Query parameters: `actor`, `channel`, `q`, `since`, `sensitive`, `page`."""
-        form, errors = {name: request.query.get(name, "").strip() for name in _AUDIT_FILTERS}, FormErrors()
-        page, result = catalog.parse_int_param(request, "page", 1, 1, MAX_PAGE), AuditPage([], 0)
+        form = {name: request.query.get(name, "").strip() for name in _AUDIT_FILTERS}
+        errors = FormErrors()
+        page = catalog.parse_int_param(request, "page", 1, 1, MAX_PAGE)
+        result = AuditPage([], 0)
         actor, channel, text, since, sensitive = ("".join(filter(str.isprintable, value)) for value in form.values())
         with errors.catch("since"):
             offset = (page - 1) * ENTRIES_PER_PAGE

@@ -92,8 +92,10 @@ class WebhookTable(FeatureTable):
 
     def enqueue(self, endpoint: str, event: WebhookEvent) -> None:
         """Queue an event for one endpoint, unless its ID is already queued or logged there."""
-        key, payload = f"{endpoint} {event.event_id}", msgspec.json.encode(event)
-        at_ms, subject_id = event.created_at_ms, event.thread_id or b""
+        key = f"{endpoint} {event.event_id}"
+        payload = msgspec.json.encode(event)
+        at_ms = event.created_at_ms
+        subject_id = event.thread_id or b""
         self._jobs.add(JobRow(WEBHOOK_JOB, key, at_ms, payload, endpoint, subject_id=subject_id, origin=endpoint))
 
     def count_undelivered(self, endpoint: str) -> tuple[int, int]:

@@ -178,7 +178,8 @@ def test_next_treasurer_learns_what_was_collected(transport: FakeTransport, monk
 
 
 def test_two_treasurers_cannot_debit_the_same_month(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
-    net, cara = transport.net, transport.net["cara"].member_id
+    net = transport.net
+    cara = transport.net["cara"].member_id
     grant(transport, "bert")
     end_month(transport)
     monkeypatch.setattr(
@@ -196,7 +197,8 @@ def test_two_treasurers_cannot_debit_the_same_month(transport: FakeTransport, mo
 
 
 def test_commands(transport: FakeTransport, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    treasurer_id, file = transport.net["anna"].member_id, tmp_path / "debits.xml"
+    treasurer_id = transport.net["anna"].member_id
+    file = tmp_path / "debits.xml"
     monkeypatch.setattr(reports, "get_treasurer_terms", lambda *_: {treasurer_id: [(0, 2**50)]})
     monkeypatch.setattr(direct_debits, "to_month", lambda _: 202702)  # commands use the real clock
     anna = open_offline_cli(OrderEnvironment(transport.net, transport), "anna")
@@ -225,7 +227,8 @@ def test_new_thread_does_not_hide_earlier_debits(transport: FakeTransport) -> No
 
 
 def test_mandate_is_an_obligation_for_both_sides_until_it_is_revoked(transport: FakeTransport) -> None:
-    contexts, mandate = [transport.net[name].context for name in IBANS], ["Direct debit mandates: 1"]
+    contexts = [transport.net[name].context for name in IBANS]
+    mandate = ["Direct debit mandates: 1"]
     grant(transport, "bert")
     assert [list_obligations(context, "bank") for context in contexts] == [mandate, mandate, []]
     transport.execute("bert", rpc(RevokeMandate))

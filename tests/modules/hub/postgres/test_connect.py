@@ -37,7 +37,8 @@ def write_certificate(host: str, path: Path) -> None:
         .sign(key, hashes.SHA256())
     )
     path.with_suffix(".crt").write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
-    encoding, key_format = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8
+    encoding = serialization.Encoding.PEM
+    key_format = serialization.PrivateFormat.PKCS8
     path.with_suffix(".key").write_bytes(key.private_bytes(encoding, key_format, serialization.NoEncryption()))
 
 

@@ -158,7 +158,8 @@ def test_restart_between_transactions_is_transparent(store: Database) -> None:
 
 
 def test_lost_writer_sequence_reply_is_not_seen_as_other_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    original, lost = PostgresDriver.execute, list[str]()
+    original = PostgresDriver.execute
+    lost = list[str]()
 
     def drop_reply(self: PostgresDriver, sql: str, values: Sequence[Any] = ()) -> StatementResult:
         result = original(self, sql, values)

@@ -34,7 +34,8 @@ def shards() -> Iterator[list[postgres.PostgresServer]]:
 
 @pytest.fixture
 def store(tmp_path: Path, shards: list[postgres.PostgresServer]) -> Database:
-    coordinator, path = postgres.get_server(), tmp_path / "node.db"
+    coordinator = postgres.get_server()
+    path = tmp_path / "node.db"
     coordinator.open_database(path).close()
     statements = [f"SET search_path = {coordinator.url(path).rpartition('%3D')[2]}"]
     statements.append("CREATE EXTENSION IF NOT EXISTS postgres_fdw SCHEMA public")

@@ -54,7 +54,8 @@ def dump_tables(db: Database) -> dict[str, list[tuple[object, ...]]]:
 
 
 def test_round_trip_preserves_all_rows(tmp_path: Path, source: Database) -> None:
-    target, back = postgres.get_server().open_database(tmp_path / "hub"), open_database(tmp_path / "back.db")
+    target = postgres.get_server().open_database(tmp_path / "hub")
+    back = open_database(tmp_path / "back.db")
     assert transfer_database(source, target, lambda *_: None) == transfer_database(target, back, lambda *_: None) > 20
     assert dump_tables(source) == dump_tables(target) == dump_tables(back)
     for db in (target, back):

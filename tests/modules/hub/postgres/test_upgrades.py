@@ -47,7 +47,8 @@ def test_database_of_version_0_1_is_rejected(tmp_path: Path) -> None:
 
 
 def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    data_dir, restored_dir = DataDirectory(tmp_path / "home"), DataDirectory(tmp_path / "taken")
+    data_dir = DataDirectory(tmp_path / "home")
+    restored_dir = DataDirectory(tmp_path / "taken")
     data_dir.create()
     restored_dir.create()
     keys, recovery_seed = keystore.generate_keys(os.urandom)

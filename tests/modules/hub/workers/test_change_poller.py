@@ -22,7 +22,8 @@ pytestmark = pytest.mark.slow
 def test_poller_reports_changes_since_last_poll(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
-    database, poller = anna.context.database, ChangePoller()
+    database = anna.context.database
+    poller = ChangePoller()
     anna.publish_records([listing_record("a", "Claw hammer")])
     database.read(poller.mark_all_seen)
     assert database.read(poller.poll) == []
@@ -59,7 +60,8 @@ def test_poller_reports_changes_since_last_poll(tmp_path: Path) -> None:
 def test_large_import_is_indexed_incrementally(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
-    database, poller = anna.context.database, ChangePoller()
+    database = anna.context.database
+    poller = ChangePoller()
     titles: dict[int, str] = {}
 
     def publish_titles(changes: dict[int, str]) -> None:
@@ -116,7 +118,8 @@ def _drop_all_deltas(tx: Transaction) -> None:
 def test_failed_poll_does_not_advance_position(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
-    database, poller = anna.context.database, ChangePoller()
+    database = anna.context.database
+    poller = ChangePoller()
     anna.publish_records([listing_record("a", "Claw hammer")])
     database.read(poller.mark_all_seen)
     anna.publish_records([listing_record("b", "Saw")])

@@ -20,7 +20,8 @@ pytestmark = pytest.mark.slow
 
 def proxy_server(url: str) -> TestServer:
     """Return a server that forwards every request to *url*."""
-    proxy, app = NodeProxy(url), web.Application(middlewares=[responses.error_middleware])
+    proxy = NodeProxy(url)
+    app = web.Application(middlewares=[responses.error_middleware])
     app.cleanup_ctx.append(proxy.client_context)
     app.router.add_get("/", proxy.forward)
     return TestServer(app)

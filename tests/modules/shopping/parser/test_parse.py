@@ -156,7 +156,8 @@ def test_package_word_alone_is_the_item() -> None:
 
 
 def test_unit_disambiguates_thousands_separator() -> None:
-    sheets, potatoes = parse_line("1.500 Blatt Papier"), parse_line("1.500 kg Kartoffeln")
+    sheets = parse_line("1.500 Blatt Papier")
+    potatoes = parse_line("1.500 kg Kartoffeln")
     assert sheets is not None
     assert potatoes is not None
     assert (sheets.quantity, potatoes.quantity) == (LineQuantity(1_500_000, "XST"), LineQuantity(1_500, "KGM"))

@@ -21,7 +21,8 @@ def line_price(offer: SupplyOffer, packs: int) -> int:
 
 def simulate_route(problem: PurchaserProblem, order: tuple[int, ...]) -> tuple[int, int, int] | None:
     """Return (meters, seconds, direct meters from start to end), or None if the route is infeasible."""
-    travel, limits = problem.travel, problem.limits
+    travel = problem.travel
+    limits = problem.limits
     if not order:
         return 0, 0, 0
     places = [travel.start, *(problem.shops[shop].place for shop in order), travel.end]
@@ -58,7 +59,8 @@ def objective(
     times = simulate_route(problem, order)
     assert times is not None
     meters, seconds, straight = times
-    ends, costs = (problem.travel.start, problem.travel.end), problem.costs
+    ends = (problem.travel.start, problem.travel.end)
+    costs = problem.costs
     straight_s = 0
     if order and ends[0] is not None and ends[1] is not None:
         straight_s = problem.travel.durations_s[ends[0]][ends[1]]

@@ -41,7 +41,8 @@ def make_scarce_problem(seed: int) -> PurchaserProblem:
 
 @pytest.mark.parametrize("seed", range(3))
 def test_marginal_value_equals_cost_change(seed: int) -> None:
-    rng, kinds = Random(seed), set()
+    rng = Random(seed)
+    kinds = set()
     for problem in (make_scarce_problem(seed), generate_problem(12, 25, seed)):
         view = build_objective(problem, PlanningMode.BEST)
         for sourcing in build_sourcing_solvers(view, view.penalties):

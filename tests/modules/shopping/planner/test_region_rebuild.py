@@ -33,7 +33,9 @@ def test_selected_stops_are_the_best_subsequence() -> None:
 def test_shops_worth_a_detour_only_together_are_added() -> None:
     # The round trip costs about 200. Each shop saves 80, and all four save 320.
     leg_costs = build_leg_costs([(0, 0), (0, 0), (100, 0), (101, 0), (102, 0), (103, 0)])
-    prizes, nearest, rng = dict.fromkeys(range(2, 6), 80), build_neighbor_lists(leg_costs), Random(1)
+    prizes = dict.fromkeys(range(2, 6), 80)
+    nearest = build_neighbor_lists(leg_costs)
+    rng = Random(1)
     proposals = {frozenset(rebuild_region([0, 1], prizes, leg_costs, nearest, rng)) for _ in range(20)}
     assert frozenset(range(6)) in proposals
     assert proposals <= {frozenset({0, 1}), frozenset(range(6))}

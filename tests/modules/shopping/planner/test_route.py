@@ -20,8 +20,10 @@ pytestmark = pytest.mark.slow
 def test_cheapest_insertion_is_found_after_random_changes(monkeypatch: pytest.MonkeyPatch, limit: int) -> None:
     monkeypatch.setattr(planner_route, "MAX_NEW_LEGS", limit)
     view = build_objective(generate_problem(20, 5, seed=1), PlanningMode.BEST)
-    rng, route = Random(1), PurchaserTour(view)
-    distances, snapshot = route.leg_costs, route.snapshot()
+    rng = Random(1)
+    route = PurchaserTour(view)
+    distances = route.leg_costs
+    snapshot = route.snapshot()
     for _ in range(400):
         unvisited = [
             node for node in range(FIRST_SELLER_NODE, FIRST_SELLER_NODE + len(view.sellers)) if node not in route.stops

@@ -25,7 +25,8 @@ def route_length(route: tuple[int, ...] | list[int], distances: list[list[int]])
 
 @pytest.mark.parametrize("seed", range(4))
 def test_route_of_eight_becomes_optimal(seed: int) -> None:
-    distances, route = random_distances(8, seed), list(range(8))
+    distances = random_distances(8, seed)
+    route = list(range(8))
     improved, saved = improve_tour(route, distances, build_neighbor_lists(distances), route[:], Random(1), 40)
     assert route_length(improved, distances) == route_length(route, distances) - saved
     assert route_length(improved, distances) == min(
@@ -34,7 +35,8 @@ def test_route_of_eight_becomes_optimal(seed: int) -> None:
 
 
 def test_stops_and_endpoints_are_preserved() -> None:
-    distances, route = random_distances(60, 9), list(range(60))
+    distances = random_distances(60, 9)
+    route = list(range(60))
     improved, saved = improve_tour(route, distances, build_neighbor_lists(distances), route[:], Random(1), 60)
     assert (improved[0], improved[-1], sorted(improved)) == (0, 59, route)
     assert route_length(improved, distances) == route_length(route, distances) - saved

@@ -54,7 +54,8 @@ HOME, BAKER, FARM = range(3)
 STREET = TravelMatrix(
     ((0, 1000, 5000), (1000, 0, 4000), (5000, 4000, 0)), ((0, 120, 600), (120, 0, 480), (600, 480, 0)), HOME, HOME
 )
-BREAD, EGGS = ItemDemand(1, 2000), ItemDemand(10, 2000)
+BREAD = ItemDemand(1, 2000)
+EGGS = ItemDemand(10, 2000)
 
 
 def make_problem(*offers: SupplyOffer, **changes: object) -> PurchaserProblem:

@@ -61,10 +61,8 @@ def check_older_head(harness: ViolationHarness) -> None:
     """An older head does not replace a newer one, and its author is sent the newer one."""
     member = harness.next_member()
     adversary = harness.connect_as_member(member)
-    newer, older = (
-        harness.sign_head(member, harness.get_current_rev(), "newer"),
-        harness.sign_head(member, harness.get_current_rev() - 1_000, "older"),
-    )
+    newer = harness.sign_head(member, harness.get_current_rev(), "newer")
+    older = harness.sign_head(member, harness.get_current_rev() - 1_000, "older")
     push_heads(harness, adversary, newer)
     harness.expect(harness.all_have_head(newer), "A valid head must reach all nodes.")
     start_index = len(adversary.received)
@@ -190,7 +188,8 @@ def check_statements(harness: ViolationHarness) -> None:
     adversary = harness.connect_as_member(member)
     nodes = (harness.target, *harness.other_nodes)
     forged = sign_contact(harness, member, 9, "forged", seed=harness.cluster.coop.derive_bytes("thief"))
-    second, first = sign_contact(harness, member, 2, "second"), sign_contact(harness, member, 1, "first")
+    second = sign_contact(harness, member, 2, "second")
+    first = sign_contact(harness, member, 1, "first")
     conflicting = sign_contact(harness, member, 2, "another second")
     for statement in (forged, second, first):
         adversary.send_messages(PushMessage([], [statement.signed.to_bytes()], []))
@@ -226,7 +225,8 @@ def sign_key_rotation(
 
     *by* is the seed of the key that claims the authority, and *signer* the seed that actually signs.
     """
-    seed, by = harness.cluster.coop.derive_bytes("new key", label), member.seed if by is None else by
+    seed = harness.cluster.coop.derive_bytes("new key", label)
+    by = member.seed if by is None else by
     first = member.identity.current
     body = identity.encode_identity_body(
         seq=1,

@@ -108,7 +108,8 @@ def check_self_dial(harness: ViolationHarness) -> None:
 def check_handshake_replay(harness: ViolationHarness) -> None:
     """A recorded handshake does not open another session."""
     first = harness.connect_as_member()
-    hello, proof = first.sent[0], first.sent[1]
+    hello = first.sent[0]
+    proof = first.sent[1]
     harness.disconnect(first)
     adversary = harness.connect(harness.next_member(), None)
     adversary.send_raw(hello)
@@ -323,7 +324,9 @@ def check_out_of_band_item(harness: ViolationHarness) -> None:
     The broadcast scenarios cannot show this rule: without it the item is announced a moment later and still arrives.
     """
     member = harness.next_member()
-    author, parent, child = harness.connect_as_member(member), harness.connect_as_member(), harness.connect_as_member()
+    author = harness.connect_as_member(member)
+    parent = harness.connect_as_member()
+    child = harness.connect_as_member()
     author.send_messages(PruneMessage())
     harness.run_for(FAST_REPAIR_MS / 1_000 + 1)  # during fast repair, items are held back for less than the latency
     head = harness.sign_head(member, harness.get_current_rev(), "ahead of the tree")
@@ -342,7 +345,8 @@ def check_out_of_band_item(harness: ViolationHarness) -> None:
 
 def check_tree_repair(harness: ViolationHarness) -> None:
     """When an eager peer goes silent, announced items are grafted immediately."""
-    silent, announcer = harness.connect_as_member(), harness.connect_as_member()
+    silent = harness.connect_as_member()
+    announcer = harness.connect_as_member()
     harness.run_for(FAST_REPAIR_MS / 1_000 + 1)  # wait out the repair triggered by earlier adversaries leaving
     normal_us = _measure_graft_delay_us(harness, announcer)
     silent.is_muted = True
@@ -358,7 +362,8 @@ def check_tree_repair(harness: ViolationHarness) -> None:
 
 def _measure_graft_delay_us(harness: ViolationHarness, adversary: AdversaryPeer) -> int:
     """Announce an item and return the microseconds until the target requests it."""
-    start_us, short_id = harness.cluster.scheduler.now_us, harness.cluster.random.randbytes(SHORT_ID_BYTES)
+    start_us = harness.cluster.scheduler.now_us
+    short_id = harness.cluster.random.randbytes(SHORT_ID_BYTES)
     adversary.send_messages(HaveMessage(short_id))
     harness.run_for(3)
     return min(
@@ -391,7 +396,8 @@ def check_request_responses(harness: ViolationHarness) -> None:
     adversary = harness.connect_as_member()
     adversary.is_muted = True  # these requests bypass the adversary's session
     tx = harness.target.tx
-    total, nonce = tx.gossip_items.count(), tx.meta.get("store_nonce") or bytes(8)
+    total = tx.gossip_items.count()
+    nonce = tx.meta.get("store_nonce") or bytes(8)
     last = tx.gossip_items.get_last_seq()
     cases = ((nonce, 0, total), (bytes(8), last, total), (nonce, last, 0))
     for request, (store_generation, cursor, expected) in enumerate(cases, start=1):
@@ -461,7 +467,8 @@ def check_changes_pagination(harness: ViolationHarness) -> None:
     harness.run_for(5)
     adversary.is_muted = True
     nonce = harness.target.tx.meta.get("store_nonce") or bytes(8)
-    cursor, received = 0, list[bytes]()
+    cursor = 0
+    received = list[bytes]()
     for request in (1, 2, 3):
         adversary.send_messages(ChangesRequest(request, nonce, cursor, bytes(32)))
         harness.run_for(2)

@@ -12,7 +12,8 @@ pytestmark = pytest.mark.slow
 
 
 def test_price_list_is_imported_edited_exported_and_removed(tmp_path: Path) -> None:
-    member, file = NodeCli(tmp_path / "node").init_node(), tmp_path / "Canteens.csv"
+    member = NodeCli(tmp_path / "node").init_node()
+    file = tmp_path / "Canteens.csv"
     file.write_text("sku;Net price;qty\nflour;17,50;\nflour;16,20;10\n")
     imported = member.invoke("price-list", "import", str(file))
     assert "Saved 'Canteens': 2 lines in EUR excluding tax, for nobody yet." in imported.stdout

@@ -13,7 +13,8 @@ from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.shop.imports import code_tables
 from tests.support.spreadsheets import write_ods
 
-JANUARY_2027_MS, FEBRUARY_2027_MS = 1_798_761_600_000, 1_801_440_000_000
+JANUARY_2027_MS = 1_798_761_600_000
+FEBRUARY_2027_MS = 1_801_440_000_000
 
 
 def read(tmp_path: Path, text: str, encoding: str = "utf-8") -> files.ParsedPriceList:

@@ -38,7 +38,8 @@ from tests.support.companies import ADDRESS
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 
-NAME, DAY_MS = "Contract Cedar", 86_400_000
+NAME = "Contract Cedar"
+DAY_MS = 86_400_000
 FLOUR = PriceLine("flour", unit_price_minor=190)
 """Its regular price is 2.50 including 7 % tax."""
 
@@ -188,7 +189,8 @@ def test_home_node_limits_a_sellers_storage(env: OrderEnvironment, monkeypatch: 
 
 
 def test_group_shares_one_copy_and_follows_the_trade_account(company: CompanyEnvironment) -> None:
-    env, customer_id = company.shop, company.company.customer_id
+    env = company.shop
+    customer_id = company.company.customer_id
     env.post.execute("anna", rpc(SetDiscount), name="members only", percent="50", min_quantity="2")
     import_list(env, FLOUR, customers=[])
     trade_environment.open_account(env, price_list=NAME)
@@ -209,7 +211,8 @@ def test_group_shares_one_copy_and_follows_the_trade_account(company: CompanyEnv
 
 
 def test_prices_move_with_the_company(company: CompanyEnvironment) -> None:
-    env, customer_id = company.shop, company.company.customer_id
+    env = company.shop
+    customer_id = company.company.customer_id
     trade_environment.open_account(env, company=get_credentials(company))
     import_list(env, FLOUR, customers=[customer_id.hex()])
 
@@ -227,7 +230,8 @@ def test_prices_move_with_the_company(company: CompanyEnvironment) -> None:
 
 @pytest.mark.on_file  # scans the database files
 def test_third_member_learns_nothing_even_as_relay(company: CompanyEnvironment) -> None:
-    env, price = company.shop, "187.65432"
+    env = company.shop
+    price = "187.65432"
     secrets = [
         str(text).encode() for text in (price, NAME, "K-4711-X", ADDRESS.name, trade_environment.DETAILS["name"])
     ]

@@ -154,7 +154,8 @@ def test_in_stock_filter(shops: SearchHarness) -> None:
 
 
 def test_distance_and_criteria_filters(shops: SearchHarness) -> None:
-    anna, bert = make_member_id("anna").hex(), make_member_id("bert").hex()
+    anna = make_member_id("anna").hex()
+    bert = make_member_id("bert").hex()
     shops.update_context(
         sellers={anna: SellerSignals(3_000, criteria=frozenset({"local"})), bert: SellerSignals(30_000)}
     )
@@ -317,7 +318,8 @@ def test_pagination_is_stable_while_stock_changes(many_shops: SearchHarness) -> 
         assert max(Counter(skus).values()) == 1
     always_in_stock = [f"{number}" for number in range(300) if number % 2]
     rng = random.Random(9)
-    cursor, seen = "", Counter[str]()
+    cursor = ""
+    seen = Counter[str]()
     while True:
         for number in range(300):
             many_shops.set_quantity(f"seller {number % 7}", f"{number}", 1 if number % 2 else rng.choice((0, 1)))
@@ -411,7 +413,8 @@ def test_arbitrary_query_never_causes_engine_error(shops: SearchHarness, data: s
 
 
 def test_facets_count_remaining_results(shops: SearchHarness) -> None:
-    anna, bert = make_member_id("anna").hex(), make_member_id("bert").hex()
+    anna = make_member_id("anna").hex()
+    bert = make_member_id("bert").hex()
     shops.update_context(sellers={anna: SellerSignals(criteria=frozenset({"local"})), bert: SellerSignals()})
     shops.set_quantity("bert", "flour", 0)
 

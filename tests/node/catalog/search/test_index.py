@@ -23,7 +23,8 @@ from coopnode.protocol.encoding import encode
 
 pytestmark = pytest.mark.slow
 
-ANNA, BERT = b"A" * 20, b"B" * 20
+ANNA = b"A" * 20
+BERT = b"B" * 20
 Records = list[tuple[bytes, bytes]]
 
 

@@ -55,7 +55,8 @@ class InterceptingExecutor:
     """Runs jobs in order and calls a callback before the chosen one."""
 
     def __init__(self, before: int = -1, callback: Callable[[], object] = lambda: None) -> None:
-        self.remaining, self._callback = before, callback
+        self.remaining = before
+        self._callback = callback
 
     async def __call__(self, job: Callable[..., Any], *args: object) -> Any:
         await asyncio.sleep(0)
@@ -94,7 +95,8 @@ async def test_change_at_any_rebuild_step_is_indexed_once(
         search_indexer._execute = writer
         await search_indexer.start()
         await wait_until(lambda: search_indexer.is_ready)
-        was_applied, writer.remaining = writer.remaining < 0, -1
+        was_applied = writer.remaining < 0
+        writer.remaining = -1
         await wait_until(
             lambda: search_indexer.searchable_seq == store.read(lambda tx: tx.catalogs.get_last_change_seq())
         )

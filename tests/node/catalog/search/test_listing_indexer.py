@@ -40,7 +40,8 @@ class SteppedIndexer:
     """A database with an indexer that the test advances by hand."""
 
     def __init__(self, path: Path) -> None:
-        self.path, self.database = path / "index", open_database(path / "node.db")
+        self.path = path / "index"
+        self.database = open_database(path / "node.db")
         self.start()
 
     def start(self) -> None:
@@ -106,7 +107,8 @@ def test_moderation_and_seller_share_hold_in_both_phases(node: SteppedIndexer) -
 
 def test_ranking_resumes_after_a_crash_and_equals_direct_indexing(node: SteppedIndexer, tmp_path: Path) -> None:
     node.run(node.publish(ANNA, TITLES))
-    quick, version = node.search("hammer").products[0], node.indexer.version
+    quick = node.search("hammer").products[0]
+    version = node.indexer.version
     node.indexer._advance()
     node.indexer._commit()
     assert 0 < node.indexer.index.unranked_count < 1_200
@@ -154,10 +156,8 @@ def test_new_prices_need_no_analysis(node: SteppedIndexer, is_damaged: bool) -> 
 def test_repriced_document_equals_a_new_one(change: dict[str, Any]) -> None:
     listing = {"title": "Müsli", "language": "de-AT", "unit": "KGM", "price_minor": 250, "currency": "EUR"}
     (old,) = documents.build_documents(ANNA.member_id, [(b"a", encode(listing))])
-    previous, rows = (
-        [msgspec.json.decode(old, type=documents.IndexDocument)],
-        [(b"a", encode(listing | change | {"price_minor": 990}))],
-    )
+    previous = [msgspec.json.decode(old, type=documents.IndexDocument)]
+    rows = [(b"a", encode(listing | change | {"price_minor": 990}))]
     expected = documents.build_documents(ANNA.member_id, rows) if change.keys() <= {"url"} else [None]
     assert documents.reprice_documents(previous, rows, {}) == expected
     assert documents.reprice_documents(previous, rows, {("x",): ("tools",)}) == [None]
@@ -198,7 +198,8 @@ def test_catching_up_analyzes_only_what_has_changed(node: SteppedIndexer) -> Non
 
 @pytest.mark.parametrize("seed", range(6))
 def test_index_converges_after_random_changes_and_crashes(node: SteppedIndexer, seed: int) -> None:
-    rng, titles = random.Random(seed), dict[int, str | None]()
+    rng = random.Random(seed)
+    titles = dict[int, str | None]()
     with patch.object(AnalysisProcess, "build_documents", staticmethod(documents.build_documents)):
         for _ in range(3):
             for _ in range(5):
@@ -241,7 +242,8 @@ def test_damage_that_a_sweep_finds_leads_to_a_rebuild(node: SteppedIndexer) -> N
 
 
 def test_child_process_is_replaced_by_the_node_if_it_dies() -> None:
-    rows, analysis = [(b"a", encode({"title": "Müsli", "text": "a\tb\n", "category": ["x"]}))] * 2, AnalysisProcess()
+    rows = [(b"a", encode({"title": "Müsli", "text": "a\tb\n", "category": ["x"]}))] * 2
+    analysis = AnalysisProcess()
     mappings: Any = {("x",): ("tools",)}
     expected = documents.build_documents(ANNA.member_id, rows, mappings)
     with pytest.raises(ProtocolError):

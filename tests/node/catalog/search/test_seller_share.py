@@ -20,7 +20,8 @@ WHEAT = FLOUR | {"title": "Wheat flour 1 kg", "brand": "Mill", "price_minor": 90
 
 @pytest.fixture
 def shops(tmp_path: Path) -> Iterator[SearchHarness]:
-    harness, mill = SearchHarness(tmp_path), make_member_id("mill").hex()
+    harness = SearchHarness(tmp_path)
+    mill = make_member_id("mill").hex()
     sellers = {mill: SellerSignals(9_000, 10**10), make_member_id("greedy").hex(): SellerSignals(1, 1)}
     harness.update_context(sellers=sellers, own_seller=mill)
     yield harness

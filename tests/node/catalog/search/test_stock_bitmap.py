@@ -33,9 +33,13 @@ def test_in_stock_requires_quantity_or_availability() -> None:
 @pytest.mark.parametrize("fewest", [3, 10**6])
 def test_latest_update_wins(monkeypatch: pytest.MonkeyPatch, fewest: int) -> None:
     monkeypatch.setattr(stock_bitmap, "_MIN_PENDING_CHANGES", fewest)
-    bitmap, expected, rng = StockBitmap(), dict[tuple[str, str], bool](), random.Random(1)
+    bitmap = StockBitmap()
+    expected = dict[tuple[str, str], bool]()
+    rng = random.Random(1)
     for _ in range(500):
-        seller, sku, is_available = rng.choice(("anna", "bert")), f"{rng.randrange(60)}", rng.random() < 0.5
+        seller = rng.choice(("anna", "bert"))
+        sku = f"{rng.randrange(60)}"
+        is_available = rng.random() < 0.5
         bitmap.update(make_member_id(seller), [(sku.encode() + b"\0", {"available": is_available})])
         expected[seller, sku] = is_available
     assert all(bitmap.is_in_stock(make_tie_break_key(*key)) is is_available for key, is_available in expected.items())
@@ -45,7 +49,8 @@ def test_latest_update_wins(monkeypatch: pytest.MonkeyPatch, fewest: int) -> Non
 
 
 def test_member_with_similar_id_cannot_clear_other_stock() -> None:
-    bitmap, anna = StockBitmap(), make_member_id("anna")
+    bitmap = StockBitmap()
+    anna = make_member_id("anna")
     mallory = anna[:-1] + bytes([anna[-1] ^ 1])
     bitmap.update(anna, [(b"a\0", {"available": True})])
     bitmap.update(mallory, [(b"a\0", {"available": False})])

@@ -26,7 +26,8 @@ class StockHarness:
 
     def __init__(self, directory: Path, coop: LocalCoop) -> None:
         (self._anna,) = coop.create("Anna")
-        self.store, self.folder = self._anna.context.database, directory / "stock"
+        self.store = self._anna.context.database
+        self.folder = directory / "stock"
         self.stream = StreamId(self._anna.context.member_id, STREAM_PUBLIC)
         self.snapshot_path = self.folder / self.stream.member_id.hex()
         self.in_stock: set[int] = set()

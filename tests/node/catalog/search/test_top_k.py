@@ -12,7 +12,8 @@ from coopnode.node.catalog.models import ProductGrouping
 from coopnode.node.catalog.search import ranking, top_k
 from tests.node.catalog.builders import SearchHarness
 
-DAYS, SELLERS = 120, 8
+DAYS = 120
+SELLERS = 8
 QUERIES = ("lamp", "lamps", "blue lamp", "a blue lamp", "lamp blue", "bleu lamp", "lamp reading", "reading")
 
 
@@ -84,7 +85,8 @@ def test_large_tie_groups_are_sampled_fairly(
     assert crowded or set(sellers.values()) == {60}
     assert sum(sellers.values()) == 60 * SELLERS
     assert len(seen) > 300, "480 results are drawn from 1,536 listings"
-    cursor, shown = "", Counter[str]()
+    cursor = ""
+    shown = Counter[str]()
     while True:
         result = shops.search("lamp", grouping=ProductGrouping.NONE, limit=100, facets=False, cursor=cursor)
         shown.update(item.offer.sku for item in result.products)

@@ -101,7 +101,8 @@ def test_unopposed_request_passes_while_the_shop_goes_on(
 ) -> None:
     found_coop(net, monkeypatch, size)
     context = net["anna"].context
-    keys, secret = context.keys, keystore.derive_secret(context.keys, "order link")
+    keys = context.keys
+    secret = keystore.derive_secret(context.keys, "order link")
     new_key = ask_for_sheet(net)
     backup_secret = derive_backup_secret(keystore.parse_recovery_key(new_key))
     assert context.keys.backup_recipients == (derive_encryption_public_key(backup_secret), keys.backup_key)
@@ -132,7 +133,8 @@ def test_unopposed_request_passes_while_the_shop_goes_on(
 
 def test_only_the_new_sheet_works_after_a_vote(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     found_coop(net, monkeypatch, 3)
-    old_keys, new_key = net["anna"].context.keys, ask_for_sheet(net)
+    old_keys = net["anna"].context.keys
+    new_key = ask_for_sheet(net)
     wait_days(net, 4)
     cast_ballots(net, get_poll_id(net), bert="yes")
     wait_days(net, 7)
@@ -364,7 +366,8 @@ def test_thief_cannot_hold_back_the_recovery_with_a_ballot(net: InMemoryCoop, mo
 
 def test_member_that_has_lost_its_database_keeps_its_id(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     found_coop(net, monkeypatch, 1)
-    member_id, data_dir = net["anna"].member_id, net.get_data_dir("anna")
+    member_id = net["anna"].member_id
+    data_dir = net.get_data_dir("anna")
     net.stop("anna")
     for file in data_dir.path.glob(f"{data_dir.database.name}*"):
         file.unlink()

@@ -213,7 +213,8 @@ async def test_relay_whose_callers_cannot_be_picked_up_is_dropped(
 async def test_relay_cannot_put_an_internal_address_into_invitations(tmp_path: Path) -> None:
     async with run_cluster(tmp_path) as cluster:
         anna, bert = await cluster.create_coop("anna", "bert", settings={"bert": HIDDEN})
-        relay_client, url = bert.node.relay_client, anna.node.url
+        relay_client = bert.node.relay_client
+        url = anna.node.url
         await wait_until(lambda: get_relays(bert), "for a reservation")
         assert relay_client.get_invitation_urls() == [build_circuit_url(url, bert.context.member_id), url]
 
@@ -221,7 +222,8 @@ async def test_relay_cannot_put_an_internal_address_into_invitations(tmp_path: P
         advertised = ["http://169.254.169.254", "http://localhost:8420", "http://192.168.0.1", "http://11.0.0.1"]
         anna.node.reachability._announce = AsyncMock()  # otherwise her real address may replace these
         await anna.node.delivery_loop.announce(advertised)
-        relay_id, link = anna.context.member_id, client.RelayLink(0)
+        relay_id = anna.context.member_id
+        link = client.RelayLink(0)
 
         def count_addresses() -> int:
             return len(bert.context.database.read(client._load_relay_addresses, relay_id, None))
@@ -257,7 +259,8 @@ async def test_unsteady_relay_cannot_use_up_the_statement_quota(
     monkeypatch.setattr(client, "STABLE_RESERVATION_MS", 3_600_000)
     # The bucket starts in the future, so that it does not refill during the test.
     monkeypatch.setattr(client, "TokenBucket", lambda rate, burst, now_ms: TokenBucket(rate, burst, now_ms + 3_600_000))
-    announcements, announce = [], MessageDeliveryService.announce_circuit_relays
+    announcements = []
+    announce = MessageDeliveryService.announce_circuit_relays
 
     async def record(service: MessageDeliveryService, relays: tuple[bytes, ...]) -> None:
         announcements.append(relays)
@@ -266,7 +269,8 @@ async def test_unsteady_relay_cannot_use_up_the_statement_quota(
     monkeypatch.setattr(MessageDeliveryService, "announce_circuit_relays", record)
     async with run_cluster(tmp_path) as cluster:
         anna, bert = await cluster.create_coop("anna", "bert", settings={"bert": HIDDEN})
-        relay_client, relay_id = bert.node.relay_client, anna.context.member_id
+        relay_client = bert.node.relay_client
+        relay_id = anna.context.member_id
         await wait_until(lambda: announcements and get_relays(bert), "for the announcement")
 
         async def decline_after_a_caller() -> int:

@@ -124,7 +124,8 @@ class RelayHarness:
         return caller, callee
 
     async def assert_declined(self, member: ScriptedPeer, address: str | None = None) -> None:
-        count, caller = len(list_tokens(member)), await self.call(member, address)
+        count = len(list_tokens(member))
+        caller = await self.call(member, address)
         await caller.send_bytes(b"first")
         assert await receive(caller) is None
         assert len(list_tokens(member)) == count
@@ -154,7 +155,8 @@ async def harness(tmp_path: Path) -> AsyncIterator[RelayHarness]:
 async def test_replayed_foreign_and_expired_tokens_are_rejected(
     harness: RelayHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    bert, cora = await harness.connect_and_reserve("bert"), await harness.connect_and_reserve("cora")
+    bert = await harness.connect_and_reserve("bert")
+    cora = await harness.connect_and_reserve("cora")
     caller = await harness.call(bert)
     token = await harness.get_token(bert, caller)
     await harness.assert_token_rejected(cora, token)
@@ -203,7 +205,8 @@ async def test_circuits_are_limited_per_address_per_reservation_and_in_total(
     monkeypatch.setattr(server, "MAX_CIRCUITS_PER_CLIENT", 3)
     monkeypatch.setattr(server, "MAX_CIRCUITS_PER_RESERVATION", 7)
     harness.configure(max_circuits=12)
-    bert, cora = await harness.connect_and_reserve("bert"), await harness.connect_and_reserve("cora")
+    bert = await harness.connect_and_reserve("bert")
+    cora = await harness.connect_and_reserve("cora")
     circuits = [await harness.open_circuit(bert, "11.0.0.1") for _ in range(2)]
     await harness.assert_declined(bert, "11.0.0.1")
     circuits.append(await harness.open_circuit(cora, "11.0.0.1"))
@@ -251,8 +254,10 @@ async def test_daily_budgets_cut_off_only_the_caller_or_member_that_exceeds_them
     env = harness.relay.context.env
     now_ms = env.now_ms()
     harness.relay.context.env = replace(env, now_ms=lambda: now_ms)
-    bert, cora = await harness.connect_and_reserve("bert"), await harness.connect_and_reserve("cora")
-    greedy, modest = await harness.open_circuit(bert, "11.0.0.1"), await harness.open_circuit(bert, "12.0.0.1")
+    bert = await harness.connect_and_reserve("bert")
+    cora = await harness.connect_and_reserve("cora")
+    greedy = await harness.open_circuit(bert, "11.0.0.1")
+    modest = await harness.open_circuit(bert, "12.0.0.1")
     to_cora = await harness.open_circuit(cora, "13.0.0.1")
 
     async def send_last_frames(circuit: tuple[WebSocket, WebSocket], count: int) -> None:
@@ -290,7 +295,8 @@ def test_many_callers_cannot_erase_a_large_daily_count() -> None:
 
 async def test_reservations_follow_the_settings_and_bans(harness: RelayHarness) -> None:
     harness.configure(max_circuit_members=1)
-    bert, cora = await harness.connect_and_reserve("bert"), await harness.connect("cora")
+    bert = await harness.connect_and_reserve("bert")
+    cora = await harness.connect("cora")
     assert (await reserve(cora), await reserve(bert)) == ("full", "accepted")
     with pytest.raises(aiohttp.WSServerHandshakeError, match="404"):
         await harness.call(cora)

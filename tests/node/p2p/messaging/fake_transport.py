@@ -63,8 +63,10 @@ class FakeTransport:
 
     def fetch_from_relay(self, name: str, relay: str) -> int:
         """Fetch a member's messages from a relay and return their number."""
-        context, relay_context = self.net[name].context, self.net[relay].context
-        done, total = b"", 0
+        context = self.net[name].context
+        relay_context = self.net[relay].context
+        done = b""
+        total = 0
         while True:
             call = messaging_envelopes.sign_packet(
                 FETCH,

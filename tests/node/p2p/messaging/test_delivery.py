@@ -57,7 +57,8 @@ class RepeatingRelayClient(PeerClient):
 
 
 async def test_fetch_stops_when_relay_repeats_a_message(market: OrderEnvironment) -> None:
-    anna, bert = market.net["anna"], market.net["bert"]
+    anna = market.net["anna"]
+    bert = market.net["bert"]
     body = {"event": "request_quote", "items": [["flour", 1]]}
     message = builders.make_message(bert, anna, None, body)
     client = RepeatingRelayClient(anna.context, [builders.make_envelope(message, bert, anna)])

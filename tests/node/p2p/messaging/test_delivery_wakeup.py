@@ -16,7 +16,8 @@ from tests.support.members import InMemoryCoop
 @pytest.mark.parametrize(("woken_after_read", "passes"), [(None, 1), (1, 2)])
 async def test_wakeup_during_a_read_is_not_lost(net: InMemoryCoop, woken_after_read: int | None, passes: int) -> None:
     net.create_coop("anna")
-    context, reads = net["anna"].context, list[object]()
+    context = net["anna"].context
+    reads = list[object]()
 
     async def read(function: Callable[..., object], *args: object) -> object:
         result = context.database.read(function, *args)

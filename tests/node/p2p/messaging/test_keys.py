@@ -19,7 +19,8 @@ MINUTE_MS = 60_000
 
 
 def test_keys_rotate_monthly_and_outlive_relayed_messages(market: OrderEnvironment) -> None:
-    context, clock = market.net["anna"].context, market.net.clock
+    context = market.net["anna"].context
+    clock = market.net.clock
     first = context.write(keys.ensure_current_key, context)
     assert context.write(keys.ensure_current_key, context) == first
     clock.tick(ENCRYPTION_KEY_ROTATION_MS / MINUTE_MS)

@@ -22,13 +22,16 @@ def batch_sizes(market: OrderEnvironment, *busy: str) -> dict[bytes, int]:
 
 
 def test_backlog_for_one_recipient_does_not_block_others(market: OrderEnvironment) -> None:
-    net, transport = market.net, market.post
+    net = market.net
+    transport = market.post
     net.create_member("cora")
     net.join("cora", net.create_invitation("anna"))
     net.sync_blocks()
     net.connect("cora")
     transport.publish_contacts()
-    anna, bert, cora = net["anna"], net["bert"], net["cora"]
+    anna = net["anna"]
+    bert = net["bert"]
+    cora = net["cora"]
 
     def fill_outbox(tx: Transaction) -> None:
         to_bert = make_message(anna, bert, bytes(16), {"event": "comment", "text": "x"})

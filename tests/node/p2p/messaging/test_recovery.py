@@ -239,7 +239,8 @@ def test_rollback_is_detected_from_peer_cursor(market: OrderEnvironment) -> None
 
 def test_peer_cannot_trigger_repeated_resend_requests(market: OrderEnvironment) -> None:
     """An open database cannot be restored, so only the first rollback report is accepted."""
-    context, adversary = market.net["bert"].context, market.net["anna"].member_id
+    context = market.net["bert"].context
+    adversary = market.net["anna"].member_id
     context.write(context.publisher.report_data_loss, adversary, b"first...")
     recall = context.database.read(lambda tx: tx.meta.get_int(RECOVER_SINCE_KEY))
     context.write(context.publisher.report_data_loss, adversary, b"second..")

@@ -43,7 +43,8 @@ def transport(tmp_path: Path) -> Iterator[FakeTransport]:
 
 def queue_message(transport: FakeTransport, author: str = "anna", text: str = "x") -> bytes:
     """Queue a message for Bert and return its ID."""
-    context, bert = transport.net[author].context, transport.net["bert"].member_id
+    context = transport.net[author].context
+    bert = transport.net["bert"].member_id
     message = make_message(transport.net[author], transport.net["bert"], None, QUOTE_REQUEST | {"text": text})
 
     def enqueue(tx: Transaction) -> None:
@@ -137,7 +138,8 @@ def test_only_recipient_receipt_clears_outbox(transport: FakeTransport, monkeypa
 def test_full_relay_rejects_and_message_stays_queued(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(relay, "MAX_BYTES_PER_SENDER", 1_000)
     transport.net.offline.add("bert")
-    first, second = queue_message(transport), queue_message(transport)
+    first = queue_message(transport)
+    second = queue_message(transport)
     transport.deliver_from("anna")
     assert sorted(entry.relay_count for entry in pending_messages(transport)) == [0, 1]
     assert transport.net["cora"].get_rejections()[RejectionReason.QUOTA] == 1
@@ -178,7 +180,8 @@ def test_unfetched_message_expires(transport: FakeTransport) -> None:
 
 def test_fetch_request_with_wrong_signer_is_rejected(transport: FakeTransport) -> None:
     """The endpoint relies on this signature check."""
-    bert, cora = transport.net["bert"].context, transport.net["cora"].context
+    bert = transport.net["bert"].context
+    cora = transport.net["cora"].context
     membership = cora.require_membership()
     call = envelopes.sign_packet(
         envelopes.FETCH,
@@ -202,7 +205,8 @@ async def test_sender_that_is_the_only_relay_stores_its_own_message(transport: F
         context.publish_contact(tx, [], build_messaging_fields(tx, context) | {"relays": [anna.member_id]})
 
     transport.net.run_operation("bert", publish)
-    message_id, arrived = queue_message(transport), asyncio.Event()
+    message_id = queue_message(transport)
+    arrived = asyncio.Event()
     delivery = MessageDeliveryService(cast(PeerHost, FakeHost(anna.context)), PeerClient(anna.context))
     delivery.pollers[transport.net["bert"].member_id].add(arrived)
     (batch,) = anna.context.database.read(outbox.build_due_batches, anna.context, ())

@@ -83,7 +83,9 @@ def test_reordered_messages_yield_same_order_history(market: OrderEnvironment) -
 def test_node_does_not_reply_while_thread_has_gaps(market: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
     """A later message from the buyer arrives before an earlier one."""
     order = market.buy(price_limit=None)
-    bert, anna, thread_id = market.net["bert"], market.net["anna"], bytes.fromhex(order)
+    bert = market.net["bert"]
+    anna = market.net["anna"]
+    thread_id = bytes.fromhex(order)
     late = make_message(bert, anna, thread_id, COMMENT, number=2, read=1)
 
     def next_number() -> int:
@@ -115,7 +117,8 @@ def test_bit_flip_anywhere_in_envelope_is_rejected(market: OrderEnvironment) -> 
 
 def test_forged_author_is_rejected(market: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
     order = market.buy()
-    anna, bert = market.net["anna"], market.net["bert"]
+    anna = market.net["anna"]
+    bert = market.net["bert"]
     forged = make_message(bert, anna, bytes.fromhex(order), COMMENT, number=2, read=2, signer=anna)
     assert deliver(market, "anna", make_envelope(forged, bert, anna)) == RejectionReason.BAD_SIGNATURE
     monkeypatch.setattr(messages, "verify_direct_message", lambda *_: None)
@@ -137,7 +140,8 @@ def test_third_party_cannot_write_to_thread(
     market: OrderEnvironment, cora: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     order = market.buy()
-    third, anna = market.net[cora], market.net["anna"]
+    third = market.net[cora]
+    anna = market.net["anna"]
     envelope = make_envelope(make_message(third, anna, bytes.fromhex(order), COMMENT, read=2), third, anna)
     assert deliver(market, "anna", envelope) == RejectionReason.NOT_A_PARTY
     assert market.view_order("anna", order)["status"] == "accepted"
@@ -147,7 +151,9 @@ def test_third_party_cannot_write_to_thread(
 
 
 def test_sender_recipient_and_kind_are_validated(market: OrderEnvironment, cora: str) -> None:
-    third, anna, bert = market.net[cora], market.net["anna"], market.net["bert"]
+    third = market.net[cora]
+    anna = market.net["anna"]
+    bert = market.net["bert"]
     quote_request = {"event": "request_quote", "items": [["flour", 1]]}
     forwarded = make_message(bert, anna, bytes(16), quote_request)
     assert deliver(market, "anna", make_envelope(forwarded, third, anna)) == RejectionReason.NOT_A_PARTY
@@ -163,7 +169,8 @@ def test_seller_cannot_restart_thread_as_buyer(market: OrderEnvironment) -> None
     """The member who starts a thread is the buyer, so a second opening message must be rejected."""
     market.net.offline.add("anna")
     order = market.buy()
-    anna, bert = market.net["anna"], market.net["bert"]
+    anna = market.net["anna"]
+    bert = market.net["bert"]
     restart = make_message(anna, bert, bytes.fromhex(order), {"event": "request_quote", "items": [["x", 1]]})
     assert deliver(market, "bert", make_envelope(restart, anna, bert)) == RejectionReason.NOT_A_PARTY
     assert market.view_order("bert", order)["side"] == "buyer"
@@ -173,7 +180,8 @@ def test_seller_cannot_restart_thread_as_buyer(market: OrderEnvironment) -> None
 def test_reply_to_nonexistent_message_is_rejected(market: OrderEnvironment, read: int, expected: str) -> None:
     """Otherwise a buyer could plant a cancellation that takes effect just before the shipment."""
     order = market.buy()
-    anna, bert = market.net["anna"], market.net["bert"]
+    anna = market.net["anna"]
+    bert = market.net["bert"]
     hidden = make_message(bert, anna, bytes.fromhex(order), {"event": "cancel"}, number=2, read=read)
     assert deliver(market, "anna", make_envelope(hidden, bert, anna)) == expected
     assert market.view_order("anna", order)["status"] == (
@@ -185,7 +193,8 @@ def test_planted_cancellation_blocks_shipment_without_reply_check(
     market: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     order = market.buy()
-    anna, bert = market.net["anna"], market.net["bert"]
+    anna = market.net["anna"]
+    bert = market.net["bert"]
     hidden = make_message(bert, anna, bytes.fromhex(order), {"event": "cancel"}, number=2, read=9)
     monkeypatch.setattr(messages.DirectMessage, "get_read_count", lambda *_: 0)
     assert deliver(market, "anna", make_envelope(hidden, bert, anna)) == messaging_envelopes.RECEIVED
@@ -196,7 +205,8 @@ def test_planted_cancellation_blocks_shipment_without_reply_check(
 
 def test_message_does_not_revive_deleted_thread(market: OrderEnvironment) -> None:
     order = market.buy()
-    thread_id, context = bytes.fromhex(order), market.net["bert"].context
+    thread_id = bytes.fromhex(order)
+    context = market.net["bert"].context
     context.write(lambda tx: tx.messages.delete_thread(thread_id))
     market.send_event("anna", order, "comment", text="On its way.")
     assert context.database.read(lambda tx: tx.messages.list_thread(thread_id)) == []

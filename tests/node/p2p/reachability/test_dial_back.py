@@ -32,7 +32,9 @@ from tests.support.network import (
 
 pytestmark = pytest.mark.slow
 
-REACHED, FAILED, DECLINED = DialBackOutcome.REACHED, DialBackOutcome.FAILED, DialBackOutcome.DECLINED
+REACHED = DialBackOutcome.REACHED
+FAILED = DialBackOutcome.FAILED
+DECLINED = DialBackOutcome.DECLINED
 
 
 @pytest.fixture
@@ -95,7 +97,8 @@ async def test_only_the_requesters_address_is_dialed(cluster: LiveCluster) -> No
         return next(rebinding_answers) if name == "rebinding.example" else ["127.0.0.1"]
 
     service = DialBackService(anna.context, lookup)
-    local, remote = Requester(ip_address("127.0.0.1")), Requester(ip_address("11.0.0.7"))
+    local = Requester(ip_address("127.0.0.1"))
+    remote = Requester(ip_address("11.0.0.7"))
     async with run_canary() as canary:
         url = f"http://127.0.0.1:{canary.port}"
         assert await local.ask(service, url) == "declined"  # the default policy allows only public addresses
@@ -115,7 +118,8 @@ async def test_only_the_requesters_address_is_dialed(cluster: LiveCluster) -> No
 
 async def test_dial_backs_are_rate_limited_per_member(cluster: LiveCluster) -> None:
     (anna,) = await cluster.create_coop("anna")
-    service, requester = anna.node.gossiper.dial_back, Requester(ip_address("127.0.0.1"))
+    service = anna.node.gossiper.dial_back
+    requester = Requester(ip_address("127.0.0.1"))
     async with run_canary() as canary:
         url = f"http://127.0.0.1:{canary.port}"
         outcomes = [await requester.ask(service, url) for _ in range(MAX_DIAL_BACKS_PER_MINUTE + 1)]
@@ -139,7 +143,9 @@ async def test_wrong_public_url_stays_advertised_but_is_reported(cluster: LiveCl
 
 async def test_new_router_address_has_the_public_url_checked_again(cluster: LiveCluster) -> None:
     anna, bert = await cluster.create_coop("anna", "bert")
-    reachability, url, check = anna.node.reachability, "https://11.0.0.6", UrlCheck(is_trusted=True)
+    reachability = anna.node.reachability
+    url = "https://11.0.0.6"
+    check = UrlCheck(is_trusted=True)
     check.record([REACHED] * 3, frozenset({bert.context.member_id}), anna.context.env.monotonic_ms())
     anna.context.config = replace(anna.context.config, public_url=url)
     reachability._checks = {url: check}
@@ -156,7 +162,8 @@ async def test_public_url_at_another_address_counts_as_wrong_only_if_it_does_not
 ) -> None:
     anna, bert = await cluster.create_coop("anna", "bert")
     make_liar(bert, DialBackOutcome.OTHER_ADDRESS)  # an honest member on loopback would decline
-    reachability, dns_record = anna.node.reachability, list[str]()
+    reachability = anna.node.reachability
+    dns_record = list[str]()
 
     async def lookup(_: str) -> list[str]:
         return dns_record
@@ -189,7 +196,9 @@ async def test_session_from_a_new_address_reveals_the_dead_one(
 
 
 def test_url_is_usable_only_while_verified() -> None:
-    check, one, three = UrlCheck(), frozenset({b"a"}), frozenset({b"a", b"b", b"c"})
+    check = UrlCheck()
+    one = frozenset({b"a"})
+    three = frozenset({b"a", b"b", b"c"})
     assert (check.is_usable, check.is_due(frozenset(), 0), check.is_due(one, 0)) == (False, False, True)
     check.record([REACHED], one, 0)
     assert (check.is_usable, check.is_due(one, 1), check.is_due(three, 1)) == (True, False, True)

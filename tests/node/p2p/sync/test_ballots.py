@@ -35,7 +35,9 @@ class FakeBallotFetcher:
     """Stands in for a node and its forwarder, querying another in-process node."""
 
     def __init__(self, own: MemberNode, other: MemberNode, spoil: Callable[[list[Any]], Any]) -> None:
-        self._own, self._other, self._tamper = own, other, spoil
+        self._own = own
+        self._other = other
+        self._tamper = spoil
         self.context = own.context
 
     async def iter_fetchers(self) -> AsyncIterator[Callable[[str], Awaitable[bytes | None]]]:

@@ -255,7 +255,9 @@ async def test_partial_replica_syncs_from_scoped_but_not_light_peer(
         await cluster.create_coop(
             "anna", "bert", "cleo", "dora", settings={"bert": scoped, "cleo": scoped, "dora": {"replica": "light"}}
         )
-        anna, bert, cleo = cluster["anna"], cluster["bert"], cluster["cleo"]
+        anna = cluster["anna"]
+        bert = cluster["bert"]
+        cleo = cluster["cleo"]
         await cluster.stop("cleo")
         await publish(anna, 40)
         await wait_for_sync(cluster)

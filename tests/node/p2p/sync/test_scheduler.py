@@ -92,7 +92,9 @@ class SyncScenario:
         self, name: str, walk: Callable[[TrieRequest, int], WireMessage | None], *, after: float = 0
     ) -> ScriptedPeer:
         """Connect `name`, answering trie requests with `walk` after a delay of `after` seconds."""
-        context, in_flight, box = self.contexts[name], 0, list[ScriptedPeer]()
+        context = self.contexts[name]
+        box = list[ScriptedPeer]()
+        in_flight = 0
 
         def respond_later(message: TrieRequest, response: WireMessage | None) -> None:
             nonlocal in_flight
@@ -446,7 +448,8 @@ async def test_full_replicas_are_preferred_over_scoped_and_light(scenario: SyncS
     bert, cora, dora = (
         node.gossiper.get_connections()[scenario.contexts[name].member_id] for name in ("bert", "cora", "dora")
     )
-    bert.replica, cora.replica = ReplicaMode.LIGHT, ReplicaMode.SCOPED
+    bert.replica = ReplicaMode.LIGHT
+    cora.replica = ReplicaMode.SCOPED
     assert node.rank_sync_peers(bert.peer or b"", [cora]) == [bert, dora, cora]
     assert node.rank_sync_peers(cora.peer or b"", [bert]) == [cora, dora]
 

@@ -87,7 +87,8 @@ def test_public_address_problem_is_reported(
     monkeypatch: pytest.MonkeyPatch, clock: FakeClock, response: ProbeResult | Exception, subject: str, text: str
 ) -> None:
     if isinstance(response, ssl.SSLCertVerificationError):
-        response.verify_code, response.verify_message = 10, "certificate has expired"
+        response.verify_code = 10
+        response.verify_message = "certificate has expired"
     (finding,) = [item for item in run_checks(monkeypatch, clock, {URL: response}) if item[1] is CheckStatus.ERROR]
     assert finding[0] == subject
     assert text in finding[2]
@@ -95,7 +96,8 @@ def test_public_address_problem_is_reported(
 
 def test_unknown_issuer_and_reported_address(monkeypatch: pytest.MonkeyPatch, clock: FakeClock) -> None:
     untrusted = ssl.SSLCertVerificationError()
-    untrusted.verify_code, untrusted.verify_message = 20, "unable to get local issuer certificate"
+    untrusted.verify_code = 20
+    untrusted.verify_message = "unable to get local issuer certificate"
     monkeypatch.setattr(network_checks, "probe_node", Mock(side_effect=[untrusted, ConnectionRefusedError()]))
     env = make_environment(clock, "doctor")
     (finding,) = check_network(PUBLIC_CONFIG, MEMBER_ID, (), env, is_running=True)

@@ -63,7 +63,8 @@ def test_changes_during_the_check_are_not_taken_for_damage(
     scenario: CoopSnapshot, data_dir: DataDirectory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A running node publishes between the reading of a catalog's head and that of its records."""
-    member, matches_head = open_member(data_dir, scenario.clock, VICTIM), integrity._matches_head
+    member = open_member(data_dir, scenario.clock, VICTIM)
+    matches_head = integrity._matches_head
 
     def publish(tx: Transaction) -> None:
         tx.pending_edits.add([make_listing_row("late", "Late")])
@@ -158,7 +159,8 @@ def test_repair_without_keys_or_disk_space_changes_nothing(
     scenario: CoopSnapshot, data_dir: DataDirectory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     run_sql(data_dir, "DELETE FROM chunk_bodies")
-    before, report = data_dir.database.read_bytes(), diagnose(data_dir, scenario.clock)
+    before = data_dir.database.read_bytes()
+    report = diagnose(data_dir, scenario.clock)
     monkeypatch.setattr(DataDirectory, "get_free_bytes", lambda _: 1_000)
     with pytest.raises(NodeError, match="MB of free disk space"):
         repair_data_directory(data_dir, report, make_environment(scenario.clock, "doctor"))

@@ -55,7 +55,8 @@ def test_contradictory_settings_are_rejected(tmp_path: Path, settings: dict[str,
 
 def test_enable_shows_terms_once_and_changes_nothing_on_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     member = NodeCli(tmp_path).init_node(coop=False)
-    path, terms_url = member.home / "config.toml", "https://ca.example/terms"
+    path = member.home / "config.toml"
+    terms_url = "https://ca.example/terms"
     monkeypatch.setattr(acme_client, "fetch_terms_url", lambda *_: terms_url)
     monkeypatch.setattr(address_policy, "find_public_ips", list)
     before = path.read_text()
@@ -77,7 +78,8 @@ def test_enable_shows_terms_once_and_changes_nothing_on_error(tmp_path: Path, mo
 
 @pytest.mark.on_file
 def test_backup_omits_tls_keys_and_restore_keeps_them(tmp_path: Path) -> None:
-    old, new = NodeCli(tmp_path / "old").init_node(coop=False), NodeCli(tmp_path / "new")
+    old = NodeCli(tmp_path / "old").init_node(coop=False)
+    new = NodeCli(tmp_path / "new")
     (old.home / "tls").mkdir()
     (old.home / "tls" / "certificate.pem").write_text("secret")
     backup = str(tmp_path / "mill.backup")

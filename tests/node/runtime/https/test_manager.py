@@ -30,7 +30,8 @@ from tests.support.web_harness import wait_until
 
 pytestmark = pytest.mark.slow
 
-MINUTE_MS, HOUR_MS = 60_000, 3_600_000
+MINUTE_MS = 60_000
+HOUR_MS = 3_600_000
 
 
 class ManagerHarness:
@@ -55,7 +56,8 @@ class ManagerHarness:
 
     async def run_schedule(self) -> None:
         """Run the background task until it has checked the time and finished what was due."""
-        task, reads = asyncio.create_task(self.manager.run()), self.clock_reads
+        task = asyncio.create_task(self.manager.run())
+        reads = self.clock_reads
         await wait_until(lambda: self.clock_reads > reads)
         async with self.manager._lock:
             task.cancel()
@@ -176,7 +178,8 @@ async def test_unusable_certificates_are_explained_and_retries_back_off(tmp_path
 
 
 def test_unusable_certificate_never_replaces_the_stored_one(tmp_path: Path) -> None:
-    store, pem = ManagerHarness(tmp_path).store, create_self_signed_pem()
+    store = ManagerHarness(tmp_path).store
+    pem = create_self_signed_pem()
     store.save_certificate(pem)
     with pytest.raises(ValueError, match="PEM"):
         store.save_certificate(b"<html>")
@@ -197,7 +200,8 @@ async def test_retry_after_holds_across_restarts(
     tmp_path: Path, status: int, retry_after: str, wait_ms: int, advice: str
 ) -> None:
     """Pebble has no rate limits, so this server gives the response of RFC 8555, 6.6."""
-    node, requests = ManagerHarness(tmp_path), []
+    node = ManagerHarness(tmp_path)
+    requests = []
 
     async def refuse(request: web.BaseRequest) -> web.Response:
         requests.append(request.path)

@@ -127,7 +127,8 @@ async def test_roster_tellers_charter_and_minutes(four_members: InMemoryCoop) ->
 async def test_state_proofs_verify_against_the_coop_id(four_members: InMemoryCoop) -> None:
     run_poll(four_members, {"anna": 40}, title="Fee", effect=FEE_EFFECT, method="number")
     membership = four_members["anna"].context.require_membership()
-    bert, unknown_id = four_members["bert"].member_id, bytes(20)
+    bert = four_members["bert"].member_id
+    unknown_id = bytes(20)
 
     async def fetch_proof(node: RunningNode, path: str) -> state_proofs.VerifiedState:
         async with node.client.get(f"{node.url}/api/v1/proof/{path}") as response:

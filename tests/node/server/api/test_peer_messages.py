@@ -74,7 +74,8 @@ def poll_request(caller: NodeContext, relay: bytes, seed: bytes = b"") -> bytes:
 
 
 def encrypted_envelope(author: NodeContext, to: NodeContext) -> bytes:
-    coop_id, seed = author.require_membership().coop_id, author.keys.signing_seed
+    coop_id = author.require_membership().coop_id
+    seed = author.keys.signing_seed
     message = messages.sign_direct_message(
         "order",
         ASK,
@@ -119,7 +120,8 @@ async def test_long_poll_returns_when_a_message_arrives(coop: LocalCoop, anna: R
 
 async def test_shutdown_releases_long_polls(coop: LocalCoop, anna: RunningNode) -> None:
     """Regression: a long poll by a member without a public address delayed restarts by 20 s."""
-    bert, relay = coop.shops[1].context, anna.node.context.member_id
+    bert = coop.shops[1].context
+    relay = anna.node.context.member_id
     waiting = asyncio.create_task(post(anna, f"{RELAY_FETCH_PATH}?wait=25", poll_request(bert, relay)))
     assert await post(anna, RELAY_FETCH_PATH, poll_request(bert, relay)) == (200, envelopes.encode_packet_batch([]))
     async with asyncio.timeout(20):  # shorter than the poll's wait
@@ -156,7 +158,9 @@ async def test_invalid_message_post_is_rejected(anna: RunningNode) -> None:
 
 
 async def test_halted_copy_sends_the_sender_on_but_still_relays(coop: LocalCoop, anna: RunningNode) -> None:
-    context, bert, cora = anna.node.context, coop.shops[1].context, coop.shops[2].context
+    context = anna.node.context
+    bert = coop.shops[1].context
+    cora = coop.shops[2].context
     await anna.node.write(lambda tx: context.publisher.halt(tx, HaltReason.DUPLICATE_NODE))
     for recipient, expected in ((context, 503), (bert, 200)):
         batch = envelopes.encode_packet_batch([encrypted_envelope(cora, recipient)])

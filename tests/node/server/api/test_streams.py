@@ -26,7 +26,8 @@ from tests.support.web_harness import (
     stock_record,
 )
 
-EXPORT, CHANGES = "/api/v1/export/listings.ndjson", "/api/v1/changes"
+EXPORT = "/api/v1/export/listings.ndjson"
+CHANGES = "/api/v1/changes"
 MANY = 1_500
 
 

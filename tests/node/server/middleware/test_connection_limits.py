@@ -41,7 +41,8 @@ class FakeConnection:
         return self.address, 1
 
     def abort(self) -> None:
-        self.is_closed, self.transport = True, None
+        self.is_closed = True
+        self.transport = None
 
 
 @dataclass(eq=False)
@@ -177,7 +178,8 @@ async def test_trusted_proxy_is_exempt_from_per_client_limit() -> None:
 
 
 def test_persistent_client_is_blocked_temporarily() -> None:
-    listener, blocklists = FakeListener(max_per_client=2), list[list[str]]()
+    listener = FakeListener(max_per_client=2)
+    blocklists = list[list[str]]()
     listener.connections.per_minute = 60
     listener.connections.set_blocked_clients = lambda callers: blocklists.append(list(callers))
     for _ in range(2 + connection_limits.MAX_REJECTED_ATTEMPTS):
@@ -216,7 +218,8 @@ def test_new_connections_are_rate_limited() -> None:
     listener = FakeListener()
     admit = listener.connections.admit_connection
     assert all(admit("192.0.2.1") for _ in range(1_000)), "no request limit means no connection limit"
-    listener.connections.per_minute, listener.connections.proxies = 600, parse_networks(("198.51.100.0/24",))
+    listener.connections.proxies = parse_networks(("198.51.100.0/24",))
+    listener.connections.per_minute = 600
     assert [admit("192.0.2.1") for _ in range(101)] == [True] * 100 + [False]
     assert admit("192.0.2.2"), "other clients are unaffected"
     assert [admit(f"2001:db8::{number:x}") for number in range(101)].count(False) == 1, (

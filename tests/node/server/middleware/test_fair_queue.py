@@ -72,7 +72,8 @@ class SerialBackend:
 
 @pytest.mark.parametrize("defended", [True, False])
 async def test_search_flood_does_not_delay_other_clients(defended: bool) -> None:
-    backend, middleware = SerialBackend(), fair_queue.create_search_limit_middleware(NODE)
+    backend = SerialBackend()
+    middleware = fair_queue.create_search_limit_middleware(NODE)
     flood = [make_request("192.0.2.1") for _ in range(100)]
     calls = [*flood, make_request("192.0.2.2")]
     await asyncio.gather(
@@ -93,7 +94,8 @@ async def test_search_flood_does_not_delay_other_clients(defended: bool) -> None
 async def test_concurrency_is_limited_until_the_response_starts(
     response_class: type[web.StreamResponse] | None, is_member: bool, max_concurrent: int
 ) -> None:
-    backend, middleware = SerialBackend(), fair_queue.create_fair_queue_middleware()
+    backend = SerialBackend()
+    middleware = fair_queue.create_fair_queue_middleware()
 
     async def handle(request: web.Request) -> web.StreamResponse:
         if response_class is not None:
@@ -108,7 +110,8 @@ async def test_concurrency_is_limited_until_the_response_starts(
 
 @pytest.mark.parametrize("defended", [True, False])
 async def test_flood_yields_to_the_event_loop(defended: bool) -> None:
-    middleware, done = fair_queue.create_fair_queue_middleware(), []
+    middleware = fair_queue.create_fair_queue_middleware()
+    done = []
 
     async def quick(request: web.Request) -> web.StreamResponse:
         done.append(str(request.remote))  # without awaiting
@@ -131,7 +134,8 @@ async def test_flood_yields_to_the_event_loop(defended: bool) -> None:
 async def test_large_burst_is_paced(monkeypatch: pytest.MonkeyPatch, pace_s: float, expected: int) -> None:
     """Without pacing, the whole burst runs while other clients wait."""
     monkeypatch.setattr(fair_queue, "PACING_INTERVAL_S", pace_s)
-    backend, middleware = SerialBackend(), fair_queue.create_fair_queue_middleware()
+    backend = SerialBackend()
+    middleware = fair_queue.create_fair_queue_middleware()
     crowd = [
         asyncio.ensure_future(middleware(make_request("192.0.2.1"), backend.handle))
         for _ in range(2 * fair_queue.PACING_THRESHOLD)
@@ -147,11 +151,11 @@ async def test_large_burst_is_paced(monkeypatch: pytest.MonkeyPatch, pace_s: flo
 
 async def test_idle_websockets_do_not_block_pages() -> None:
     """Behind an untrusted proxy, all buyers count as the same client as the one holding the sockets."""
-    backend, middleware, silent = SerialBackend(), fair_queue.create_fair_queue_middleware(), asyncio.Event()
-    upgrades, started = (
-        [make_request("192.0.2.1", "/gossip/v1") for _ in range(2 * fair_queue.SLOTS_PER_CLIENT)],
-        list[web.Request](),
-    )
+    backend = SerialBackend()
+    middleware = fair_queue.create_fair_queue_middleware()
+    silent = asyncio.Event()
+    upgrades = [make_request("192.0.2.1", "/gossip/v1") for _ in range(2 * fair_queue.SLOTS_PER_CLIENT)]
+    started = list[web.Request]()
 
     async def hold_open(request: web.Request) -> web.StreamResponse:
         started.append(request)
@@ -172,7 +176,8 @@ async def test_idle_websockets_do_not_block_pages() -> None:
 
 async def test_full_client_queue_returns_429(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(fair_queue, "MAX_QUEUED_PER_CLIENT", 3)
-    backend, middleware = SerialBackend(), fair_queue.create_fair_queue_middleware()
+    backend = SerialBackend()
+    middleware = fair_queue.create_fair_queue_middleware()
     results = await asyncio.gather(*(middleware(make_request("192.0.2.1"), backend.handle) for _ in range(20)))
     assert [response.status for response in results] == [200] * (fair_queue.SLOTS_PER_CLIENT + 3) + [429] * (
         20 - fair_queue.SLOTS_PER_CLIENT - 3
@@ -181,7 +186,8 @@ async def test_full_client_queue_returns_429(monkeypatch: pytest.MonkeyPatch) ->
 
 async def test_full_search_queue_returns_503(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(fair_queue, "MAX_QUEUED_SEARCHES", 3)
-    backend, middleware = SerialBackend(), fair_queue.create_search_limit_middleware(NODE)
+    backend = SerialBackend()
+    middleware = fair_queue.create_search_limit_middleware(NODE)
     calls = (middleware(make_request(f"192.0.2.{number}"), backend.handle) for number in range(10))
     results = await asyncio.gather(*calls, return_exceptions=True)
     errors = [result for result in results if isinstance(result, NodeError)]
@@ -189,7 +195,8 @@ async def test_full_search_queue_returns_503(monkeypatch: pytest.MonkeyPatch) ->
 
 
 async def test_other_routes_bypass_the_search_queue() -> None:
-    backend, middleware = SerialBackend(), fair_queue.create_search_limit_middleware(NODE)
+    backend = SerialBackend()
+    middleware = fair_queue.create_search_limit_middleware(NODE)
     await asyncio.gather(*(middleware(make_request("192.0.2.1", "/coop/v1/blocks"), backend.handle) for _ in range(20)))
     assert backend.peak["192.0.2.1"] == 20
 
@@ -198,7 +205,8 @@ async def test_other_routes_bypass_the_search_queue() -> None:
     "middleware", [fair_queue.create_search_limit_middleware(NODE), fair_queue.create_fair_queue_middleware()]
 )
 async def test_disconnected_client_is_skipped(middleware: Middleware) -> None:
-    backend, request = SerialBackend(), make_request("192.0.2.1")
+    backend = SerialBackend()
+    request = make_request("192.0.2.1")
     cast(Any, request).transport = None
     assert (await middleware(request, backend.handle)).status == 200
     assert backend.served == []

@@ -54,7 +54,8 @@ async def wait_until_idle(node: RunningNode) -> None:
 @pytest.mark.parametrize("path", ["/api/v1/products?q=hammer&near=47,8", "/?q=hammer&near=47,8"])
 async def test_requests_with_location_are_not_cached(node: RunningNode, searches: list[str], path: str) -> None:
     await wait_until_idle(node)
-    first, second = await node.get(path), await node.get(path)
+    first = await node.get(path)
+    second = await node.get(path)
     assert searches == ["hammer", "hammer"]
     assert first.status == second.status == 200
 
@@ -62,7 +63,8 @@ async def test_requests_with_location_are_not_cached(node: RunningNode, searches
 @pytest.mark.parametrize("path", ["/api/v1/products?q=hammer", "/?q=hammer"])
 async def test_identical_search_is_computed_once(node: RunningNode, searches: list[str], path: str) -> None:
     await wait_until_idle(node)
-    first, second = await node.get(path), await node.get(path)
+    first = await node.get(path)
+    second = await node.get(path)
     assert searches == ["hammer"]
     ages = re.compile(r'"age_s":\d+')  # they go on counting in a cached response
     assert (first.status, ages.sub("", first.text)) == (second.status, ages.sub("", second.text))

@@ -36,7 +36,8 @@ async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
 
 async def follow_links(node: RunningNode, path: str, rel: str) -> list[Any]:
     """Follow the *rel* links from *path* and return every response body."""
-    seen, url = [], URL(node.url + path)
+    seen = []
+    url = URL(node.url + path)
     while True:
         async with node.client.get(url) as response:
             seen.append(await response.json())
@@ -91,7 +92,8 @@ async def test_wildcard_etag_matches_only_existing_resources(node: RunningNode) 
 
 
 async def test_large_response_is_gzipped_when_accepted(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    context, url = node.node.context, f"{node.url}/api/v1/listings"
+    context = node.node.context
+    url = f"{node.url}/api/v1/listings"
     now_ms = context.env.now_ms()  # the response contains ages, whose digits affect its size
     monkeypatch.setattr(context, "env", replace(context.env, now_ms=lambda: now_ms))
     sizes = {}
@@ -207,7 +209,8 @@ async def test_unrouted_request_is_freed_without_the_garbage_collector(
 
 
 async def test_error_page_is_loaded_off_the_event_loop(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    threads, render = [], rendering._render_html
+    threads = []
+    render = rendering._render_html
 
     def record_thread(*arguments: Any, **values: Any) -> web.Response:
         threads.append(threading.current_thread())

@@ -32,7 +32,8 @@ def test_blocked_client_never_reaches_the_backlog(bind_address: str, client: str
             server = socket.create_server((bind_address, 0), family=socket.AF_INET6, dualstack_ipv6=True)
     except OSError:
         pytest.skip("kernel: this machine has no IPv6")
-    port_number, target = server.getsockname()[1], "127.0.0.1" if bind_address == "::" else bind_address
+    port_number = server.getsockname()[1]
+    target = "127.0.0.1" if bind_address == "::" else bind_address
     with server:
         socket_filter.set_blocked_clients(server, [client, *OTHER_CLIENTS] if defended else OTHER_CLIENTS)
         first = socket.socket(socket.AF_INET6 if ":" in target else socket.AF_INET)

@@ -21,7 +21,8 @@ from coopnode.node.server.middleware.tls_handshakes import TlsAcceptor
 from tests.support.pebble import create_self_signed_pem
 from tests.support.web_harness import wait_until
 
-ATTACKER, BUYER = "203.0.113.1", "203.0.113.2"
+ATTACKER = "203.0.113.1"
+BUYER = "203.0.113.2"
 MAX_PENDING = 4
 
 
@@ -33,7 +34,8 @@ class TlsPort:
         self.context.load_cert_chain(pem)
         self.server = web.Server(self._respond)
         self.acceptor = TlsAcceptor(self.server, lambda: self.context, MAX_PENDING)
-        self._client_context, self._stack = ssl.create_default_context(cafile=pem), stack
+        self._client_context = ssl.create_default_context(cafile=pem)
+        self._stack = stack
 
     def connect(self, address: str) -> socket.socket:
         """Open a connection that appears to come from `address` and has sent nothing."""

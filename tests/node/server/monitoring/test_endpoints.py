@@ -128,7 +128,8 @@ async def test_untrusted_proxy_is_detected() -> None:
 
 
 async def test_untrusted_proxy_is_reported_to_the_operator(node: RunningNode) -> None:
-    traffic, probe = RequestMetrics(), ReadinessChecker(node.node)
+    traffic = RequestMetrics()
+    probe = ReadinessChecker(node.node)
     traffic.untrusted_proxy = "10.88.0.1"
     (reason,) = await MetricsCollector(node.node, traffic, probe).list_warnings()
     assert "proxy at 10.88.0.1" in reason

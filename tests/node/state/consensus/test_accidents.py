@@ -175,7 +175,8 @@ def test_moving_the_clock_does_not_oust_a_member(net: InMemoryCoop, is_backdated
         for _hour in range(200):
             net.clock.tick(15)
             net.run_checks()
-    slot, true_us = net["bert"].slot, net.clock.now_us
+    slot = net["bert"].slot
+    true_us = net.clock.now_us
     net.stop("bert")
     net.clock.now_us -= 2 * DAY_US * is_backdated
     net.run_operation("anna", rpc(CallToReconvene))
@@ -197,10 +198,12 @@ def test_moving_the_clock_does_not_oust_a_member(net: InMemoryCoop, is_backdated
 @pytest.mark.batch
 @pytest.mark.parametrize("seed", [*range(9), *(pytest.param(seed, marks=pytest.mark.long) for seed in range(9, 120))])
 def test_random_accidents_never_halt_the_chain(net: InMemoryCoop, seed: int) -> None:
-    rng, names = random.Random(seed), NAMES[: 3 + seed % 3]
+    rng = random.Random(seed)
+    names = NAMES[: 3 + seed % 3]
     net.create_coop(*names)
     for step in range(8):
-        name, accident = rng.choice(names), rng.choice(["rotate", "theft", "restore", "clock"])
+        name = rng.choice(names)
+        accident = rng.choice(["rotate", "theft", "restore", "clock"])
         net.offline = {other for other in names if other != name and rng.random() < 0.3}
         with suppress(NodeError):  # a dormant member cannot propose
             net.run_operation(name, rpc(CreateProposal), title=f"Motion {step}", window_ms=DAY_MS)

@@ -167,7 +167,8 @@ def test_invitation_expires(net: InMemoryCoop) -> None:
 def test_application_with_foreign_identity_is_rejected(net: InMemoryCoop) -> None:
     net.create_coop("anna")
     text = net.create_invitation("anna", uses=5)
-    bert, cora = net.create_member("bert"), net.create_member("cora")
+    bert = net.create_member("bert")
+    cora = net.create_member("cora")
     net.offline.update(["bert", "cora"])
     parsed = invitation.parse_invitation(text)
     stranger = bert.context.keys
@@ -336,7 +337,8 @@ def test_restored_teller_never_signs_two_finals_in_a_slot(net: InMemoryCoop, nam
 
 def test_teller_honors_own_final_received_from_peers(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert")
-    anna, bert = net["anna"], net["bert"]
+    anna = net["anna"]
+    bert = net["bert"]
     slot = anna.slot + 1
     rival = b"another page" + bytes(20)
     own = sign_statement(bert, statements.FINAL, revision=net.clock.now_us, teller_epoch=1, slot=slot, block=rival)

@@ -60,7 +60,8 @@ def test_joiner_who_never_starts_blocks_nothing(net: InMemoryCoop) -> None:
 
 def test_idle_coop_replaces_silent_teller_who_returns_unaided(net: InMemoryCoop) -> None:
     net.create_coop(*FOUR)
-    dora_id, slot = net["dora"].member_id, get_coop_state(net).slot
+    dora_id = net["dora"].member_id
+    slot = get_coop_state(net).slot
     wait_minutes(net, 6)
     assert get_coop_state(net).slot == slot, "heartbeats need no blocks"
     net.stop("dora")
@@ -82,7 +83,8 @@ def test_leader_cannot_evict_a_member_by_ignoring_heartbeats(
 ) -> None:
     net.create_coop(*FOUR)
     state = get_coop_state(net)
-    leader, victim_id = net[get_member_name(net, state.get_leader(state.slot + 1))], state.get_leader(state.slot + 2)
+    leader = net[get_member_name(net, state.get_leader(state.slot + 1))]
+    victim_id = state.get_leader(state.slot + 2)
     wait_minutes(net, 5)
     forged = [{"kind": "silent", "members": [victim_id], "dormant": False}]
     monitor: HeartbeatMonitor = leader.context.consensus.heartbeats

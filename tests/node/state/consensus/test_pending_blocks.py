@@ -101,7 +101,8 @@ def test_actions_of_late_proposal_move_to_later_block(net: InMemoryCoop) -> None
     state = get_coop_state(net)
     slow, other = (get_member_name(net, state.get_leader(state.slot + ahead)) for ahead in (1, 2))
     partition_network(net, slow[0], "".join(name[0] for name in NAMES[:5] if name != slow))
-    ours, theirs = submit_proposal(net, slow), submit_proposal(net, other)
+    ours = submit_proposal(net, slow)
+    theirs = submit_proposal(net, other)
     advance_time(net, SLOT_S + 1)
     assert [is_open(net, poll_id, other) for poll_id in (ours, theirs)] == [False, True]
     heal_network(net)

@@ -85,7 +85,8 @@ def test_seven_of_ten_reconvene_without_three_lost_tellers(net: InMemoryCoop) ->
 
 def test_live_tellers_void_reconvene_calls_with_a_block(net: InMemoryCoop) -> None:
     net.create_coop(*NAMES[:4])
-    slot, term = get_coop_state(net).slot, get_coop_state(net).teller_epoch
+    slot = get_coop_state(net).slot
+    term = get_coop_state(net).teller_epoch
     call_reconvene(net, "anna")
     advance_time(net, 2 * WAIT_S)
     assert len(get_sent_statements(net, RECONVENE)) == 1

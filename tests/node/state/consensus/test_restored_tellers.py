@@ -198,7 +198,8 @@ def test_witnesses_give_up_a_block_that_restored_tellers_find_too_old(net: InMem
     state = get_coop_state(net)
     rounds = SimplexConsensus(state.tellers, state.slot, state.block_id, None)
     leaders = [get_member_name(net, rounds.get_leader(state.slot + step)) for step in range(1, 6)]
-    witnesses, restored = leaders[:2], leaders[2:]
+    witnesses = leaders[:2]
+    restored = leaders[2:]
     for name in restored:
         net.publish_listings(name, {"rye": "Rye bread"})
         net.stop(name)
@@ -220,7 +221,8 @@ def report_false_rollback(net: InMemoryCoop, names: Iterable[str], when: str) ->
         if when != "while running":
             net.stop(name)
             net.start(name)
-        context, reporter = net[name].context, next(member for other, member in net.members.items() if other != name)
+        context = net[name].context
+        reporter = next(member for other, member in net.members.items() if other != name)
         context.write(context.publisher.report_data_loss, reporter.member_id, b"invented")
         if when == "at startup, then restart":
             net.stop(name)

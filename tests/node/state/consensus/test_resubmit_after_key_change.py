@@ -68,7 +68,8 @@ def test_pending_statements_are_resubmitted_with_new_key(net: InMemoryCoop, monk
 
 def test_own_ballot_is_resubmitted_but_thiefs_is_not(net: InMemoryCoop) -> None:
     net.create_coop(*FIVE)
-    own_poll, other = open_poll(net, window_ms=60_000), open_poll(net, window_ms=60_000)
+    own_poll = open_poll(net, window_ms=60_000)
+    other = open_poll(net, window_ms=60_000)
     cast_ballots(net, own_poll, bert="no")
     stolen_ballot = sign_statement(net["bert"], BALLOT, revision=2**60, proposal=bytes.fromhex(other), choice="yes")
     net.submit_items("cora", None, ItemKind.STATEMENT, stolen_ballot)

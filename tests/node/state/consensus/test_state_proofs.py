@@ -40,7 +40,8 @@ class StoredChain(CoopHarness):
     rng: Random = field(default_factory=lambda: Random(7))
 
     def apply_certificate(self, certificate: FinalityCertificate) -> CoopState:
-        current, before = self.stored_membership, self.state
+        current = self.stored_membership
+        before = self.state
         assert current is not None
         after = super().apply_certificate(certificate)
         self.stored_membership = current = current.apply_certificate(certificate, self.action_context.get_ballots)
@@ -176,7 +177,8 @@ def test_proof_verifies_after_reconvening(create_chain: Any) -> None:
 def test_proof_shows_presence_and_absence(create_chain: Any) -> None:
     chain = create_chain(3)
     chain.commit_block()
-    anna, nobody = make_member(1).member_id, bytes(20)
+    anna = make_member(1).member_id
+    nobody = bytes(20)
     proof = governance_state_proofs.verify_state_proof(
         chain.build_proof(b"member/" + anna, b"member/" + nobody), chain.coop_id
     )

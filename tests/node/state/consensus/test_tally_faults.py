@@ -55,7 +55,8 @@ def tally_with_byzantine_teller(
     advance_time(net, 2)
     poll = open_poll(net)
     cast_ballots(net, poll, anna="yes", bert="yes")
-    dora, poll_id = net["dora"], bytes.fromhex(poll)
+    dora = net["dora"]
+    poll_id = bytes.fromhex(poll)
     net.stop("dora")
     ballots = [
         stored.item_id

@@ -25,7 +25,8 @@ ACTIVATION = {"kind": "set_parameter", "name": "rules_version", "value": 2}
 @pytest.fixture
 def outdated(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> set[str]:
     """Found the co-op, and return the names of the nodes with the old software."""
-    names, commit = {"emil"}, NodeContext.commit
+    names = {"emil"}
+    commit = NodeContext.commit
 
     def commit_with_version(context: NodeContext, *args: Any, **options: Any) -> Any:
         monkeypatch.setattr(versions, "SUPPORTED_VERSION", 1 if context.config.name in names else 2)
@@ -101,7 +102,8 @@ def test_node_left_behind_follows_suspension_and_expulsion(net: InMemoryCoop) ->
         restart_emil(net)
         return get_coop_state(net, "emil").is_member(dora), get_coop_state(net, "emil").can_sell(dora)
 
-    dora, ballots = net["dora"].member_id, dict.fromkeys(NAMES[:3], "yes")
+    dora = net["dora"].member_id
+    ballots = dict.fromkeys(NAMES[:3], "yes")
     run_poll(net, ballots, effect=ACTIVATION)
     run_poll(net, ballots, effect={"kind": "suspend", "member": dora.hex(), "for_ms": 10_000})
     assert get_standing() == (True, False)
@@ -116,7 +118,8 @@ def test_node_left_behind_cannot_move_to_a_successor_with_the_new_rules(
     net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     run_poll(net, {"anna": "yes"}, effect=ACTIVATION)
-    code, scheduled = invitation.parse_invitation(net.create_invitation("anna")), []
+    code = invitation.parse_invitation(net.create_invitation("anna"))
+    scheduled = []
     monkeypatch.setattr(
         "coopnode.modules.succession.handover.schedule_handover", lambda _, genesis, __: scheduled.append(genesis)
     )

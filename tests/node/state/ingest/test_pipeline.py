@@ -39,7 +39,9 @@ from tests.support.members import (
 )
 from tests.support.rpc import rpc
 
-HEAD, STATEMENT, IDENTITY = ItemKind.HEAD, ItemKind.STATEMENT, ItemKind.IDENTITY
+HEAD = ItemKind.HEAD
+STATEMENT = ItemKind.STATEMENT
+IDENTITY = ItemKind.IDENTITY
 START_US = BEGIN_US + MINUTE_US
 """Start time of the tests, after the heads created while founding the co-op."""
 NOW = StreamVersion(0, START_US)
@@ -123,7 +125,8 @@ def test_future_head_is_deferred_until_its_time(net: InMemoryCoop, pair: tuple[M
     anna, bert = pair
     limit_us = MAX_CLOCK_SKEW_MS * 1_000
     assert ingest_one(bert, HEAD, make_head(anna, limit_us)) == (IngestStatus.ACCEPTED, None)
-    later, earlier = make_head(anna, limit_us + 2 * MINUTE_US), make_head(anna, limit_us + MINUTE_US)
+    later = make_head(anna, limit_us + 2 * MINUTE_US)
+    earlier = make_head(anna, limit_us + MINUTE_US)
     assert ingest_one(bert, HEAD, later) == (IngestStatus.DEFERRED, RejectionReason.FUTURE)
     assert ingest_one(bert, HEAD, earlier) == (IngestStatus.DEFERRED, RejectionReason.FUTURE)
     assert bert.context.ingest.deferred_count == 1, "one per stream"
@@ -158,7 +161,8 @@ def test_unknown_author_is_deferred_until_admitted(net: InMemoryCoop, pair: tupl
     cora = net.create_member("cora")
     net.join("cora", text)
     frontier_before = bert.frontier
-    new, statement = make_head(cora), sign_contact(cora, "Cora")
+    new = make_head(cora)
+    statement = sign_contact(cora, "Cora")
     for kind, data in ((HEAD, new), (STATEMENT, statement), (IDENTITY, cora.context.keys.identity_log[0])):
         assert ingest_one(bert, kind, data) == (IngestStatus.DEFERRED, RejectionReason.UNKNOWN_AUTHOR)
     assert ingest_one(bert, HEAD, corrupt_signature(make_head(cora, 1))) == (
@@ -436,7 +440,8 @@ def test_key_rotation_invalidates_items_signed_with_wrong_key(
     anna, bert = pair
     old = anna.context.keys
     new = keystore.rotate_keys(old, 3, net.fresh_random_bytes)
-    good, ahead = make_head(anna, 1), make_head(anna, 2, epoch=3)
+    good = make_head(anna, 1)
+    ahead = make_head(anna, 2, epoch=3)
     assert ingest_one(bert, HEAD, good)[0] is IngestStatus.ACCEPTED
     assert ingest_one(bert, STATEMENT, sign_contact(anna, "of epoch 3", epoch=3))[0] is IngestStatus.ACCEPTED
     assert ingest_one(bert, HEAD, ahead)[0] is IngestStatus.ACCEPTED, (
@@ -477,7 +482,8 @@ def test_key_rotation_keeps_earlier_epoch_head_and_rejects_later(
 
 def test_identity_statements_are_validated(net: InMemoryCoop, pair: tuple[MemberNode, MemberNode]) -> None:
     anna, bert = pair
-    first, second = anna.context.keys, keystore.rotate_keys(anna.context.keys, 1, net.fresh_random_bytes)
+    first = anna.context.keys
+    second = keystore.rotate_keys(anna.context.keys, 1, net.fresh_random_bytes)
     third = keystore.rotate_keys(second, 2, net.fresh_random_bytes)
     stranger, _ = keystore.generate_keys(net.fresh_random_bytes)
     forged = keystore.rotate_keys(

@@ -10,7 +10,8 @@ import pytest
 from coopnode.node.storage import Database, RejectedValueError, Transaction, open_database
 from coopnode.node.storage.tables.messages import OutboxEntry
 
-ANNA, BERT = b"a" * 20, b"b" * 20
+ANNA = b"a" * 20
+BERT = b"b" * 20
 THREAD = b"t" * 16
 
 

@@ -34,7 +34,8 @@ def test_last_edit_of_key_wins(store: Database) -> None:
 
 
 def test_overlapping_blocks_hold_each_record_once(store: Database) -> None:
-    rng, expected = random.Random(1), dict[bytes, bytes | None]()
+    rng = random.Random(1)
+    expected = dict[bytes, bytes | None]()
 
     def run(tx: Transaction) -> None:
         for _ in range(40):

@@ -10,7 +10,9 @@ import pytest
 from coopnode.node.storage import Transaction, open_database
 from coopnode.node.storage.tables.relay import MessagingKeyRow
 
-ANNA, BERT, CORA = b"a" * 20, b"b" * 20, b"c" * 20
+ANNA = b"a" * 20
+BERT = b"b" * 20
+CORA = b"c" * 20
 
 
 @pytest.fixture

@@ -70,7 +70,8 @@ def assert_matches_model(store: Database, model: Model, prefixes: list[str], nam
     """Assert that both the writer and a reader see exactly the contents of *model*."""
 
     def check(tx: Transaction) -> None:
-        stream_state, catalogs = get_stream_state(tx), tx.catalogs
+        stream_state = get_stream_state(tx)
+        catalogs = tx.catalogs
         expected = trie.summarize_entries(trie.make_entries(model.items()))
         assert stream_state.local_summaries.get(name, EMPTY_SUMMARY) == expected
         assert stream_state.root == trie.compute_state_root({name: expected})
@@ -135,7 +136,8 @@ def count_orphans(store: Database) -> list[int]:
 
 @pytest.mark.parametrize("seed", range(2))
 def test_random_edits_match_dict_model(store: Database, seed: int) -> None:
-    rng, model = random.Random(seed), Model()
+    rng = random.Random(seed)
+    model = Model()
     for step in range(9):
         edits: dict[bytes, bytes | None] = {}
         for _ in range(rng.choice([1, 5, 50, 1_500])):
@@ -163,7 +165,8 @@ def test_random_edits_match_dict_model(store: Database, seed: int) -> None:
 def test_small_collections_match_dict_model(
     tmp_path_factory: pytest.TempPathFactory, steps: list[dict[int, bytes | None]]
 ) -> None:
-    store, model = open_database(tmp_path_factory.mktemp("small") / "node.db"), Model()
+    store = open_database(tmp_path_factory.mktemp("small") / "node.db")
+    model = Model()
     for step in steps:
         edits = {b"key %d" % number: value for number, value in step.items()}
         apply_to_model(model, edits)
@@ -330,7 +333,8 @@ def read_staged_summary(store: Database, prefix: str) -> SubtreeSummary:
 @pytest.mark.parametrize("seed", range(4))
 def test_staged_subtrees_replace_existing_data(store: Database, seed: int) -> None:
     """Covers empty and new subtrees, and prefixes shorter and longer than those of the live chunks."""
-    rng, model = random.Random(100 + seed), Model()
+    rng = random.Random(100 + seed)
+    model = Model()
     for step in range(5):
         edits = {b"k%d" % rng.randrange(4_000): rng.randbytes(20) for _ in range(rng.choice([3, 60, 2_500]))}
         apply_to_model(model, edits)

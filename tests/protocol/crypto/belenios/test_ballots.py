@@ -102,7 +102,8 @@ def test_every_field_is_checked_even_if_the_voter_signs_it(question: Question) -
 def test_every_point_must_have_prime_order(offset: int) -> None:
     election = open_election(YES_NO)
     ballot = attacks.forge_ballot(election, [0, 1, 0])
-    mixed_order, off_curve = add(ballot[offset : offset + 32], attacks.ORDER_TWO_POINT), b"\x02" + bytes(31)
+    mixed_order = add(ballot[offset : offset + 32], attacks.ORDER_TWO_POINT)
+    off_curve = b"\x02" + bytes(31)
     for point in (IDENTITY, mixed_order, off_curve):
         with pytest.raises(ProtocolError, match="bad_key"):
             check_ballot(election, OWNER, attacks.reseal_ballot(election, attacks.replace_bytes(ballot, offset, point)))

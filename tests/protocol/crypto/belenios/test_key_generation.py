@@ -23,7 +23,8 @@ KEYS = TRUSTEES.transcript.verification_keys
 @pytest.mark.parametrize(("size", "threshold", "dealing_size"), [(3, 2, 384), (4, 3, 448), (13, 7, 864)])
 def test_honest_round(size: int, threshold: int, dealing_size: int) -> None:
     trustees = generate_trustees(size)
-    transcript, ceremony = trustees.transcript, trustees.transcript.ceremony
+    transcript = trustees.transcript
+    ceremony = trustees.transcript.ceremony
     assert (ceremony.threshold, len(transcript.dealings[0])) == (threshold, dealing_size)
     for index, seed in enumerate(trustees.seeds):
         dkg.check_trustee_keys(ceremony.trustee_keys[index])

@@ -56,7 +56,8 @@ def test_open_poll_is_unaffected_by_later_rule_changes() -> None:
     harness.admit(make_member(50))
     harness.enact("set_rule", decision="ordinary", rule=[0, 1_000, [1, 1], [1, 1], 0])
     harness.enact("set_parameter", name="poll_extension_ms", value=0)
-    old, new = harness.state.polls[poll.poll_id], harness.open_poll()
+    old = harness.state.polls[poll.poll_id]
+    new = harness.open_poll()
     assert structs.replace(old, count_index=0, last_count=None) == poll
     assert (new.rule.quorum, new.extension_ms, len(new.voters)) == (Fraction(1), 0, 4)
 
@@ -168,7 +169,8 @@ def test_proposal_size_is_limited_to_fit_in_a_block() -> None:
     candidates = [harness.members[0].member_id, *(derive_bytes(number)[:20] for number in range(31))]
 
     def make_election(text_bytes: int) -> SignedStatement:
-        names, text = ["x" * 100] * 32, "x" * text_bytes
+        names = ["x" * 100] * 32
+        text = "x" * text_bytes
         fields: dict[str, Any] = {"office": "x" * 120, "candidates": candidates, "term_ms": 1_000}
         return harness.make_proposal("elect", method="ranked", title="x" * 500, text=text, options=names, **fields)
 
@@ -322,7 +324,8 @@ def test_passed_poll_is_not_counted_again() -> None:
 def test_key_rotation_invalidates_ballots_signed_with_old_key() -> None:
     """The old key may have been stolen, so the voter must vote again with the new one."""
     scenario = IdentityScenario("A1 -> A2(e5)")
-    old, new = scenario.member_at("A1"), scenario.member_at("A2")
+    old = scenario.member_at("A1")
+    new = scenario.member_at("A2")
     harness = make_coop([old, make_member(2)], poll_extension_ms=0)
     poll = harness.open_poll(proposer=make_member(2))
     stolen = harness.make_ballot(poll, old, "no")
@@ -342,7 +345,8 @@ def test_key_rotation_invalidates_ballots_signed_with_old_key() -> None:
 
 def test_local_tally_skips_ballots_that_would_not_count() -> None:
     scenario = IdentityScenario("A1 -> A2(e5)")
-    old, new = scenario.member_at("A1"), scenario.member_at("A2")
+    old = scenario.member_at("A1")
+    new = scenario.member_at("A2")
     harness = make_coop([old, make_member(2), make_member(3)])
     poll = harness.open_poll(proposer=make_member(2))
     ballots = [

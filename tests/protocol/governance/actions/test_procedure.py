@@ -52,7 +52,8 @@ def test_last_minute_amendment_restarts_notice_and_voids_ballots_for_old_wording
     harness = make_coop(3)
     anna, bert, _ = get_members(harness)
     poll = harness.open_poll(proposer=anna)
-    stale, current = harness.make_ballot(poll, bert), harness.make_ballot(poll, bert, version=1)
+    stale = harness.make_ballot(poll, bert)
+    current = harness.make_ballot(poll, bert, version=1)
     with rejects("unknown_proposal"):
         polls.check_ballot(current, poll)
     harness.now_ms = poll.opens_at_ms - 10_000

@@ -14,7 +14,8 @@ from coopnode.protocol.governance.tally.ties import CountTie, find_ties
 from tests.protocol.builders import FAST_SETTINGS
 from tests.protocol.tally_strategies import expand_ballots, make_question, vote_strategy
 
-SCORE, STAR = make_question("score", 2), make_question("star", 2)
+SCORE = make_question("score", 2)
+STAR = make_question("star", 2)
 CASES: dict[str, tuple[PollQuestion, list[Any], list[CountTie]]] = {
     "only abstentions": (make_question("yes_no"), ["abstain"], []),
     "majority": (make_question("yes_no"), ["yes", "yes", "no"], []),

@@ -87,10 +87,12 @@ def _encode_node(node: dict[str, Any]) -> str:
 
 
 def _build_nodes(product_listing: ImportedListing, seller_info: ExportSeller, seller: str) -> Iterator[dict[str, Any]]:
-    listing, stock = product_listing.listing, _total_stock(product_listing)
+    listing = product_listing.listing
+    stock = _total_stock(product_listing)
     catalog_url = seller_info.url.rstrip("/") + CATALOG_PATH.format(member=seller_info.member)
     product = f"{catalog_url}/{urlsafe_b64encode(product_listing.sku.encode()).decode().rstrip('=')}"
-    item, offer = f"{product}#item", f"{product}#offer"
+    item = f"{product}#item"
+    offer = f"{product}#offer"
     yield {
         "@id": product,
         "@type": "dfc-b:SuppliedProduct",
@@ -131,12 +133,15 @@ def _build_nodes(product_listing: ImportedListing, seller_info: ExportSeller, se
 
 def _build_quantity(listing: ListingRecord) -> dict[str, Any]:
     """Return the contents of one unit of sale, converted if the vocabulary lacks its unit, or else one piece."""
-    unit, value = UNITS.get(listing.get("unit", "C62")), _from_milli(listing.get("pack_milli", 1_000))
+    unit = UNITS.get(listing.get("unit", "C62"))
+    value = _from_milli(listing.get("pack_milli", 1_000))
     if unit is None:
         amount = get_listing_amount(listing)
-        unit, value = "Piece", 1
+        unit = "Piece"
+        value = 1
         if amount is not None and amount[0] in _BASE_UNITS:
-            unit, value = _BASE_UNITS[amount[0]], _from_milli(max(round(amount[1] / 1_000), 1))
+            unit = _BASE_UNITS[amount[0]]
+            value = _from_milli(max(round(amount[1] / 1_000), 1))
     return {"@type": "dfc-b:QuantitativeValue", "dfc-b:hasUnit": f"dfc-m:{unit}", "dfc-b:value": value}
 
 

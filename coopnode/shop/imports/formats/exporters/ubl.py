@@ -28,7 +28,8 @@ from coopnode.shop.invoices.ubl_elements import (
     open_document,
 )
 
-PIECE_UNIT, PACK_UNIT = "C62", "XPK"
+PIECE_UNIT = "C62"
+PACK_UNIT = "XPK"
 
 
 def write_catalog(products: Iterable[ImportedListing], seller: ExportSeller) -> Iterator[str]:
@@ -85,7 +86,8 @@ def _price_elements(listing: ListingRecord, order_unit: str) -> str:
     """Return the elements for the base price and each price tier."""
     if "price_minor" not in listing:
         return ""
-    currency, tiers = listing["currency"], [(0, listing["price_minor"]), *listing.get("price_tiers", ())]
+    currency = listing["currency"]
+    tiers = [(0, listing["price_minor"]), *listing.get("price_tiers", ())]
     return "".join(
         aggregate_element(
             "RequiredItemLocationQuantity",
@@ -143,7 +145,8 @@ def _item_elements(product: ImportedListing, listing_url: str) -> str:
 
 
 def _tax_elements(listing: ListingRecord) -> str:
-    tax, tax_bp = get_tax_rate(listing), get_tax_bp(listing)
+    tax = get_tax_rate(listing)
+    tax_bp = get_tax_bp(listing)
     if tax.category is TaxCategory.UNKNOWN:
         return ""
     percent = "" if tax_bp is None else format_tax_rate(tax_bp)

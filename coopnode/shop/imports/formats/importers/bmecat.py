@@ -156,10 +156,8 @@ def _apply_classification(element: Element, tag_prefix: str, listing: ListingRec
     properties: list[tuple[str, str]] = []
     codes: list[tuple[str, str]] = []
     for features in element.findall(f"{tag_prefix}_FEATURES"):
-        system, group = (
-            find_text(features, "REFERENCE_FEATURE_SYSTEM_NAME"),
-            find_text(features, "REFERENCE_FEATURE_GROUP_ID"),
-        )
+        system = find_text(features, "REFERENCE_FEATURE_SYSTEM_NAME")
+        group = find_text(features, "REFERENCE_FEATURE_GROUP_ID")
         path = catalog.category_path(f"{system}\0{group}")
         if path and "category" not in listing:
             listing["category"] = path
@@ -179,7 +177,8 @@ def _parse_media_urls(element: Element, root: str) -> tuple[list[str], list[str]
     images: list[str] = []
     links: list[str] = []
     for mime in element.findall("MIME_INFO/MIME"):
-        source, mime_type = find_text(mime, "MIME_SOURCE"), find_text(mime, "MIME_TYPE").casefold()
+        source = find_text(mime, "MIME_SOURCE")
+        mime_type = find_text(mime, "MIME_TYPE").casefold()
         if not source.startswith(("https://", "http://")):
             source = f"{root.rstrip('/')}/{source.lstrip('/')}"
         if mime_type == "url":
@@ -211,7 +210,8 @@ def _parse_pricing(
     pricing |= price_terms.build_order_limits(
         pricing, _parse_factor(order, "QUANTITY_MIN"), _parse_factor(order, "QUANTITY_INTERVAL")
     )
-    unit, content = find_text(order, "ORDER_UNIT"), find_text(order, "CONTENT_UNIT")
+    unit = find_text(order, "ORDER_UNIT")
+    content = find_text(order, "CONTENT_UNIT")
     if unit or content:
         pricing["unit"] = fields.parse_document_unit(content or unit)
     if content and _parse_factor(order, "NO_CU_PER_OU") != 1:
@@ -234,7 +234,8 @@ def _select_prices(prices: list[Element], currency: str, context: models.ReadCon
     prices = [price for price in prices if price.get("price_type") in _TAX_INCLUDED and _parse_amount(price)]
 
     def rank(price: Element) -> tuple[bool, bool, int, str, list[str]]:
-        territories, code = find_all_texts(price, "TERRITORY"), find_text(price, "PRICE_CURRENCY").upper() or currency
+        territories = find_all_texts(price, "TERRITORY")
+        code = find_text(price, "PRICE_CURRENCY").upper() or currency
         is_foreign = bool(territories and context.country) and context.country not in territories
         return (
             is_foreign,

@@ -27,17 +27,26 @@ from coopnode.shop.imports.sizes import parse_size
 from coopnode.shop.imports.unsupported_formats import describe_unsupported
 
 # Field numbers of the specification, less one.
-_SKU, _CHANGE, _GTIN, _NAME, _SECOND_NAME, _ORIGIN, _QUALITY = 0, 1, 4, 6, 7, 12, 13
-_MIN_CASES, _CASE_SIZE, _SHOP_UNIT, _PRICE_FACTOR, _DEPOSIT_SKU, _CASE_DEPOSIT_SKU, _WEIGHT_KG = (
-    20,
-    22,
-    23,
-    24,
-    26,
-    27,
-    28,
-)
-_TAX_CODE, _PRICE, _KIND, _OFFER, _OFFER_FROM, _OFFER_UNTIL = 33, 37, 60, 61, 62, 63
+_SKU = 0
+_CHANGE = 1
+_GTIN = 4
+_NAME = 6
+_SECOND_NAME = 7
+_ORIGIN = 12
+_QUALITY = 13
+_MIN_CASES = 20
+_CASE_SIZE = 22
+_SHOP_UNIT = 23
+_PRICE_FACTOR = 24
+_DEPOSIT_SKU = 26
+_CASE_DEPOSIT_SKU = 27
+_WEIGHT_KG = 28
+_TAX_CODE = 33
+_PRICE = 37
+_KIND = 60
+_OFFER = 61
+_OFFER_FROM = 62
+_OFFER_UNTIL = 63
 _IS_WEIGHED = 25
 _TIERS = range(40, 60, 4)
 _RECOMMENDED_PRICES = {34: "VkFestpreis", 35: "EmpfVk", 36: "EmpfVkGH"}
@@ -143,13 +152,15 @@ def _parse_period(record: LineRecord, price_list: _PriceList) -> PricePeriod:
         base_quantity=_parse_decimal(record[_PRICE_FACTOR]) or Decimal(1),
         tax_included=False,
     )
-    start, end = fields.parse_date(record[_OFFER_FROM]), fields.parse_date(record[_OFFER_UNTIL])
+    start = fields.parse_date(record[_OFFER_FROM])
+    end = fields.parse_date(record[_OFFER_UNTIL])
     return PricePeriod(pricing, start or price_list.valid_from, end or price_list.valid_until)
 
 
 def _parse_terms(record: LineRecord, price_list: _PriceList) -> ListingRecord:
     """Return the tax rate, the deposit and the quantities that can be ordered."""
-    context, case_size = price_list.context, _parse_decimal(record[_CASE_SIZE]) or Decimal(1)
+    context = price_list.context
+    case_size = _parse_decimal(record[_CASE_SIZE]) or Decimal(1)
     tax_bp = _TAX_RATES_BP.get(context.country or "DE", {}).get(record[_TAX_CODE])
     min_cases = Decimal(1)
     with suppress(ParseError):  # optional, and some programs put the name of the case here

@@ -29,7 +29,8 @@ from coopnode.shop.imports.price_tiers import build_pricing
 from coopnode.shop.imports.unsupported_formats import describe_unsupported
 
 _ENCODING = "cp850"
-_LIST_PRICE, _NET_PRICE = "1", "2"
+_LIST_PRICE = "1"
+_NET_PRICE = "2"
 _PRICE_UNITS = {"": "1", "0": "1", "1": "10", "2": "100", "3": "1000"}
 """Version 4 has codes where version 5 has the quantity."""
 
@@ -48,10 +49,16 @@ class _Layout(Struct, frozen=True):
 
 
 _LAYOUTS = {"04": _Layout((4, 5), 8, 6, 7, 9, 12, (6, 9), (6, 10)), "050": _Layout((3, 4), 5, 6, 7, 8, 23, (5,), (7,))}
-_V5_MPN, _V5_GTIN, _V4_COPPER_SURCHARGE, _V4_GTIN = 16, 18, 6, 9
+_V5_MPN = 16
+_V5_GTIN = 18
+_V4_COPPER_SURCHARGE = 6
+_V4_GTIN = 9
 _V5_TIER_FLAGS = 4, 7, 13
 """In a "Z" record, these are all 1 for a price (not a surcharge) that depends on the quantity (not a date)."""
-_TIER_KIND, _TIER_UNIT, _TIER_PRICE, _TIER_FROM = 9, 10, 11, 14
+_TIER_KIND = 9
+_TIER_UNIT = 10
+_TIER_PRICE = 11
+_TIER_FROM = 14
 
 
 class _Price(Struct, frozen=True):
@@ -76,7 +83,9 @@ class _Catalog:
     tiers: defaultdict[str, list[LineRecord]] = field(default_factory=lambda: defaultdict(list))
 
     def collect(self, record: LineRecord) -> None:
-        kind, layout, is_v4 = record[0], _LAYOUTS[self.version], self.version == "04"
+        kind = record[0]
+        layout = _LAYOUTS[self.version]
+        is_v4 = self.version == "04"
         if kind in ("T", "D"):
             self.texts[kind, record[2]] += [
                 record[index] for index in (layout.texts if kind == "T" else layout.dimension_texts)
@@ -109,7 +118,8 @@ def read_listings(source: RecordSource, context: models.ReadContext) -> Iterator
     # The header of version 4 has fixed columns and ends with the version and the currency.
     version, currency = (header[1], header[4]) if header[0] == "V" else (line[123:125], line[125:128].strip())
     if version not in _LAYOUTS and line.rstrip()[-5:-3] == "04":
-        version, currency = "04", line.rstrip()[-3:]
+        version = "04"
+        currency = line.rstrip()[-3:]
     if version not in _LAYOUTS:
         raise describe_unsupported(source.path, f"DATANORM {version.strip('0 ') or 3}")
     catalog = _Catalog(version, currency.upper() or context.currency, context)
@@ -137,13 +147,16 @@ def _iter_listings(source: RecordSource, catalog: _Catalog) -> Iterator[models.R
 
 
 def _parse_article(record: LineRecord, catalog: _Catalog) -> models.RowResult:
-    sku, layout, is_v4 = record[2], _LAYOUTS[catalog.version], catalog.version == "04"
+    sku = record[2]
+    layout = _LAYOUTS[catalog.version]
+    is_v4 = catalog.version == "04"
     if not sku:
         raise ParseError("has no SKU")
     update = catalog.prices.pop(sku, None)
     if record[1] in ("L", "X"):  # deleted, or replaced by another number
         return record.to_withdrawn_row(sku, Message("marked as deleted in the catalog"))
-    is_change, price_unit = record[1] == "A", record[layout.price_unit]
+    is_change = record[1] == "A"
+    price_unit = record[layout.price_unit]
     base_quantity = None if is_change and not price_unit else _PRICE_UNITS.get(price_unit, "-") if is_v4 else price_unit
     price = _Price(record.line, record[layout.price_type], record[layout.price], base_quantity)
     if update and (update.kind == _LIST_PRICE or price.kind != _LIST_PRICE or not price.hundredths.strip("0")):

@@ -155,7 +155,8 @@ def _parse_stock(item: GraphNode, offer: GraphNode) -> models.ImportedStockLevel
 def _parse_unit(product: GraphNode, graph: _Graph) -> ListingRecord:
     """Parse the unit and pack size. Older files put them directly on the product."""
     quantity = next(iter(graph.resolve_links(product, "hasQuantity")), product)
-    unit, size = _local_name(quantity.get("hasUnit")), _as_text(quantity.get("value") or quantity.get("quantity"))
+    unit = _local_name(quantity.get("hasUnit"))
+    size = _as_text(quantity.get("value") or quantity.get("quantity"))
     named_unit = units.find_unit({"PoundMass": "lb", "Gallon": "US gal", "Cup": "becher"}.get(unit, unit))
     if named_unit is None:
         return {}

@@ -16,7 +16,8 @@ def _prepare_rows(table: FieldTable) -> Iterator[PreparedRow]:
 
 def _apply_price_unit(row: TableRow) -> PreparedRow:
     """List goods that are billed by weight in the amount that their price is for."""
-    cells, price_unit = row.cells, row.get("price_unit")
+    cells = row.cells
+    price_unit = row.get("price_unit")
     if not price_unit:
         cells["price"] = row.get("price") or row.get("piece_price")
     if not row.get("price"):  # with purchase prices enabled, they take the place of selling prices

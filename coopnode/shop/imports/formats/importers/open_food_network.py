@@ -21,7 +21,9 @@ def _prepare_rows(table: FieldTable) -> Iterator[PreparedRow]:
 
 
 def _prepare_row(row: TableRow) -> PreparedRow:
-    cells, size, unit_type = row.cells, row.get("size") or "1", row.get("unit_type").casefold()
+    cells = row.cells
+    size = row.get("size") or "1"
+    unit_type = row.get("unit_type").casefold()
     alias = units.find_unit(unit_type)
     if unit_type not in ("", "kl") and (alias is None or alias.unit.base_unit is None):
         return row.to_bad_row(

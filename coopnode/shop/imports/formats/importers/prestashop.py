@@ -106,7 +106,8 @@ def _prepare_row(row: TableRow, product: TableRow, table: FieldTable) -> Prepare
 
 def _get_options(row: TableRow) -> dict[str, str]:
     """Return the option cells for "Size:select:0,Color:color:1" and "M:1,Blue:3". Shops choose the separator."""
-    names, text = _OPTION_NAME.findall(row.get("option_names")), row.get("option_values")
+    names = _OPTION_NAME.findall(row.get("option_names"))
+    text = row.get("option_values")
     if not names or not text:
         return {}
     candidates = ([text], *map(text.split, ";|,"))
@@ -122,7 +123,9 @@ def _get_options(row: TableRow) -> dict[str, str]:
 
 def _set_price(row: TableRow, net_impact: Decimal, table: FieldTable) -> None:
     """Choose the gross price if there is one, and add a variant's surcharge, which excludes tax."""
-    cells, gross, net = row.cells, row.get("gross_price"), row.get("net_price")
+    cells = row.cells
+    gross = row.get("gross_price")
+    net = row.get("net_price")
     price = "" if row.get("show_price") == "0" else gross or net or row.get("price")
     cells |= {"price": price, "tax_included": "yes" if gross else "no" if net else ""}
     if net and not gross and _parse_signed(row.get("discount_amount")):

@@ -34,11 +34,13 @@ from coopnode.shop.imports.unsupported_formats import describe_unsupported
 
 _PRICE_QUALIFIERS = ("AAA", "AAB")
 _RETAIL_PRICE_TYPES = ("SRP", "RTP")
-_START_DATES, _END_DATES = ("194", "157", "7"), ("206", "36")
+_START_DATES = ("194", "157", "7")
+_END_DATES = ("206", "36")
 _CHARACTERISTICS = {"35": "Color", "98": "Size"}
 _ENCODINGS = {"UNOD": "iso8859-2", "UNOE": "iso8859-5", "UNOF": "iso8859-7"}
 _DEFAULT_UNA = "UNA:+.? '"
-_DELETED, _MIN_ORDER_QUANTITY = "2", "53"
+_DELETED = "2"
+_MIN_ORDER_QUANTITY = "53"
 
 
 class _Segment(Struct, frozen=True):
@@ -114,12 +116,14 @@ def _read_segments(source: RecordSource) -> list[_Segment]:
 
 
 def _iter_listings(segments: list[_Segment], context: ReadContext) -> Iterator[RowResult]:
-    terms, is_deletion = _Terms(context.currency), False
+    terms = _Terms(context.currency)
+    is_deletion = False
     line: list[_Segment] = []
     for segment in segments:
         try:
             if line and segment.tag in ("LIN", "PGI", "UNS", "UNT"):
-                completed, line = line, []
+                completed = line
+                line = []
                 yield _try_line(completed, terms, context, is_deletion=is_deletion)
             if segment.tag == "ALC":
                 context.report_doubt("ALC", describe_unread_terms("ALC"))
@@ -163,7 +167,9 @@ def _try_line(line: list[_Segment], terms: _Terms, context: ReadContext, *, is_d
 
 def _parse_description(line: list[_Segment]) -> ListingRecord:
     """The first description that names no characteristic is the title, and further ones are the text."""
-    texts, attributes, brand = [], [], ""
+    texts = []
+    attributes = []
+    brand = ""
     for segment in line:
         text = f"{segment.get(2, 3)} {segment.get(2, 4)}".strip()
         if segment.tag != "IMD":

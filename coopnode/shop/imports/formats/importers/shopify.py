@@ -33,7 +33,8 @@ def _prepare_products(table: FieldTable) -> Iterator[PreparedRow]:
 
 def prepare_variants(rows: list[TableRow], *, has_siblings: bool = False) -> Iterator[PreparedRow]:
     """Yield a complete row for each variant among the rows of one product."""
-    first, handle = rows[0], rows[0].get("handle")
+    first = rows[0]
+    handle = rows[0].get("handle")
     variants = [row for row in rows if row.get("price") or row.get("option_value:1")] or [first]
     image_urls = "\n".join(row.get("product_image") for row in rows)
     for row in variants:

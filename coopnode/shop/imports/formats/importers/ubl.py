@@ -44,7 +44,8 @@ def matches_format(names: frozenset[str]) -> bool:
 
 def read_listings(source: XmlSource, context: models.ReadContext) -> Iterator[models.RowResult]:
     """Yield a listing for each line item."""
-    catalog_action, validity = "", None
+    catalog_action = ""
+    validity = None
     for record in source.iter_records("ActionCode", "ValidityPeriod", *_LINE_TAGS):
         if isinstance(record, models.BadRow) or record.element.tag in _LINE_TAGS:
             break
@@ -164,7 +165,8 @@ def _parse_classification(item: Element) -> tuple[list[str], list[tuple[str, str
     category: list[str] = []
     codes = []
     for element in item.findall("CommodityClassification/ItemClassificationCode"):
-        code, list_name = find_text(element), element.get("listID", "")
+        code = find_text(element)
+        list_name = element.get("listID", "")
         name = element.get("name", "") or (code if list_name == _CUSTOM_LIST_ID or " " in code else "")
         if name and not category:
             category = fields.parse_category_path(name)

@@ -93,7 +93,8 @@ def _check_row(row: TableRow, context: ReadContext) -> TableRow:
 
 
 def _prepare_row(row: TableRow, parents: dict[str, TableRow]) -> PreparedRow:
-    cells, types = row.cells, _get_types(row)
+    cells = row.cells
+    types = _get_types(row)
     if not row.get("sku") and not row.get("id"):
         return row.to_bad_row(Message("has neither SKU nor ID"))
     cells["sku"] = row.get("sku") or f"woo-{row.get('id')}"

@@ -64,7 +64,8 @@ def find_doubts(table: TableSource, mapping: column_mapping.ColumnMapping, conte
 
 
 def _doubt_price(name: str, cells: list[str], fields: Collection[str], context: ReadContext) -> Iterator[Message]:
-    words, column = normalize_name(name), describe_price_column(name)
+    words = normalize_name(name)
+    column = describe_price_column(name)
     if "price" not in evidence.score_name(words) or not evidence.may_hold("price", words):
         yield Message("'{column}' is read as the selling price, but its name does not say so.", column=name)
     bare = next((cell for cell in cells if evidence.is_number(cell) and not find_currencies(cell)), "")
@@ -82,8 +83,10 @@ def _doubt_price(name: str, cells: list[str], fields: Collection[str], context: 
 
 def _guess_field(name: str, cells: list[str], prices: list[str] | None, fields: Collection[str]) -> str:
     """Return the term of sale that an unread column may hold, or ""."""
-    words, values = normalize_name(name), [cell for cell in cells if cell.strip("0.,- ")]
-    named, is_numeric = evidence.score_name(words), evidence.matching_fraction(values, evidence.is_number) > 0.5
+    words = normalize_name(name)
+    values = [cell for cell in cells if cell.strip("0.,- ")]
+    named = evidence.score_name(words)
+    is_numeric = evidence.matching_fraction(values, evidence.is_number) > 0.5
     if not values or cells == prices or (prices and NOT_SELLING_PRICE.search(words)):
         return ""
     if field := next((field for field in ("price", *_TERMS) if field in named), ""):

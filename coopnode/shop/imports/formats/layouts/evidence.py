@@ -99,7 +99,8 @@ def score_column(name: str, cells: list[str], row_count: int) -> dict[str, tuple
     """Score how well each listing field fits a table column, by the column's name and values."""
     if name.casefold().startswith(native_csv.ATTRIBUTE_PREFIX):
         return {ATTRIBUTE_FIELD: (100, MappingReason.NAME)}
-    words, exact = normalize_name(name), native_csv.field_for_column(name.casefold())
+    words = normalize_name(name)
+    exact = native_csv.field_for_column(name.casefold())
     if (exact == "text" or words.endswith(" description")) and "title" in _score_values(cells, row_count):
         # A short description is the name, unless another column is.
         return {
@@ -227,12 +228,12 @@ def _score_values(cells: list[str], row_count: int) -> dict[str, tuple[int, Mapp
     length = sum(map(len, cells)) / len(cells)
     if length > 80:
         return {"text": (50, MappingReason.LONG_TEXT)}
-    scores, is_code = (
-        {},
+    scores = {}
+    is_code = (
         matching_fraction(
             cells, lambda cell: " " not in cell and (not cell[1:].islower() or any(map(str.isdigit, cell)))
         )
-        > 0.8,
+        > 0.8
     )
     if len(set(cells)) > 0.5 * row_count and any(map(str.isalpha, "".join(cells[:20]))):
         scores["title"] = 25 if is_code else 45, MappingReason.SHORT_TEXT  # of several, the first is the name

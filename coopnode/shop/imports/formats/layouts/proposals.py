@@ -114,7 +114,8 @@ def _keep_native_fields(own: list[str], assignments: Assignments) -> None:
 
 def _find_price_column(header: Sequence[str], cells: Sequence[Sequence[str]], assignments: Assignments) -> None:
     """If no name gives the price away, take the largest of a few columns of numbers: costs and stock are smaller."""
-    medians, taken = {}, [index for index, (field, _) in assignments.items() if field.startswith("price")]
+    medians = {}
+    taken = [index for index, (field, _) in assignments.items() if field.startswith("price")]
     if any(score_name(normalize_name(header[index])) for index in taken):
         return
     amounts = {index: normalize_name(name) for index, name in enumerate(header) if any(parse_amounts(cells[index]))}
@@ -224,7 +225,8 @@ def _find_variant_column(header: Sequence[str], cells: Sequence[Sequence[str]], 
         and max(map(len, column), default=0) <= 60
         and matching_fraction(list(filter(None, column)), is_number) < 0.9
     }
-    distinct, total = len(set(zip(*keys, strict=True))), len(keys[0])
+    distinct = len(set(zip(*keys, strict=True)))
+    total = len(keys[0])
     is_needed = len(set(columns.get("sku", ()))) < total or distinct < 0.7 * total
     if is_needed and counts and 2 * max(counts.values()) > distinct + total:
         assignments[max(counts, key=counts.__getitem__)] = "variant_name", MappingReason.VARIANTS

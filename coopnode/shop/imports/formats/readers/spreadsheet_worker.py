@@ -79,7 +79,8 @@ def extract_sheets(path: Path, directory: Path, remaining_bytes: int) -> WorkerE
         return WorkerExitCode.TOO_LARGE
     appearances = _read_appearances(path)
     for number, metadata in enumerate(workbook.sheets_metadata):
-        is_hidden, partial_file = metadata.visible != SheetVisibleEnum.Visible, directory / "partial"
+        is_hidden = metadata.visible != SheetVisibleEnum.Visible
+        partial_file = directory / "partial"
         appearance = appearances.get(metadata.name, _Appearance())
         summary = {"name": metadata.name, "is_hidden": is_hidden, "hidden_rows": [], "hidden_columns": {}}
         summary["comments"] = [text[:300] for text in appearance.comments[:MAX_COMMENTS]]
@@ -119,7 +120,8 @@ def _encode_rows(
     for row, values in enumerate(sheet.iter_rows()):  # it starts at the first row, but at the first used column
         if values.count("") == len(values):
             continue
-        formats, cells = appearance.formats.get(row, {}), []
+        formats = appearance.formats.get(row, {})
+        cells = []
         for column, value in enumerate(values, sheet.start[1]):
             text = format_cell(value, formats.get(column, ""))
             if (row, column) in merged_ends:
@@ -153,7 +155,8 @@ def format_cell(value: object, number_format: str = "") -> str:
             return text
         digits = iter(text.zfill(width))
         return "".join("".join(next(digits) for _ in part) if index % 2 else part for index, part in enumerate(parts))
-    number, (integer, _, fraction) = Decimal(text).scaleb(2 * is_percent), parts[1].partition(".")
+    number = Decimal(text).scaleb(2 * is_percent)
+    (integer, _, fraction) = parts[1].partition(".")
     rounded = number.quantize(Decimal(1).scaleb(-len(fraction[:9])), ROUND_HALF_UP)
     is_calculated = len(text.partition(".")[2]) > 4
     if not (is_percent or integer.isalpha()) and (is_calculated or abs(rounded - number) * 100 <= number):
@@ -165,7 +168,8 @@ def format_cell(value: object, number_format: str = "") -> str:
 @lru_cache(1_024)
 def _split_format(number_format: str) -> tuple[list[str], bool]:
     """Split the format for positive numbers into text and digit placeholders in turn. Also return if it scales to %."""
-    parts, is_percent = [""], False
+    parts = [""]
+    is_percent = False
     for quoted, escaped, currency, digits, other in _FORMAT_TOKEN.findall(number_format):
         if digits == ";":
             break
@@ -196,7 +200,8 @@ def _read_xls(path: Path) -> Iterator[tuple[str, _Appearance]]:
 
 
 def _read_xlsx(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
-    codes, styles = dict(_BUILT_IN_FORMATS), {}
+    codes = dict(_BUILT_IN_FORMATS)
+    styles = {}
     for tag, element in _iter_elements(archive, "xl/styles.xml"):
         if tag == "numFmt":
             codes[element.get("numFmtId", "")] = element.get("formatCode", "")
@@ -207,13 +212,15 @@ def _read_xlsx(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
     }
     for sheet in (element for tag, element in _iter_elements(archive, "xl/workbook.xml") if tag == "sheet"):
         target = next(links[value] for name, value in sheet.items() if name.endswith("}id"))
-        appearance, row = _Appearance(), -1
+        appearance = _Appearance()
+        row = -1
         for tag, element in _iter_elements(archive, "xl/" + target.lstrip("/").removeprefix("xl/")):
             is_hidden = element.get("hidden") in ("1", "true") or element.get("ht", element.get("width")) == "0"
             if tag == "col" and is_hidden:
                 appearance.hidden_columns.update(range(int(element.attrib["min"]) - 1, int(element.attrib["max"])))
             elif tag == "row":
-                row, column = int(element.get("r", row + 2)) - 1, 0
+                row = int(element.get("r", row + 2)) - 1
+                column = 0
                 appearance.hidden_rows.update([row] * is_hidden)
                 for cell in element:
                     letters = cell.get("r", "").rstrip("0123456789")[::-1]
@@ -231,7 +238,11 @@ def _read_xlsx(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
 
 
 def _read_ods(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
-    appearance, formats, row, column, cell = _Appearance(), dict[int, str](), 0, 0, 0
+    appearance = _Appearance()
+    formats = dict[int, str]()
+    row = 0
+    column = 0
+    cell = 0
     for tag, element in _iter_elements(archive, "content.xml"):
         count = int(element.get(f"{_ODF_TABLE}number-{'rows' if tag == 'table-row' else 'columns'}-repeated", 1))
         hidden_count = count * (element.get(f"{_ODF_TABLE}visibility", "visible") != "visible")
@@ -247,11 +258,15 @@ def _read_ods(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
         elif tag == "table-row":
             appearance.hidden_rows.update(range(row, row + hidden_count))
             appearance.formats |= dict.fromkeys(range(row, row + count) if formats else (), formats)
-            formats, row, cell = {}, row + count, 0
+            formats = {}
+            row = row + count
+            cell = 0
             element.clear()
         elif tag == "table":
             yield element.get(f"{_ODF_TABLE}name", ""), appearance
-            appearance, row, column = _Appearance(), 0, 0
+            appearance = _Appearance()
+            row = 0
+            column = 0
 
 
 def _infer_format(shown: str) -> str:

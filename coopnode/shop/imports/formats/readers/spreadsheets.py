@@ -128,7 +128,8 @@ def open_sheet(path: Path, is_known_header: HeaderPredicate) -> SpreadsheetTable
     """Open the first visible sheet with a recognized header, or else the largest. Raises UnreadableFileError."""
     directory = TemporaryPath(tempfile.mkdtemp(prefix="coopnode-sheets-"))
     weakref.finalize(directory, shutil.rmtree, str(directory), ignore_errors=True)
-    exit_code, sheets = _extract_sheets(path, directory), []
+    exit_code = _extract_sheets(path, directory)
+    sheets = []
     for index in takewhile(lambda index: (directory / str(index)).exists(), count()):
         sheets.append(sheet := msgspec.json.decode((directory / f"{index}.json").read_bytes(), type=Sheet))
         sheet.header = find_header(list(islice(_iter_rows(directory, index, sheet), MAX_HEADER_ROW)), is_known_header)

@@ -25,7 +25,8 @@ MAX_ELEMENTS = 50_000
 """The maximum number of XML elements in one product."""
 MAX_TEXT_CHARS = 4_000_000
 """The maximum amount of text in one product."""
-MAX_TAG_BYTES, MAX_NAME_CHARS = 512 * 1024, 1_000
+MAX_TAG_BYTES = 512 * 1024
+MAX_NAME_CHARS = 1_000
 _BLOCK_BYTES = 1 << 16
 _HEAD_BLOCKS = 4
 """The number of blocks read to detect the format."""

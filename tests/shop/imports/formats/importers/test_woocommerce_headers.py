@@ -75,7 +75,8 @@ def test_unknown_language_is_mapped_by_column_order(tmp_path: Path) -> None:
     expected = read_example("woocommerce-german.csv")
     outcomes = list(read_listings(path))
     assert [type(item) for item in outcomes] == [type(item) for item in expected]
-    item, expected_item = outcomes[1], expected[1]
+    item = outcomes[1]
+    expected_item = expected[1]
     assert isinstance(item, ImportedListing)
     assert isinstance(expected_item, ImportedListing)
     # The brand follows a group of columns whose length varies by version, so it is not mapped.

@@ -55,7 +55,8 @@ def test_cell_values_are_formatted_as_displayed(value: float | date, expected: s
 def extend_example(directory: Path, extension: str, extra_rows: str) -> Path:
     """Copy the example spreadsheet and add rows to it."""
     last = b'<table:table-row><table:table-cell office:value-type="string"><text:p>OIL-1'
-    path, end = directory / f"spreadsheet.{extension}", b"</sheetData>" if extension == "xlsx" else last
+    path = directory / f"spreadsheet.{extension}"
+    end = b"</sheetData>" if extension == "xlsx" else last
     with zipfile.ZipFile(EXAMPLES / path.name) as old, zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as new:
         for name in old.namelist():
             new.writestr(name, old.read(name).replace(end, extra_rows.encode() + end))
