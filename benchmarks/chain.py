@@ -76,7 +76,7 @@ class ChainGenerator:
 
     def _tally_actions(self) -> Iterator[Action]:
         """Tally the polls that are due."""
-        state = self.builder.membership.roster
+        state = self.builder.coop.state
         for poll in state.polls.values():
             if poll.due_ms is not None and poll.due_ms <= self.builder.now_ms:
                 yield self._build_tally_action(poll, state.tellers)
@@ -108,19 +108,19 @@ def benchmark_chain_verification(members: int, years: int) -> Iterator[Benchmark
     params = {"members": members, "years": years, "blocks": len(certificates)}
 
     started = time.process_time()
-    membership = core_membership.membership_from_genesis(blocks.verify_genesis(builder.bundle, builder.coop_id))
+    coop = core_membership.coop_from_genesis(blocks.verify_genesis(builder.bundle, builder.coop_id))
     for certificate in certificates:
-        membership = membership.apply_certificate(blocks.decode_certificate(certificate))
+        coop = coop.apply_certificate(blocks.decode_certificate(certificate))
     seconds = time.process_time() - started
-    assert membership.roster.state_hash == builder.membership.roster.state_hash
-    assert len(membership.roster.current) == members
+    assert coop.state.state_hash == builder.coop.state.state_hash
+    assert len(coop.state.current) == members
 
     def store_chain(tx: Transaction) -> None:
         tx.meta.set("coop_id", builder.coop_id)
         tx.blocks.append(0, builder.coop_id, builder.bundle)
         for slot, certificate in enumerate(certificates, 1):
             tx.blocks.append(slot, certificate[:32], certificate)
-        core_membership.save_snapshot_if_due(tx, membership)  # A node saves this checkpoint every 32 blocks.
+        core_membership.save_snapshot_if_due(tx, coop)  # A node saves this checkpoint every 32 blocks.
         for identity in builder.identities:
             for statement in identity.log:
                 key = statement.statement_id
@@ -132,11 +132,11 @@ def benchmark_chain_verification(members: int, years: int) -> Iterator[Benchmark
         store = open_database(Path(base) / "node.db")
         store.write(store_chain)
         started = time.process_time()
-        loaded = store.write(core_membership.load_membership)
+        loaded = store.write(core_membership.load_coop)
         start_seconds = time.process_time() - started
         store.close()
     assert loaded is not None
-    assert loaded.roster.state_hash == membership.roster.state_hash
+    assert loaded.state.state_hash == coop.state.state_hash
     signatures = sum(len(blocks.decode_certificate(certificate).finals) + 1 for certificate in certificates)
     baseline = signatures / measure_bare_signature_rate(clock=time.process_time)
     yield BenchmarkResult("chain verification", seconds, "s", baseline, "s for the block signatures alone", params)

@@ -78,12 +78,12 @@ class ChainBuilder:
             body, signatures, [data for member in founders for data in member.identity_log]
         )
         self.coop_id = hashlib.sha256(body).digest()
-        self.membership = local_coop_state.membership_from_genesis(blocks.verify_genesis(self.bundle, self.coop_id))
+        self.coop = local_coop_state.coop_from_genesis(blocks.verify_genesis(self.bundle, self.coop_id))
 
     def admit_all(self) -> None:
         """Make every member a founder, bypassing the charter's limit on founders."""
-        self.membership = local_coop_state.membership_from_genesis(
-            structs.replace(self.membership.genesis, founders=tuple(self.identities))
+        self.coop = local_coop_state.coop_from_genesis(
+            structs.replace(self.coop.genesis, founders=tuple(self.identities))
         )
 
     def sign_statement(self, member_id: bytes, kind: str, **fields: Any) -> SignedStatement:
@@ -117,8 +117,8 @@ class ChainBuilder:
 
     def append_block(self, actions: Sequence[Action]) -> bytes:
         """Create and finalize the next block at the current time; return its finality certificate."""
-        state = self.membership.roster
-        known_identities = self.membership.build_block_context()
+        state = self.coop.state
+        known_identities = self.coop.build_block_context()
         slot = state.slot + 1
         next_state = block_validation.execute_block(state, state, slot, self.now_ms, actions, known_identities)
         position = {"teller_epoch": state.teller_epoch, "slot": slot}
@@ -136,10 +136,10 @@ class ChainBuilder:
             self.sign_statement(teller, FINAL, **position, block=blocks.parse_block(block).block_id)
             for teller in signers
         ]
-        identities = {**self.membership.identities, **known_identities.get_updated_identities(next_state)}
-        self.membership = structs.replace(
-            self.membership,
-            roster=replace(next_state, block_id=blocks.parse_block(block).block_id),
+        identities = {**self.coop.identities, **known_identities.get_updated_identities(next_state)}
+        self.coop = structs.replace(
+            self.coop,
+            state=replace(next_state, block_id=blocks.parse_block(block).block_id),
             identities=identities,
         )
         return blocks.encode_certificate([blocks.parse_block(block)], finals)
@@ -157,8 +157,8 @@ class ChainBuilder:
         )
         context, lock = open_context(data_dir, environment, None)
         context.write(context.import_genesis, self.bundle, self.coop_id)
-        context.ingest.membership = self.membership
-        context.write(lambda tx: context.publisher.update_phase(tx, self.membership))
+        context.ingest.coop = self.coop
+        context.write(lambda tx: context.publisher.update_phase(tx, self.coop))
         return OfflineNode(context, lock)
 
 

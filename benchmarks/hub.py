@@ -108,9 +108,7 @@ async def change_stock_forever(node: NodeRuntime) -> None:
         key = rng.choice(keys)
         pause = asyncio.create_task(asyncio.sleep(0.1))
         stock = {key: records.encode_record(STOCK, key, {"updated_at_ms": 2, "quantity_milli": rng.randrange(3)})}
-        change = await node.write(
-            store_catalog, context, context.keys, context.require_membership().coop_id, {STOCK: stock}
-        )
+        change = await node.write(store_catalog, context, context.keys, context.require_coop().coop_id, {STOCK: stock})
         node.indexer.submit_change(*change)
         await pause
 

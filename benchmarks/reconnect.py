@@ -27,7 +27,7 @@ from coopnode.node.server.app import create_runner
 from coopnode.node.state import keystore
 from coopnode.node.state.context import open_context
 from coopnode.node.state.ingest.pipeline import get_head_slot
-from coopnode.node.state.local_coop_state import membership_from_genesis
+from coopnode.node.state.local_coop_state import coop_from_genesis
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import head, trie
 from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
@@ -119,10 +119,10 @@ class NodePair:
     async def start(self, index: int, *, dial: bool = False) -> RunningNode:
         """Start one of the two nodes. With *dial*, it connects to the other."""
         context, lock = open_context(DataDirectory(self.paths[index]), ENV, None)
-        membership = context.require_membership()
+        coop = context.require_coop()
         identities = tuple(keys.identity for keys in self.keys)
-        genesis: CoopGenesis = replace(membership.genesis, founders=identities)
-        context.ingest.membership = membership_from_genesis(genesis)
+        genesis: CoopGenesis = replace(coop.genesis, founders=identities)
+        context.ingest.coop = coop_from_genesis(genesis)
         if dial:
             context.write(_add_peer_address, self.urls[0])
         node = NodeRuntime(context)

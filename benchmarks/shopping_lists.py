@@ -93,7 +93,7 @@ def _open_populated_node(path: Path) -> tuple[NodeContext, DirectoryLock]:
     create_data_dir(path, "Hub", keys=builder.keys[0])
     context, lock = open_context(DataDirectory(path), ENV, None)
     context.write(context.import_genesis, builder.bundle, builder.coop_id)
-    context.ingest.membership = builder.membership
+    context.ingest.coop = builder.coop
     for number, keys in enumerate(builder.keys):
         context.write(store_catalog, context, keys, builder.coop_id, _generate_catalog(rng, number, all_products))
     return context, lock

@@ -94,7 +94,7 @@ class PollSimulation:
 
     def simulate_other_tellers(self, published: list[SignedStatement], phase: str) -> None:
         """Send the other tellers' responses to the measured teller's statements."""
-        state = self.builder.membership.roster
+        state = self.builder.coop.state
         others = [teller for teller in state.tellers if teller != self.teller_id]
         lists = [statement for statement in published if statement.kind == BALLOT_LIST]
         if lists:
@@ -120,9 +120,9 @@ class PollSimulation:
         builder = self.builder
         proposal = builder.sign_proposal()
         self.deliver([proposal], "proposing")
-        builder.membership = self.nodes[TELLER].context.require_membership()
-        poll = builder.membership.roster.polls[proposal.statement_id]
-        while builder.membership.roster.get_leader(builder.membership.roster.slot + 1) != self.teller_id:
+        builder.coop = self.nodes[TELLER].context.require_coop()
+        poll = builder.coop.state.polls[proposal.statement_id]
+        while builder.coop.state.get_leader(builder.coop.state.slot + 1) != self.teller_id:
             certificate = builder.append_block([])  # Add empty blocks until the measured teller is the leader again.
             for node in self.nodes.values():
                 node.context.write(node.context.import_blocks, [certificate], [])
@@ -136,7 +136,7 @@ class PollSimulation:
         builder.now_ms = poll.closes_at_ms + 60_000
         self.run_due_work(CLOSING)
         for name, node in self.nodes.items():
-            outcome = node.context.require_membership().roster.outcomes[poll.poll_id]
+            outcome = node.context.require_state().outcomes[poll.poll_id]
             assert outcome.voters == len(builder.identities), name
 
 

@@ -21,7 +21,7 @@ __all__ = ["coop", "peer_node", "shop"]
 
 
 def get_state(node: RunningNode) -> CoopState:
-    return node.node.context.require_membership().roster
+    return node.node.context.require_state()
 
 
 async def submit(page: Page, button: str) -> None:

@@ -71,10 +71,10 @@ async def network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:
         shop.run_operation(rpc(SetInvoiceSettings), **INVOICE_SETTINGS | {"name": name})
     coop.advance_time(2)
     for shop in coop.shops:  # in place of two votes
-        roster = shop.context.require_membership().roster
-        roster.offices["treasurer"] = ((coop.shops[-1].context.member_id, 2**50),)  # type: ignore[index]
-        roster.policy_entries["central_billing"] = PolicyEntry("yes", 0, 0)  # type: ignore[index]
-        roster.__dict__.pop("policy", None)
+        state = shop.context.require_state()
+        state.offices["treasurer"] = ((coop.shops[-1].context.member_id, 2**50),)  # type: ignore[index]
+        state.policy_entries["central_billing"] = PolicyEntry("yes", 0, 0)  # type: ignore[index]
+        state.__dict__.pop("policy", None)
     shops = ShopNetwork(coop)
     await shops.start(*range(len(MEMBERS)))
     yield shops

@@ -58,7 +58,7 @@ def seller_id(coop: LocalCoop) -> str:
 
 
 def coop_id(coop: LocalCoop) -> str:
-    return coop.shops[0].context.require_membership().coop_id.hex()
+    return coop.shops[0].context.require_coop().coop_id.hex()
 
 
 async def visible_text(page: Page, selector: str) -> str:
@@ -111,7 +111,7 @@ async def test_buyer_verifies_testimonial(page: Page, coop: LocalCoop, shop: Run
     fields = {"epoch": 0, "goal": "Bread at six", "result": "partly", "text": "Nearly every day"}
     parties = {"buyer": make_party_id(context.member_id), "subject": coop.shops[0].context.member_id}
     extra = {"metrics": [], "at_ms": time.time_ns() // 1_000_000}
-    raw_coop_id = context.require_membership().coop_id
+    raw_coop_id = context.require_coop().coop_id
     testimonial = room_testimonial.sign_testimonial(
         {**fields, **parties, **extra}, coop_id=raw_coop_id, seed=context.keys.signing_seed
     )

@@ -34,8 +34,8 @@ def count_voters(shop: ShopProcess) -> int:
 def save_order_record(shop: ShopProcess, order: str, path: Path) -> str:
     context, lock = open_context(DataDirectory(shop.home), Environment(), None)
     with lock:
-        membership = context.require_membership()
-        path.write_bytes(context.database.read(order_file.export_order_record, membership, bytes.fromhex(order)))
+        coop = context.require_coop()
+        path.write_bytes(context.database.read(order_file.export_order_record, coop, bytes.fromhex(order)))
         context.database.close()
     return str(path)
 

@@ -135,7 +135,7 @@ class CoopSnapshot:
 def refetch_chain(net: InMemoryCoop) -> None:
     """Fetch the chain from the peer, as a running node would over the network."""
     context = net[VICTIM].context
-    if context.membership is None:
+    if context.coop is None:
         bundle = net[PEER].context.database.read(lambda tx: tx.blocks.get_genesis())
         assert bundle is not None
         coop_id = blocks.compute_coop_id(bundle)

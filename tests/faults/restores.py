@@ -180,7 +180,7 @@ class RestoreScenario:
         peer_context = self.net[other].context
         bundle = peer_context.database.read(lambda tx: tx.blocks.get_genesis())
         assert bundle is not None
-        context.write(context.import_genesis, bundle, peer_context.require_membership().coop_id)
+        context.write(context.import_genesis, bundle, peer_context.require_coop().coop_id)
         self.net.fetch_blocks(name, other)
         result = context.write(
             keys.recover_keys,

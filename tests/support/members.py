@@ -136,7 +136,7 @@ class MemberNode:
 
     @property
     def slot(self) -> int:
-        return self.context.require_membership().roster.slot
+        return self.context.require_state().slot
 
     @property
     def own_head(self) -> SignedHead | None:
@@ -193,7 +193,7 @@ def sign_head(author: MemberNode, version: StreamVersion, *, seed: bytes | None 
         "record_bytes": 0,
         **changes,
     }
-    coop_id = author.context.require_membership().coop_id
+    coop_id = author.context.require_coop().coop_id
     return catalog_head.decode_head(
         signing.sign_object(
             catalog_head.HEAD_DOMAIN,
@@ -213,7 +213,7 @@ def sign_statement(
         member_id=author.member_id,
         epoch=epoch,
         revision=revision,
-        coop_id=coop or author.context.require_membership().coop_id,
+        coop_id=coop or author.context.require_coop().coop_id,
         seed=author.context.keys.signing_seed,
         fields=fields,
     ).signed.to_bytes()
@@ -401,9 +401,7 @@ class InMemoryCoop:
         """Let lagging online nodes fetch blocks until all are at the same slot."""
         while True:
             slots = {
-                name: self.members[name].slot
-                for name in self.get_online_names()
-                if self.members[name].context.membership
+                name: self.members[name].slot for name in self.get_online_names() if self.members[name].context.coop
             }
             behind = [name for name, slot in slots.items() if slot < max(slots.values())]
             if not behind:
@@ -435,7 +433,7 @@ class InMemoryCoop:
             source, items = self._queue.popleft()
             for name in self.get_online_names():
                 context = self.members[name].context
-                if name == source or source in self.offline or context.membership is None or not context.is_member:
+                if name == source or source in self.offline or context.coop is None or not context.is_member:
                     continue
                 delivered = [item for item in items if not self.is_lost(source, name, item)]
                 # Every node forwards to every other, so most deliveries bring nothing new. Plumtree prunes those.
@@ -472,7 +470,7 @@ class InMemoryCoop:
 
     def fetch_blocks(self, name: str, via: str) -> None:
         context = self.members[name].context
-        response = self.request(via, BlocksRequest(0, context.require_membership().roster.slot))
+        response = self.request(via, BlocksRequest(0, context.require_state().slot))
         assert isinstance(response, BlocksResponse)
         rejection, post_commit = context.commit(context.import_blocks, response.certificates, response.identities)
         assert rejection is None, rejection
@@ -625,7 +623,7 @@ def force_rename(net: InMemoryCoop, member: str, name: str) -> None:
     """Have a block record a member's new name without the check that an honest node makes first."""
 
     def sign(tx: Transaction, context: NodeContext) -> None:
-        fields = {"slot": context.require_membership().roster.slot, "name": name}
+        fields = {"slot": context.require_state().slot, "name": name}
         context.sign_statement(tx, statements.RENAME, fields)
 
     net.run_operation(member, sign)

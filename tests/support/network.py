@@ -193,7 +193,7 @@ class LiveCluster:
         nodes = [self.nodes[name] for name in names]
 
         def count_ready_members(live_node: LiveNode) -> int:
-            members = live_node.context.require_membership().roster.members
+            members = live_node.context.require_state().members
             return sum(entry.ready_ms is not None for entry in members.values())
 
         await wait_until(lambda: min(map(count_ready_members, nodes)) == len(nodes), "for all to be teller candidates")
@@ -252,7 +252,7 @@ class ScriptedPeer:
     """A manually driven session that uses a real member's key. `responder` produces its replies."""
 
     def __init__(self, context: NodeContext, socket: SecureSocket, responder: Responder) -> None:
-        membership = context.require_membership()
+        coop = context.require_coop()
         self.context = context
         self.responder = responder
         self.received: list[WireMessage] = []
@@ -263,7 +263,7 @@ class ScriptedPeer:
         self.reading.set()
         self.closed: SessionClosed | None = None
         self.close_reason = ""
-        me = LocalPeer(membership.coop_id, context.keys.identity, context.keys.signing_seed, b"the liar")
+        me = LocalPeer(coop.coop_id, context.keys.identity, context.keys.signing_seed, b"the liar")
         self.session = PeerSession(me, SessionRole.DIALER, socket.handshake_hash, 0)
         self._socket = socket
         self._send_lock = asyncio.Lock()
@@ -300,8 +300,8 @@ class ScriptedPeer:
         await self._socket.websocket.send_str(text)
 
     def build_status(self) -> StatusMessage:
-        membership = self.context.require_membership()
-        return StatusMessage(membership.roster.slot, membership.roster.block_id, bytes(8), [])
+        coop = self.context.require_coop()
+        return StatusMessage(coop.state.slot, coop.state.block_id, bytes(8), [])
 
     def get_received(self, kind: type[WireMessage]) -> list[WireMessage]:
         return [message for message in self.received if isinstance(message, kind)]
@@ -330,7 +330,7 @@ async def connect_peer(
 ) -> AsyncIterator[ScriptedPeer]:
     """Open a session to `target` as the member of `context`. With `send_status`, also send Status."""
     async with aiohttp.ClientSession() as client:
-        coop_id = target.node.context.require_membership().coop_id
+        coop_id = target.node.context.require_coop().coop_id
         socket = await dial_channel(client, target.node.url, coop_id, ChannelService.GOSSIP, core.env)
         peer = ScriptedPeer(core, socket, responder)
         task = asyncio.create_task(peer.run())
@@ -392,7 +392,7 @@ class SingleChunkCatalog:
             delta_op_count=summary.count if summary else 0,
             delta_bytes=summary.size if summary else 0,
         )
-        coop_id = self.context.require_membership().coop_id
+        coop_id = self.context.require_coop().coop_id
         return head.decode_head(
             signing.sign_object(head.HEAD_DOMAIN, coop_id, body, self.context.keys.signing_seed).to_bytes()
         )

@@ -35,7 +35,7 @@ async def tunnel_session(
 
     `outer_headers` are sent with the WebSocket request, where a reverse proxy adds its own.
     """
-    coop_id = context.require_membership().coop_id
+    coop_id = context.require_coop().coop_id
 
     class Connector(aiohttp.BaseConnector):
         async def _create_connection(self, *_: Any, **__: Any) -> ResponseHandler:
@@ -70,7 +70,7 @@ async def run_tunnel_canary(
 
     `prove` replaces the member's proof of identity.
     """
-    coop_id = context.require_membership().coop_id
+    coop_id = context.require_coop().coop_id
     app = web.Application()
     app.router.add_route("*", "/{path:.*}", handler)
     runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.1)

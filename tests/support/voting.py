@@ -93,7 +93,7 @@ def heal_network(net: InMemoryCoop) -> None:
 
 def get_coop_state(net: InMemoryCoop, name: str = "anna") -> CoopState:
     """Return the co-op state after a node's latest block."""
-    return net[name].context.require_membership().roster
+    return net[name].context.require_state()
 
 
 def get_member_name(net: InMemoryCoop, member_id: bytes) -> str:
@@ -135,7 +135,7 @@ def assert_chain_consistent(net: InMemoryCoop) -> None:
 
 def assert_quiescent(net: InMemoryCoop) -> None:
     """Assert that all online nodes have converged and send no further statements as time passes."""
-    assert len({net[name].context.require_membership().roster.state_hash for name in net.get_online_names()}) == 1
+    assert len({net[name].context.require_state().state_hash for name in net.get_online_names()}) == 1
     assert len({net[name].frontier for name in net.get_online_names()}) == 1, count_statements(net)
     before = len(net.sent)
     advance_time(net, 3)

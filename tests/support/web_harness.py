@@ -138,7 +138,7 @@ class LocalCoop:
         stranger = self.add_node("Mallory").context
         bundle = founder.database.read(lambda tx: tx.blocks.get_genesis())
         assert bundle is not None
-        stranger.write(stranger.import_genesis, bundle, founder.require_membership().coop_id)
+        stranger.write(stranger.import_genesis, bundle, founder.require_coop().coop_id)
         return stranger
 
     def _join(self, shop: MemberNode, first: MemberNode, text: str) -> None:
@@ -170,7 +170,7 @@ class LocalCoop:
         for _ in range(2):
             for source in self.shops:
                 for target in self.shops:
-                    if source is not target and source.context.membership and target.context.membership:
+                    if source is not target and source.context.coop and target.context.coop:
                         self._copy_blocks(source, target)
                         self._copy_items(source, target)
                         target.context.write(target.context.record_peer_synced, source.context.member_id)
@@ -188,7 +188,7 @@ class LocalCoop:
 
     @staticmethod
     def _copy_blocks(source: MemberNode, target: MemberNode) -> None:
-        slot = target.context.require_membership().roster.slot
+        slot = target.context.require_state().slot
         blocks = source.context.database.read(lambda tx: tx.blocks.list_after(slot, 1000))
         if not blocks:
             return

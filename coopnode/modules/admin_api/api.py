@@ -87,7 +87,7 @@ def _create_handler(
         if now_ms - (token.last_used_ms or 0) >= LAST_USED_INTERVAL_MS:
             with suppress(StorageError):  # reading works on a full disk
                 await node.write_without_sync(lambda tx: tx.table(ApiTokenTable).touch(token.token_hash, now_ms))
-        context.require_membership()
+        context.require_coop()
         parsed = await _parse_request(request, endpoint, secret, uploader)
         if endpoint.is_mutating:
             response = await node.run_action(lambda tx: _write(tx, context, parsed))

@@ -155,7 +155,7 @@ class McpServer:
 
     async def _run_tool(self, arguments: schemas.ToolArguments) -> Json:
         node = self._node
-        node.context.require_membership()
+        node.context.require_coop()
         read = partial(self._read_catalog, arguments)
         match arguments:
             case schemas.PlanShoppingList():

@@ -19,9 +19,7 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the mandates that this member has given or holds, and the transactions that await a decision."""
     mailbox = MessageBox(tx, context)
     obligations = []
-    threads = (
-        (*mandates.list_own_threads(mailbox), *mandates.list_member_threads(mailbox)) if context.membership else ()
-    )
+    threads = (*mandates.list_own_threads(mailbox), *mandates.list_member_threads(mailbox)) if context.coop else ()
     if count := len({thread.thread_id for thread in threads if thread.state.grant}):
         obligations.append(Message("Direct debit mandates: {count}", count=count))
     if count := tx.table(BankTransactionTable).count_by_status().get(TransactionStatus.REVIEW, 0):

@@ -33,7 +33,7 @@ def _admit(mailbox: MessageBox, message: DirectMessage) -> None:
     if record.author == context.member_id or record.event != DOCUMENT:  # another's payment has no effect here
         return
     if record.key.charge == FEE:
-        terms = reports.get_treasurer_terms(tx, context.require_membership()).get(record.author, ())
+        terms = reports.get_treasurer_terms(tx, context.require_coop()).get(record.author, ())
         is_known = any(first_ms <= record.at_ms <= last_ms for first_ms, last_ms in terms)
     else:  # around the turn of a month, the two nodes can date a commission differently
         is_known = any(

@@ -108,7 +108,7 @@ def _load_issuer(mailbox: MessageBox, key: BillKey) -> tuple[DocumentParty, Bank
     context = mailbox.context
     if key.charge == FEE:
         journal = reports.load_journal(tx, context)
-        seller = parties.parse_party(journal.issuer, member=context.require_membership().coop_id.hex()[:40])
+        seller = parties.parse_party(journal.issuer, member=context.require_coop().coop_id.hex()[:40])
         holder, iban, bic = ((journal.bank_account or {}).get(name, "") for name in ("name", "iban", "bic"))
     else:
         own = settings.load_confirmed_settings(tx)

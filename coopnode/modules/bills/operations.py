@@ -46,7 +46,7 @@ def list_bills(tx: Transaction, context: NodeContext, request: schemas.ListBills
                 schemas.BillView(
                     key.reference,
                     issuing.get_title(key),
-                    catalog.get_member_name(key.creditor) if key.creditor else context.require_membership().roster.name,
+                    catalog.get_member_name(key.creditor) if key.creditor else context.require_state().name,
                     catalog.get_member_name(key.debtor),
                     price(balance.total_minor),
                     price(left_minor),

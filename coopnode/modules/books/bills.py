@@ -23,7 +23,7 @@ def iter_entries(mailbox: MessageBox, is_seller: bool) -> Iterator[BookEntry]:
     """Yield the documents and payments of one side."""
     tx = mailbox.tx
     context = mailbox.context
-    for record in (*service.list_documents(tx, context), *service.list_payments(tx)) if context.membership else ():
+    for record in (*service.list_documents(tx, context), *service.list_payments(tx)) if context.coop else ():
         key = record.key
         day = to_entered_date(record.at_ms, context.config.zone)
         if (key.creditor if is_seller else key.debtor) != context.member_id or not record.thread_id:

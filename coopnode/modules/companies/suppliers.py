@@ -89,10 +89,10 @@ def list_supplier_ids(tx: Transaction, company: CompanyRow) -> list[bytes]:
 
 def announce_home(mailbox: MessageBox, company: CompanyRow, sellers: Iterable[bytes]) -> None:
     """Tell those of *sellers* who are members, and the suppliers known here, that the company is on this node."""
-    roster = mailbox.context.require_membership().roster
+    state = mailbox.context.require_state()
     credentials = load_credentials(mailbox.context, company)
     for seller in dict.fromkeys([*sellers, *list_supplier_ids(mailbox.tx, company)]):
-        if roster.is_member(seller):
+        if state.is_member(seller):
             accounts.announce_move(mailbox, seller, credentials)
 
 
@@ -109,9 +109,9 @@ def confirm_move(tx: Transaction, context: NodeContext, user_id: int, site: str)
 
 def _list_own_accounts(mailbox: MessageBox, company: CompanyRow) -> list[TradeAccountRow]:
     """Return the accounts with current members for which this node is the company's home."""
-    roster = mailbox.context.require_membership().roster
+    state = mailbox.context.require_state()
     rows = mailbox.tx.table(TradeAccountTable).list_by_customer(company.customer_id)
-    return [row for row in rows if row.home == mailbox.context.member_id and roster.is_member(row.seller)]
+    return [row for row in rows if row.home == mailbox.context.member_id and state.is_member(row.seller)]
 
 
 def close_accounts(mailbox: MessageBox, company: CompanyRow) -> None:

@@ -138,7 +138,7 @@ def export_company(
     account_id = company.account_id
     rows = tx.table(tables.CompanyTable).list_purchases(account_id) if with_history else []
     archive = CompanyArchive(
-        coop_id=context.require_membership().origin_id,
+        coop_id=context.require_coop().origin_id,
         seed=company_keys.load_company_seed(context, company),
         transfer_seed=company_keys.load_transfer_seed(context, company),
         home=context.member_id,
@@ -265,7 +265,7 @@ def import_company(tx: Transaction, context: NodeContext, user_id: int, archive:
     If the company is already here, its administrator's import only restores the key and updates the history.
     Raises NodeError; the caller must roll back.
     """
-    if archive.coop_id != context.require_membership().origin_id:
+    if archive.coop_id != context.require_coop().origin_id:
         raise InvalidInputError("This company account belongs to another co-op.")
     if archive.standing_orders and not _STANDING_ORDERS.list_names():
         raise InvalidInputError(
@@ -288,7 +288,7 @@ def import_company(tx: Transaction, context: NodeContext, user_id: int, archive:
     )
     tx.table(tables.CompanyTable).save(company)
     suppliers.announce_home(mailbox, company, archive.suppliers)
-    if archive.home != context.member_id and context.require_membership().roster.is_member(archive.home):
+    if archive.home != context.member_id and context.require_state().is_member(archive.home):
         announce_import(mailbox, archive.home, company_keys.load_credentials(context, company))
     _import_history(tx, context, company.account_id, archive)
     if tx.table(tables.CompanyTable).measure_imports() > MAX_IMPORTED_BYTES:

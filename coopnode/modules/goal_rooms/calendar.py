@@ -84,7 +84,7 @@ def render_member_calendar(tx: Transaction, context: NodeContext, token: str) ->
         if summary.status != "left":
             room = service.require_room(tx, context, summary.room_id).room
             events += _iter_events(room, messages.make_party_id(context.member_id), now_ms)
-    return render_calendar("dates", events, context.require_membership().roster.name)
+    return render_calendar("dates", events, context.require_state().name)
 
 
 def _iter_events(room: GoalRoom, party: bytes, now_ms: int) -> Iterator[Event]:

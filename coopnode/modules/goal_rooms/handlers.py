@@ -70,9 +70,9 @@ def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]
     rooms = mailbox.tx.table(GoalRoomTable)
     own_id = mailbox.context.member_id
     applied = _get_newly_applied(causal_order, new)
-    membership = get_room_membership(loaded, own_id)
+    coop = get_room_membership(loaded, own_id)
     was_removed = rooms.is_removed(room_id)
-    is_removed = membership is RoomMembership.REMOVED
+    is_removed = coop is RoomMembership.REMOVED
     rooms.set_removed(room_id, is_removed=is_removed)
     notifications.update_summaries(mailbox, loaded, applied, was_removed=is_removed and not was_removed)
     offers.withdraw_lapsed_offers(mailbox.tx, loaded)
@@ -83,7 +83,7 @@ def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]
         if not was_removed:
             _cancel_deliveries(mailbox, room_id)
         return
-    if membership is RoomMembership.NEVER_INVITED or not mailbox.can_send:
+    if coop is RoomMembership.NEVER_INVITED or not mailbox.can_send:
         rooms.set_delivery_pending(room_id)
         return
     # Joins and departures change what each peer is owed. Otherwise only our own entries are due.

@@ -192,12 +192,12 @@ def _decode_entries(message: DirectMessage) -> list[DecodedRoomEntry]:
 
 def _is_authentic(mailbox: MessageBox, decoded: DecodedRoomEntry) -> bool:
     """Return whether a goal room log entry and its payload are validly signed by their author."""
-    membership = mailbox.context.require_membership()
-    identity = membership.get_identity(get_party_member_id(decoded.entry.author))
+    coop = mailbox.context.require_coop()
+    identity = coop.get_identity(get_party_member_id(decoded.entry.author))
     try:
         if identity is None or decoded.payload is None:
             return False
-        entry.verify_entry(decoded.entry, membership.origin_id, identity)
+        entry.verify_entry(decoded.entry, coop.origin_id, identity)
         entry.decode_payload(decoded.entry, decoded.payload)
     except ProtocolError:
         return False

@@ -105,7 +105,7 @@ def _parse_payment(actor: RoomActor, form: ActionInput, currency: str) -> Quoted
     buyer = actor.room.buyer
     name = get_line(form, "payment")
     days = get_text(form, "payment_days")
-    if not buyer[-1] and is_central_billing_enabled(context.require_membership().roster.policy):
+    if not buyer[-1] and is_central_billing_enabled(context.require_state().policy):
         if name or days:
             raise InvalidInputError("Members pay through the monthly statement. Leave the payment terms empty.")
         return None

@@ -250,7 +250,7 @@ def _write_entry(
 ) -> LoadedRoom:
     tx = mailbox.tx
     context = mailbox.context
-    membership = context.require_membership()
+    coop = context.require_coop()
     require_can_send(context)
     author = messages.make_party_id(context.member_id, seat)
     if loaded is not None and tx.table(GoalRoomTable).is_removed(loaded.room_id):
@@ -268,7 +268,7 @@ def _write_entry(
             parents=[] if loaded is None else sorted(loaded.causal_order.tips)[:MAX_ENTRY_PARENTS],
             at_ms=context.env.now_ms(),
             is_chat=changes.is_chat_only(raw_changes),
-            coop_id=membership.origin_id,
+            coop_id=coop.origin_id,
             seed=context.keys.signing_seed,
         )
     except ProtocolError as error:
@@ -309,10 +309,10 @@ def ingest_entry(
         raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the entry belongs to another room")
     if mailbox.tx.table(GoalRoomTable).has_entry_content(room_entry.entry_id):
         return room_entry, False
-    identity = mailbox.context.require_membership().get_identity(get_party_member_id(room_entry.author))
+    identity = mailbox.context.require_coop().get_identity(get_party_member_id(room_entry.author))
     if identity is None:
         return None  # It is requested again once another entry depends on it.
-    entry.verify_entry(room_entry, mailbox.context.require_membership().origin_id, identity)
+    entry.verify_entry(room_entry, mailbox.context.require_coop().origin_id, identity)
     # The reducer validates the contents; others depend on the entry either way.
     entry.check_payload(room_entry, payload)
     stored = StoredRoomEntry(room_entry.entry_id, data, payload)

@@ -82,7 +82,7 @@ def write_testimonial(tx: Transaction, context: NodeContext, request: WriteTesti
     }
     try:
         signed = testimonial.sign_testimonial(
-            fields, coop_id=context.require_membership().origin_id, seed=context.keys.signing_seed
+            fields, coop_id=context.require_coop().origin_id, seed=context.keys.signing_seed
         )
     except ProtocolError as error:
         raise InvalidInputError(

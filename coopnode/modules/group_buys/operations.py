@@ -289,9 +289,7 @@ def _build_product(
     if isinstance(seller, str):
         listing = price_lists.get_listing(mailbox, context.member_id, seller, draft.sku)
     else:
-        listing = (
-            seller.get_listing(draft.sku) if context.require_membership().roster.can_sell(seller.member_id) else None
-        )
+        listing = seller.get_listing(draft.sku) if context.require_state().can_sell(seller.member_id) else None
     if listing is None or "price_minor" not in listing:
         raise NotFoundError("This supplier has no product '{sku}' with a price.", sku=truncate_input(draft.sku))
     optional = (draft.max_pieces, draft.max_extra_pieces, draft.organizer_pieces)
@@ -334,7 +332,7 @@ def _compute_piece_price(draft: QuoteDraft, pieces: Quantity) -> int:
 
 
 def _get_fee_bp(context: NodeContext) -> int:
-    return scheduled_effects.get_fee_bp(context.require_roster(), context.env.now_ms())
+    return scheduled_effects.get_fee_bp(context.require_state(), context.env.now_ms())
 
 
 def _reload_view(mailbox: MessageBox, entry: GroupBuyEntry) -> schemas.GroupBuyView:

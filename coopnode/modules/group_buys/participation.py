@@ -150,7 +150,7 @@ def check_can_withdraw(mailbox: MessageBox, order: OrderState) -> None:
         raise InvalidInputError("Your share has already been bought. Ask the organizer to cancel it.")
     organizer = get_party_member_id(order.seller)
     now_ms = mailbox.context.env.now_ms()
-    if not mailbox.context.require_membership().roster.can_sell(organizer):
+    if not mailbox.context.require_state().can_sell(organizer):
         return  # an organizer who cannot sell cannot complete the group buy
     group_buy = queries.get_member_group_buy(mailbox.tx, organizer, key)
     if group_buy is None or group_buy.status is GroupBuyStatus.CANCELED or now_ms > group_buy.closes_ms + COMMITMENT_MS:

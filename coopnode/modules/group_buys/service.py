@@ -211,7 +211,7 @@ def close_and_purchase(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> No
     """Close a group buy and order the products that reached their minimum, or cancel it if none did."""
     tx = mailbox.tx
     context = mailbox.context
-    roster = mailbox.context.require_membership().roster
+    state = mailbox.context.require_state()
     tx.meta.set(_deadline_key(key), None)
     shares = _load_shares(mailbox, key, group_buy)
     claimed = queries.get_pieces(*(share.request for share in shares))
@@ -227,7 +227,7 @@ def close_and_purchase(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> No
     items = [(product.sku, product.order_quantity) for product in group_buy.products if product.order_quantity]
     if not items:
         cancel_group_buy(mailbox, key, group_buy, "below_minimum")
-    elif not roster.can_sell(group_buy.seller) or not roster.can_sell(context.member_id):
+    elif not state.can_sell(group_buy.seller) or not state.can_sell(context.member_id):
         cancel_group_buy(mailbox, key, group_buy, "not_selling")
     else:
         # Save first, because placing the order triggers handlers that read it.
@@ -490,16 +490,16 @@ def _build_share_quote(
     method: QuotedShipping = {"name": PICKUP_METHOD_NAME, "kind": ShippingKind.PICKUP.value, "fee_minor": fee_minor}
     if group_buy.pickup_location:
         method["location"] = group_buy.pickup_location
-    roster = mailbox.context.require_membership().roster
+    state = mailbox.context.require_state()
     return {
         "event": OrderEventKind.QUOTE.value,
         "currency": group_buy.currency,
         "lines": lines,
         "shipping_methods": [method],
         "until_ms": mailbox.context.env.now_ms() + SHARE_QUOTE_TTL_MS,
-        "fee_bp": scheduled_effects.get_fee_bp(roster, mailbox.context.env.now_ms()),
-        "block": roster.slot,
-        **({"on_statement": True} if statements.is_central_billing_enabled(roster.policy) else {}),
+        "fee_bp": scheduled_effects.get_fee_bp(state, mailbox.context.env.now_ms()),
+        "block": state.slot,
+        **({"on_statement": True} if statements.is_central_billing_enabled(state.policy) else {}),
     }
 
 
@@ -547,7 +547,7 @@ def check_handed_out(mailbox: MessageBox, entry: GroupBuyEntry, corrected: Group
 
 def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Share]:
     """Return the participants' orders that have not ended, oldest first. Also rejects former members' requests."""
-    roster = mailbox.context.require_membership().roster
+    state = mailbox.context.require_state()
     shares = []
     for row in _list_sales(mailbox, key):
         if row.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
@@ -555,7 +555,7 @@ def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Sh
         order = load_order(mailbox, row.thread_id)
         if (request := queries.find_counted_request(order, group_buy)) is None:
             continue
-        if order.status is not OrderStatus.REQUESTED or roster.is_member(get_party_member_id(order.buyer)):
+        if order.status is not OrderStatus.REQUESTED or state.is_member(get_party_member_id(order.buyer)):
             shares.append(_Share(row.thread_id, order, request))
         else:
             reject_order(mailbox, order, NOT_A_MEMBER_MESSAGE.id)
@@ -581,7 +581,7 @@ def _get_rejection_message(
         or not (queries.covers(after, before) or group_buy.allows_withdrawal)
     ):
         return INVALID_SHARE_MESSAGE
-    if not mailbox.context.require_membership().roster.is_member(request.member_id):
+    if not mailbox.context.require_state().is_member(request.member_id):
         return NOT_A_MEMBER_MESSAGE
     is_full = (counted is None and len(group_buy.shares) >= MAX_GROUP_BUY_SHARES) or any(
         row.claimed_pieces + after[row.sku] - before[row.sku] > (row.max_pieces or MAX_GROUP_BUY_PIECES)

@@ -22,7 +22,7 @@ from coopnode.protocol.errors import ProtocolError
 
 def holds_office(tx: Transaction, context: NodeContext, office: str) -> bool:
     """Return whether this member currently holds an elected office, such as that of an editor."""
-    terms = offices.get_terms(tx, context.require_membership(), office)
+    terms = offices.get_terms(tx, context.require_coop(), office)
     return offices.is_office_holder(terms, context.member_id, context.env.now_ms())
 
 
@@ -30,7 +30,7 @@ def load_office_records(
     tx: Transaction, context: NodeContext, office: str, collections: Iterable[str]
 ) -> dict[str, tuple[OfficeRecord, ...]]:
     """Return the valid records of an elected office, grouped by subject (such as a brand), newest first."""
-    terms = offices.get_terms(tx, context.require_membership(), office)
+    terms = offices.get_terms(tx, context.require_coop(), office)
     source = OfficeRecords(tx, context, office, terms)
     selected = frozenset(collections)
     rows = (

@@ -161,13 +161,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 def _build_sheet(context: NodeContext, draft: SetupDraft) -> RecoverySheet | None:
     if not (draft.owner and draft.shop and draft.keys):
         return None
-    coop = context.require_membership()
+    coop = context.require_coop()
     member = draft.keys.member_keys.identity.member_id.hex()
     return RecoverySheet(
         name=draft.shop.name,
         member=member,
         recovery_key=draft.keys.recovery_key,
-        coop=coop.roster.name,
+        coop=coop.state.name,
         coop_id=coop.coop_id.hex(),
         addresses=context.database.read(_list_urls, context),
     )

@@ -54,22 +54,22 @@ _MIN_ID_CHARS = 4
 
 def get_share_register(tx: Transaction, context: NodeContext, _request: GetShareRegister) -> ShareRegister:
     """Return the shares of all current members, and of the former ones who have paid something."""
-    roster = context.require_membership().roster
+    state = context.require_state()
     catalog = CatalogReader(tx, context)
-    prices = reports.get_share_price(roster)
+    prices = reports.get_share_price(state)
     share_currency = next(iter(prices), context.config.currency)
-    totals = {(member_id, share_currency): Counter[JournalEntryKind]() for member_id in roster.current}
+    totals = {(member_id, share_currency): Counter[JournalEntryKind]() for member_id in state.current}
     for entry in reports.load_journal(tx, context).valid_entries:
         if entry.kind in CAPITAL_KINDS and entry.member_id is not None:
             totals.setdefault((entry.member_id, entry.currency), Counter())[entry.kind] += entry.amount_minor
     shares = []
     for (member_id, currency), by_kind in totals.items():
-        is_current = roster.is_member(member_id)
+        is_current = state.is_member(member_id)
         price = partial(PriceSchema.from_minor, currency=currency)
         subscribed = prices[currency] if is_current else 0
         paid = by_kind[JournalEntryKind.SHARE_PAYMENT]
         repaid = by_kind[JournalEntryKind.SHARE_REPAYMENT]
-        since_ms = roster.members[member_id].since_ms if member_id in roster.members else 0
+        since_ms = state.members[member_id].since_ms if member_id in state.members else 0
         amounts = map(price, (subscribed, paid, repaid, subscribed - paid + repaid))
         shares.append(ShareView(member_id.hex(), catalog.get_member_name(member_id), is_current, since_ms, *amounts))
     shares.sort(key=lambda share: (share.member_name.casefold(), share.member))
@@ -86,7 +86,7 @@ def list_rebates(tx: Transaction, context: NodeContext, _request: ListRebates) -
 
 def _iter_own_purchases(tx: Transaction, context: NodeContext) -> Iterator[OwnPurchasesView]:
     own_id = context.member_id
-    tallies = tally_group_buys(tx, context.require_membership().roster.members)
+    tallies = tally_group_buys(tx, context.require_state().members)
     for row in sorted(tallies.values(), key=lambda row: (-row.year, row.supplier)):
         if row.supplier and (row.billed[own_id] or row.canceled[own_id]):
             columns = row.billed, row.own, row.canceled, row.claimed
@@ -102,10 +102,10 @@ def divide_rebate(tx: Transaction, context: NodeContext, request: DivideRebate) 
     require_treasurer(tx, context)
     rebate = _find_undivided_rebate(tx, context, request.rebate.strip().lower())
     catalog = CatalogReader(tx, context)
-    roster = context.require_membership().roster
-    names = [(member_id, catalog.get_member_name(member_id)) for member_id in roster.members]
+    state = context.require_state()
+    names = [(member_id, catalog.get_member_name(member_id)) for member_id in state.members]
     # Earlier names count too, or whoever takes one over would get its former holder's part.
-    names += [(member_id, entry.name) for member_id, history in roster.names.items() for entry in history]
+    names += [(member_id, entry.name) for member_id, history in state.names.items() for entry in history]
     total_minor = parse_price_input(request.total, rebate.currency, "total")
     if request.report.strip() and request.year:
         raise InvalidInputError("Give either the supplier's report or the year of the group buys.")
@@ -156,14 +156,14 @@ def _build_rebate_view(entry: JournalEntry, catalog: CatalogReader) -> RebateVie
 
 def get_annual_report(tx: Transaction, context: NodeContext, request: GetAnnualReport) -> AnnualReport:
     """Return a year's members, votes and finances. Raises InvalidInputError for a malformed year."""
-    membership = context.require_membership()
+    coop = context.require_coop()
     now_ms = context.env.now_ms()
     year = parse_period(request.year, now_ms).first // 100
     period = AccountingPeriod(year * 100 + 1, year * 100 + 12)
-    roster = membership.roster
+    state = coop.state
     blocks = get_minutes_cache(context).get_chain(tx, context).blocks
     changes = [(to_month(block.time_ms), change.member_change) for block in blocks for change in block.changes]
-    founder_count = len(roster.current) - sum(change for _, change in changes)
+    founder_count = len(state.current) - sum(change for _, change in changes)
     changes.append((to_month(blocks[0].time_ms), founder_count))
     in_year = [change for month, change in changes if period.contains(month)]
     decisions = [
@@ -174,7 +174,7 @@ def get_annual_report(tx: Transaction, context: NodeContext, request: GetAnnualR
             outcome.voters,
             outcome.eligible_count,
         )
-        for outcome in sorted(roster.outcomes.values(), key=lambda outcome: (outcome.slot, outcome.poll_id))
+        for outcome in sorted(state.outcomes.values(), key=lambda outcome: (outcome.slot, outcome.poll_id))
         if period.contains(to_month(outcome.time_ms)) and outcome.result is not PollResult.WITHDRAWN
         for proposal in load_final_proposals(tx, outcome)
     ]

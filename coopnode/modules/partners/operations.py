@@ -18,7 +18,7 @@ from coopnode.node.storage import Transaction
 
 def list_partners(tx: Transaction, context: NodeContext, _request: object = None) -> schemas.PartnerList:
     """Return the co-ops that ours has voted for."""
-    return schemas.PartnerList(context.require_membership().coop_id.hex(), load_partners(tx, context))
+    return schemas.PartnerList(context.require_coop().coop_id.hex(), load_partners(tx, context))
 
 
 async def check_partners(node: NodeRuntime, _request: schemas.CheckPartners) -> schemas.PartnerList:

@@ -58,18 +58,18 @@ PartnerQuery = TextQuery | ListingQuery
 
 def load_partners(tx: Transaction, context: NodeContext) -> list[PartnerView]:
     """Return the co-ops that ours has voted for, oldest first."""
-    if context.membership is None:
+    if context.coop is None:
         return []
-    roster = context.membership.roster
+    coop_state = context.coop.state
     table = tx.table(PartnerTable)
     partners = []
     blocks = table.list_blocks()
     is_off = tx.modules.was_enabled(MODULE) and not tx.modules.is_enabled(MODULE)
-    for agreement in parameters.list_agreements(roster):
+    for agreement in parameters.list_agreements(coop_state):
         coop = agreement.coop_id.hex()
         state = table.get_state(agreement.coop_id)
         urls = tuple(url for url in agreement.urls if url not in blocks)
-        status: PartnerStatus = "active" if state.voted_for == roster.coop_id else "waiting"
+        status: PartnerStatus = "active" if state.voted_for == coop_state.coop_id else "waiting"
         if is_off or coop in blocks or not urls:
             status = "disabled"
         elif not state.checked_at_ms:
@@ -135,7 +135,7 @@ class PartnerService(ModuleService[NodeRuntime]):
 
     async def _check(self, partner: PartnerView, url: str, min_slot: int = 0) -> None:
         client = await self.get_client(partner)
-        state = await client.fetch_state(url, self.node.context.require_membership().coop_id, cost=bool(min_slot))
+        state = await client.fetch_state(url, self.node.context.require_coop().coop_id, cost=bool(min_slot))
         if state.slot < min_slot:
             raise ConnectionError("the proof is outdated")
         await self._save(partial(PartnerTable.save_state, row=state))

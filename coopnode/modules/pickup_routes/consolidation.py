@@ -84,7 +84,7 @@ def find_best_consolidation(
         terms = (
             offer
             for member_id in members
-            if context.require_membership().roster.is_member(member_id)
+            if context.require_state().is_member(member_id)
             if load_visibility(tx, context).shows_member(member_id)
             for offer in service.load_route_terms(tx, member_id)
             if offer.currency == currency

@@ -49,7 +49,7 @@ def is_goods(item: PunchOutItem) -> bool:
 
 def resolve_sellers(tx: Transaction, context: NodeContext, items: Sequence[PunchOutItem]) -> tuple[PunchOutItem, ...]:
     """Return the items, each with its seller. One that names none must be sold by exactly one. Raises PunchOutError."""
-    sellers = {member.hex(): SellerTerms(tx, context, member) for member in context.require_membership().roster.current}
+    sellers = {member.hex(): SellerTerms(tx, context, member) for member in context.require_state().current}
     if unassigned := [item.part_id.removeprefix(DEPOSIT_PREFIX) for item in items if not item.seller]:
         for terms in sellers.values():
             terms.prefetch(unassigned)

@@ -44,7 +44,7 @@ def list_retained_records(tx: Transaction) -> BuyerRecords:
 @core_hooks.list_obligations.implement
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the open requests that were posted or sent from here, and those that await this member's quote."""
-    if context.membership is None:
+    if context.coop is None:
         return []
     posted = postings.iter_member_rfqs(tx, CatalogReader(tx, context), context.member_id, context.env.now_ms())
     count = len(list(posted)) + len(operations.list_quotes(tx, context, ListRfqQuotes()).received)

@@ -79,7 +79,7 @@ async def plan_for_member(node: NodeRuntime, request: PlanShoppingTrip) -> TripP
     """Return trip plans for buying this member's shopping list from the other members."""
     shopping_list = await _load_member_list(node, request.text)
     trip = _to_trip_options(request, await _locate(node, request.near), await _locate(node, request.end))
-    adopted = parameters.get_criteria(node.context.require_membership().roster.policy)
+    adopted = parameters.get_criteria(node.context.require_state().policy)
     for name in request.criteria:
         if name not in adopted:
             raise InvalidInputError(
@@ -126,7 +126,7 @@ async def _plan(
 async def _load_member_list(node: NodeRuntime, text: str) -> ShoppingList:
     if not await asyncio.to_thread(ShoppingList(text).parse_lines):
         raise InvalidInputError("The shopping list is empty.")
-    node.context.require_membership()
+    node.context.require_coop()
     return ShoppingList(text, await node.read(operations.load_preferences))
 
 

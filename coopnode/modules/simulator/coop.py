@@ -13,7 +13,7 @@ from typing import Any
 from msgspec import Struct
 
 from coopnode.node.state.ingest import pipeline as ingest_pipeline
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
 from coopnode.protocol.crypto import identity, keys, signing
@@ -135,8 +135,8 @@ class SimulatedCoop:
         self.cache = VerificationCache()
         self.members = [self._create_member(number) for number in range(size)]
         self.number_by_id = {member.member_id: member.number for member in self.members}
-        self.membership = self._create_membership()
-        self.coop_id = self.membership.coop_id
+        self.coop = self._create_coop()
+        self.coop_id = self.coop.coop_id
         self.identity_items = [
             (
                 ItemKind.IDENTITY,
@@ -200,9 +200,7 @@ class SimulatedCoop:
         data = signing.sign_object(identity.IDENTITY_DOMAIN, NO_COOP, body, seed).to_bytes()
         return identity.resolve_identity([self.cache.decode_identity(data)])
 
-    def _create_membership(self) -> CoopMembership:
+    def _create_coop(self) -> CoopView:
         founders = tuple(member.identity for member in self.members)
         genesis = CoopGenesis(self.derive_bytes("co-op"), "Simulated", founders, START_TIME_MS, {}, {}, b"")
-        return CoopMembership(
-            genesis, state.create_genesis_state(genesis), {member.member_id: member for member in founders}
-        )
+        return CoopView(genesis, state.create_genesis_state(genesis), {member.member_id: member for member in founders})

@@ -81,7 +81,7 @@ class SimulatedDialer:
     def dial_missing_peers(self) -> None:
         """Start the outbound connection attempts that are due."""
         now_us = self._node.scheduler.now_us
-        members = self._node.env.coop.membership.roster.active
+        members = self._node.env.coop.coop.state.active
         target_peers = select_peers_to_dial(
             self._node.member.member_id, members, self._node.get_neighbors(), self._shuffle
         )

@@ -184,7 +184,7 @@ class SimulatedWriter:
             return False
         coop = self._node.env.coop
         head = coop.cache.decode_head(data)
-        identity = coop.membership.get_identity(head.stream.member_id)
+        identity = coop.coop.get_identity(head.stream.member_id)
         log = () if identity is None else identity.log
         verdict = misbehavior.classify_bad_signature(
             head.signed, HEAD_DOMAIN, coop.coop_id, head.version.epoch, log, has_peer_log=False
@@ -194,7 +194,7 @@ class SimulatedWriter:
     def _request_blocks(self, connection: SimulatedConnection) -> None:
         if connection.is_open:
             connection.session.send_request(
-                BlocksRequest(0, self._node.env.coop.membership.roster.slot), self._node.monotonic_ms()
+                BlocksRequest(0, self._node.env.coop.coop.state.slot), self._node.monotonic_ms()
             )
             self._node.dirty[connection] = None
 

@@ -77,7 +77,7 @@ class SimulatedHost(NetworkHost):
         env = self.env
         self.broadcast: PlumtreeBroadcast[SimulatedConnection] = PlumtreeBroadcast()
         self.ingest = IngestPipeline(self.member.member_id, self.now_ms, env.coop.cache.get_head_functions())
-        self.ingest.membership = env.coop.membership
+        self.ingest.coop = env.coop.coop
         self.banned_until_us: dict[bytes, int] = {}
         """Ban expiry for members that sent forged gossip."""
         instance = env.coop.derive_bytes("instance", self.number, self.incarnation)[:8]

@@ -54,15 +54,15 @@ class SimulatedSync:
         connection.instance = opened.instance
         connection.opened_us = self._node.scheduler.now_us
         peer_heads = [item.data for item in self._node.tx.gossip_items.list_by_kind(ItemKind.HEAD, connection.peer)]
-        roster = self._node.env.coop.membership.roster
+        state = self._node.env.coop.coop.state
         nonce = self._node.tx.meta.get("store_nonce") or bytes(8)
-        self._node.send(connection, StatusMessage(roster.slot, roster.block_id, nonce, peer_heads[:16]))
+        self._node.send(connection, StatusMessage(state.slot, state.block_id, nonce, peer_heads[:16]))
 
     def on_status(self, connection: SimulatedConnection, status: StatusMessage) -> None:
         connection.store_nonce = status.store_nonce
         if connection.is_admitted or connection.peer is None:
             return
-        if not self._node.env.coop.membership.roster.is_member(connection.peer):
+        if not self._node.env.coop.coop.state.is_member(connection.peer):
             self._node.close(connection, RejectionReason.NOT_MEMBER, "this member is not on the local roster")
             return
         for other in list(self._node.connections):

@@ -168,7 +168,7 @@ def _to_schema(
         member=member_id.hex(),
         key=key.decode(errors="replace"),
         name=record["name"]
-        if context.membership is None
+        if context.coop is None
         else context.get_trading_names(tx).screen_name(record["name"], member_id),
         text=record.get("text", ""),
         color=f"{record['color']:06x}" if "color" in record else "",

@@ -68,7 +68,7 @@ def _hand_over(tx: Transaction, context: NodeContext) -> None:
     scheduled = tx.meta.get(SCHEDULED_KEY)
     assert scheduled is not None
     coop_id, bundle, invitation_text = unpack(scheduled)
-    directory = context.require_membership().coop_id.hex()[:12]
+    directory = context.require_coop().coop_id.hex()[:12]
     for path, data in _export_records(tx, context, coop_id):
         tx.predecessors.add_file(f"{directory}/{path}", data)
     _archive_members(tx, context)
@@ -86,8 +86,8 @@ def _hand_over(tx: Transaction, context: NodeContext) -> None:
 
 def _export_records(tx: Transaction, context: NodeContext, successor_id: bytes) -> Iterator[tuple[str, bytes]]:
     """Yield the path and contents of each file of the predecessor's archive."""
-    genesis = context.require_membership().genesis
-    last_slot = context.require_membership().roster.slot
+    genesis = context.require_coop().genesis
+    last_slot = context.require_state().slot
     minutes = operations.get_minutes(tx, context, GetMinutes())
     moved_at = format_datetime(context.env.now_ms())
     note = f"On {moved_at}, the member who kept these minutes moved to the successor with ID {successor_id.hex()}."
@@ -105,12 +105,12 @@ def _export_records(tx: Transaction, context: NodeContext, successor_id: bytes) 
 
 def _archive_members(tx: Transaction, context: NodeContext) -> None:
     """Keep what is needed to show and prove orders with members who do not follow."""
-    membership = context.require_membership()
+    coop = context.require_coop()
     catalog = CatalogReader(tx, context)
     partners = tx.predecessors.list_trading_partners()
-    for member_id in membership.roster.members:
+    for member_id in coop.state.members:
         keys = [MEMBER_PREFIX + party_id for party_id in sorted({member_id, context.member_id})]
-        proof = state_proofs.build_state_proof(tx, membership, keys) if member_id in partners else None
+        proof = state_proofs.build_state_proof(tx, coop, keys) if member_id in partners else None
         tx.predecessors.save_member(member_id, catalog.get_member_name(member_id), proof)
 
 

@@ -20,7 +20,7 @@ from coopnode.node.p2p import join
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.genesis import sign_sole_genesis
 from coopnode.node.state.host import NodeHost
-from coopnode.node.state.local_coop_state import CoopMembership, membership_from_genesis, require_supported_rules
+from coopnode.node.state.local_coop_state import CoopView, coop_from_genesis, require_supported_rules
 from coopnode.node.state.publisher import PublisherPhase
 from coopnode.node.state.rpc import mutation, node_operation, query
 from coopnode.node.storage import Transaction
@@ -37,8 +37,8 @@ ADMISSION_PARAMETERS = ("admission", "attesters")
 def create_successor(tx: Transaction, context: NodeContext, request: CreateSuccessor) -> PlannedSuccession:
     """Sign the genesis of a successor and schedule the move to it."""
     _check_can_move(context)
-    membership = context.require_membership()
-    state = membership.roster
+    coop = context.require_coop()
+    state = coop.state
     policy = {name: value for name, value in state.policy.items() if name not in ADMISSION_PARAMETERS}
     if versions.is_left_behind(state):
         policy[parameters.RULES_VERSION] = versions.SUPPORTED_VERSION
@@ -50,7 +50,7 @@ def create_successor(tx: Transaction, context: NodeContext, request: CreateSucce
             founder_name=context.get_trading_names(tx).screen_name(context.config.name, context.member_id),
             policy=policy,
             rules=state.charter,
-            predecessors=(*membership.genesis.predecessors, membership.coop_id),
+            predecessors=(*coop.genesis.predecessors, coop.coop_id),
         )
     except ProtocolError as error:
         raise InvalidInputError("Cannot create the co-op: {detail}.", detail=error.detail) from error
@@ -67,18 +67,18 @@ def join_successor(
     tx: Transaction, context: NodeContext, genesis: CoopGenesis, invitation: InvitationCode
 ) -> PlannedSuccession:
     """Schedule the move to a successor. Raises InvalidInputError unless members of this co-op founded it as such."""
-    membership = context.require_membership()
-    if genesis.coop_id == membership.coop_id:
+    coop = context.require_coop()
+    if genesis.coop_id == coop.coop_id:
         raise InvalidInputError("This invitation is for the co-op that you already belong to.")
-    if membership.coop_id not in genesis.predecessors or genesis.origin_id != membership.origin_id:
+    if coop.coop_id not in genesis.predecessors or genesis.origin_id != coop.origin_id:
         raise InvalidInputError("'{name}' is not a successor of your co-op. Nothing has changed.", name=genesis.name)
-    require_supported_rules(membership_from_genesis(genesis).roster)
+    require_supported_rules(coop_from_genesis(genesis).state)
     # An indirect successor can have been founded by someone who joined after this node was left behind.
-    if genesis.predecessors[-1] == membership.coop_id and not all(
-        membership.roster.is_member(founder.member_id) for founder in genesis.founders
+    if genesis.predecessors[-1] == coop.coop_id and not all(
+        coop.state.is_member(founder.member_id) for founder in genesis.founders
     ):
         raise InvalidInputError("'{name}' was not founded by a member of your co-op.", name=genesis.name)
-    if not all(_has_signed_with_current_key(founder, genesis, membership) for founder in genesis.founders):
+    if not all(_has_signed_with_current_key(founder, genesis, coop) for founder in genesis.founders):
         raise InvalidInputError(
             "'{name}' was not signed with its founder's current key, so it may have been created with a stolen one. "
             "Ask the founder in person. Nothing has changed.",
@@ -89,12 +89,12 @@ def join_successor(
     return _schedule(tx, context, genesis, invitation)
 
 
-def _has_signed_with_current_key(founder: MemberIdentity, genesis: CoopGenesis, membership: CoopMembership) -> bool:
+def _has_signed_with_current_key(founder: MemberIdentity, genesis: CoopGenesis, coop: CoopView) -> bool:
     """Return whether a founder whom this co-op knows signed with their latest key, which may be new to this node."""
-    entry = membership.roster.members.get(founder.member_id)
+    entry = coop.state.members.get(founder.member_id)
     if entry is None:
         return True
-    known = membership.identities[founder.member_id]
+    known = coop.identities[founder.member_id]
     try:
         identity = resolve_identity([*known.log, *known.branches, *founder.log], founder.member_id, entry.identity_id)
         blocks.verify_founder_key(genesis, founder.member_id, identity.current.key)
@@ -123,7 +123,7 @@ def _schedule(
     tx: Transaction, context: NodeContext, genesis: CoopGenesis, invitation: InvitationCode | None
 ) -> PlannedSuccession:
     handover.schedule_handover(tx, genesis, invitation)
-    policy = context.require_membership().roster.policy
+    policy = context.require_state().policy
     return PlannedSuccession(
         coop=genesis.name,
         coop_id=genesis.coop_id.hex(),

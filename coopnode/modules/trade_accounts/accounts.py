@@ -135,6 +135,6 @@ def _send_to_seller(
     if company is not None:
         body |= {"sequence": company.sequence, "transfer_key": derive_public_key(company.transfer_seed)}
         for name, seed in (("signature", company.seed), ("transfer_signature", company.transfer_seed)):
-            body[name] = sign_company_message(context.require_membership().origin_id, thread_id, body, seed)
+            body[name] = sign_company_message(context.require_coop().origin_id, thread_id, body, seed)
     seat = int(company is not None)
     mailbox.send(TRADE_ACCOUNT, body, thread_id=thread_id, to=[make_party_id(seller)], seat=seat, private=private)

@@ -28,7 +28,7 @@ MAX_PENDING_PER_NODE = 200
 
 
 def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
-    trade_accounts.verify_company_signature(message, mailbox.context.require_membership().origin_id)
+    trade_accounts.verify_company_signature(message, mailbox.context.require_coop().origin_id)
     table = mailbox.tx.table(TradeAccountTable)
     seller, home = trade_accounts.get_seller_and_home(message)
     body = message.body

@@ -93,7 +93,7 @@ def report_import(mailbox: MessageBox, message: DirectMessage) -> None:
 
 
 def _send_home(mailbox: MessageBox, account: TradeAccountRow, node: bytes) -> None:
-    if mailbox.context.require_membership().roster.is_member(node):
+    if mailbox.context.require_state().is_member(node):
         fields = {name: value for name in _HOME_FIELDS if (value := getattr(account, name))}
         fields |= {"sequence": account.sequence, "revision": account.home_revision}
         accounts.send_to_customer(mailbox, account._replace(home=node), TradeMessageType.HOME, 0, fields)

@@ -229,9 +229,7 @@ def _start_member_account(tx: Transaction, context: NodeContext, text: str, erro
 
 def _list_members(tx: Transaction, context: NodeContext) -> list[tuple[bytes, str]]:
     catalog = CatalogReader(tx, context)
-    return [
-        (member_id, catalog.get_member_name(member_id)) for member_id in context.require_membership().roster.current
-    ]
+    return [(member_id, catalog.get_member_name(member_id)) for member_id in context.require_state().current]
 
 
 def _check_text(text: str) -> str:

@@ -75,9 +75,9 @@ def list_other_sellers(
 ) -> dict[str, str]:
     """Return the names, by hex ID, of the sellers to which a customer with these accounts can still apply."""
     known = {view.seller for view in accounts if view.status != AccountStatus.DECLINED}
-    roster = context.require_membership().roster
+    state = context.require_state()
     names = {
-        seller.hex(): catalog.get_member_name(seller) for seller in catalog.list_member_ids() if roster.can_sell(seller)
+        seller.hex(): catalog.get_member_name(seller) for seller in catalog.list_member_ids() if state.can_sell(seller)
     }
     return {
         seller: names[seller] for seller in sorted(names.keys() - known, key=lambda seller: names[seller].casefold())

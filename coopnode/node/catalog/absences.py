@@ -40,7 +40,7 @@ class SellerAbsence(StrEnum):
 class _AbsenceSnapshot(Struct, frozen=True):
     """The absences at one moment. While there are none, it holds until `valid_until_ms` whatever arrives."""
 
-    roster: CoopState
+    state: CoopState
     heartbeat_seq: int
     heartbeats_ms: Mapping[bytes, int]
     taken_ms: int
@@ -57,7 +57,7 @@ def load_absences(tx: Transaction, context: NodeContext) -> Mapping[bytes, Selle
     snapshot = _SNAPSHOTS.get(context)
     if (
         snapshot is None
-        or snapshot.roster is not context.require_roster()
+        or snapshot.state is not context.require_state()
         or not snapshot.taken_ms <= now_ms < snapshot.valid_until_ms
         or (snapshot.absences and snapshot.heartbeat_seq != tx.gossip_items.get_last_topic_seq(_HEARTBEAT_TOPIC))
     ):
@@ -68,7 +68,7 @@ def load_absences(tx: Transaction, context: NodeContext) -> Mapping[bytes, Selle
 def _take_snapshot(
     tx: Transaction, context: NodeContext, previous: _AbsenceSnapshot | None, now_ms: int
 ) -> _AbsenceSnapshot:
-    roster = context.require_roster()
+    state = context.require_state()
     seq = 0 if previous is None else previous.heartbeat_seq
     heartbeats_ms = {} if previous is None else dict(previous.heartbeats_ms)
     for item in tx.gossip_items.list_by_topic(_HEARTBEAT_TOPIC, after=seq):
@@ -76,20 +76,20 @@ def _take_snapshot(
         heartbeats_ms[heartbeat.member_id] = min(heartbeat.fields["updated_at_ms"], item.received_ms)
         seq = item.seq
     heard_ms = {
-        member_id: max(heartbeats_ms.get(member_id, 0), presence.get_recorded_presence_ms(roster.members[member_id]))
-        for member_id in roster.current
-        if _sends_heartbeats(roster.members[member_id], roster)
+        member_id: max(heartbeats_ms.get(member_id, 0), presence.get_recorded_presence_ms(state.members[member_id]))
+        for member_id in state.current
+        if _sends_heartbeats(state.members[member_id], state)
     }
 
     # A node that has been off itself has missed the others' heartbeats, and must first catch up. One whose
     # clock is wrong cannot judge at all.
-    interval_ms = presence.get_heartbeat_interval_ms(roster)
+    interval_ms = presence.get_heartbeat_interval_ms(state)
     was_off = now_ms - heard_ms.pop(context.member_id, 0) >= 2 * interval_ms
     if was_off or not context.is_member or peer_clocks.get_comparison(tx).is_outvoted:
-        return _AbsenceSnapshot(roster, seq, heartbeats_ms, now_ms, now_ms + GRACE_PERIOD_MS, {})
+        return _AbsenceSnapshot(state, seq, heartbeats_ms, now_ms, now_ms + GRACE_PERIOD_MS, {})
     listening_since_ms = tx.meta.get_int(LISTENING_SINCE_KEY)
     if listening_since_ms <= now_ms < listening_since_ms + GRACE_PERIOD_MS:
-        return _AbsenceSnapshot(roster, seq, heartbeats_ms, now_ms, listening_since_ms + GRACE_PERIOD_MS, {})
+        return _AbsenceSnapshot(state, seq, heartbeats_ms, now_ms, listening_since_ms + GRACE_PERIOD_MS, {})
 
     # A charter can make heartbeats rare, and a running node must never look absent between two of them.
     delay_ms = max(0, interval_ms + DAY_MS - AWAY_AFTER_MS)
@@ -102,12 +102,12 @@ def _take_snapshot(
                 absences[member_id] = absence
             else:
                 valid_until_ms = min(valid_until_ms, begins_ms)
-    return _AbsenceSnapshot(roster, seq, heartbeats_ms, now_ms, valid_until_ms, absences)
+    return _AbsenceSnapshot(state, seq, heartbeats_ms, now_ms, valid_until_ms, absences)
 
 
-def _sends_heartbeats(entry: MemberEntry, roster: CoopState) -> bool:
+def _sends_heartbeats(entry: MemberEntry, state: CoopState) -> bool:
     """Return whether silence means anything. Nodes left behind send none, nor do associates in release 0.3."""
-    supported_version = roster.get_supported_version(entry.member_id)
-    if supported_version < roster.rules_version:
+    supported_version = state.get_supported_version(entry.member_id)
+    if supported_version < state.rules_version:
         return False
     return entry.status != ASSOCIATE or supported_version > 1

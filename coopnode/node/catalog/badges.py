@@ -9,9 +9,9 @@ from coopnode.protocol.governance.parameters import get_criteria
 from coopnode.protocol.governance.state import CoopState
 
 
-def list_badges(roster: CoopState, member_id: bytes, now_ms: int, get_name: Callable[[bytes], str]) -> list[Json]:
+def list_badges(state: CoopState, member_id: bytes, now_ms: int, get_name: Callable[[bytes], str]) -> list[Json]:
     """Return a `BadgeSchema` for each criterion that a member meets now, with the attestations that count."""
-    if not roster.attested:
+    if not state.attested:
         return []
     return [
         {
@@ -20,12 +20,12 @@ def list_badges(roster: CoopState, member_id: bytes, now_ms: int, get_name: Call
             "question": question,
             "attestations": [
                 {"member": entry.attester_id.hex(), "name": get_name(entry.attester_id), "until_ms": entry.until_ms}
-                for entry in roster.attested[member_id, criterion]
-                if entry.until_ms > now_ms and roster.is_active(entry.attester_id)
+                for entry in state.attested[member_id, criterion]
+                if entry.until_ms > now_ms and state.is_active(entry.attester_id)
             ],
         }
-        for criterion, question in get_criteria(roster.policy).items()
-        if roster.meets_criterion(member_id, criterion, now_ms)
+        for criterion, question in get_criteria(state.policy).items()
+        if state.meets_criterion(member_id, criterion, now_ms)
     ]
 
 

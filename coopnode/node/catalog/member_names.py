@@ -20,8 +20,8 @@ MAX_LISTED_MATCHES = 5
 def resolve_current_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
     """Resolve a name or ID prefix to the ID of a current member. Raises NotFoundError or InvalidInputError."""
     catalog = CatalogReader(tx, context)
-    roster = context.require_roster()
-    members = [(member_id, catalog.get_member_name(member_id)) for member_id in roster.current]
+    state = context.require_state()
+    members = [(member_id, catalog.get_member_name(member_id)) for member_id in state.current]
     return resolve_member(text, members, "coopnode coop roster")
 
 

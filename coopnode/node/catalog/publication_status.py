@@ -23,11 +23,11 @@ def get_publication_status(tx: Transaction, context: NodeContext) -> Publication
     phase = context.publisher.phase
     halt_reason = context.publisher.halt_reason
     reason = "" if halt_reason is None else halt_reason.label.translate()
-    if context.membership is None:
+    if context.coop is None:
         reason = _("this node has not joined a co-op yet")
-    elif context.publisher.is_awaiting_key_vote(context.membership):
+    elif context.publisher.is_awaiting_key_vote(context.coop):
         reason = _("the members have not approved your new key yet; run `coopnode key show` for details")
-    elif (entry := context.membership.roster.members.get(context.member_id)) and not entry.is_current:
+    elif (entry := context.coop.state.members.get(context.member_id)) and not entry.is_current:
         reason = _("this member has left the co-op, and the node only finishes open orders")
     elif not context.is_member:
         reason = _("this node has not been admitted yet")
@@ -66,7 +66,7 @@ def get_replication_status(context: NodeContext, members: list[MemberSchema]) ->
 
 def list_quota_warnings(context: NodeContext, own_head: SignedHead | None) -> list[str]:
     """Return a warning if this node's own catalog is larger than the co-op's quota allows."""
-    if own_head is None or context.membership is None:
+    if own_head is None or context.coop is None:
         return []
     quota = context.get_quota(context.member_id)
     if quota.allows_head(own_head):

@@ -177,8 +177,8 @@ class CatalogReader:
         self._context = context
         self._prices = prices
         self._now_ms = context.env.now_ms()
-        membership = context.membership
-        block_slot = -1 if membership is None else membership.roster.slot
+        coop = context.coop
+        block_slot = -1 if coop is None else coop.state.slot
         change_seq = tx.catalogs.get_last_change_seq()
         self.visibility = load_visibility(tx, context, change_seq)
         lookups = remote_catalogs.get_lookups()
@@ -332,8 +332,8 @@ class CatalogReader:
 
     def list_member_ids(self, *, include_hidden: bool = False) -> list[bytes]:
         """Return the sorted IDs of the current members that this site shows."""
-        membership = self._context.membership
-        member_ids = () if membership is None else membership.roster.current
+        coop = self._context.coop
+        member_ids = () if coop is None else coop.state.current
         return [member_id for member_id in member_ids if include_hidden or self.visibility.shows_member(member_id)]
 
     def list_members(self, limit: int | None = None, offset: int = 0, *, include_hidden: bool = False) -> list[Json]:
@@ -365,16 +365,16 @@ class CatalogReader:
 
     def list_badges(self, member_id: bytes) -> list[Json]:
         """Return the membership criteria that a member meets, with who attested them and until when."""
-        if self._context.membership is None:
+        if self._context.coop is None:
             return []
-        return list_badges(self._context.membership.roster, member_id, self._now_ms, self.get_member_name)
+        return list_badges(self._context.coop.state, member_id, self._now_ms, self.get_member_name)
 
     def require_shown_member(self, member_id: bytes) -> None:
         """Raise NotFoundError unless a member has a page here. Former members keep one, with only their name."""
-        roster = self._context.require_roster()
-        if member_id not in roster.members:
+        state = self._context.require_state()
+        if member_id not in state.members:
             raise NotFoundError("Member not found in this co-op.")
-        if roster.is_member(member_id) and not self.visibility.shows_member(member_id):
+        if state.is_member(member_id) and not self.visibility.shows_member(member_id):
             raise NotFoundError("This seller is not available on this site.")
 
     def get_member_name(self, member_id: bytes) -> str:
@@ -382,17 +382,17 @@ class CatalogReader:
         context = self._context
         names = self._cache.names
         if member_id not in names:
-            membership = context.membership
-            if member_id == context.member_id and (membership is None or member_id not in membership.roster.names):
+            coop = context.coop
+            if member_id == context.member_id and (coop is None or member_id not in coop.state.names):
                 return context.config.name
-            if membership is None:
+            if coop is None:
                 return member_id.hex()[:SHORT_ID_LENGTH]
             names[member_id] = context.get_trading_names(self._tx).get_name(member_id)
         return names[member_id]
 
     def has_left(self, member_id: bytes) -> bool:
         """Return whether this is a former member."""
-        entry = self._context.require_roster().members.get(member_id)
+        entry = self._context.require_state().members.get(member_id)
         return entry is not None and not entry.is_current
 
     def get_named_member(self, member_id: bytes) -> NamedMember:
@@ -401,8 +401,8 @@ class CatalogReader:
 
     def get_coverage(self) -> Json:
         """Return how much of the co-op's catalog is replicated, and therefore searchable, on this node."""
-        membership = self._context.membership
-        member_ids = () if membership is None else membership.roster.current
+        coop = self._context.coop
+        member_ids = () if coop is None else coop.state.current
         if self._cache.signed_at_ms is None:
             summaries = [self._get_member_summary(member_id) for member_id in member_ids]
             self._cache.remote_count = sum(summary.is_remote for summary in summaries)
@@ -474,8 +474,8 @@ class CatalogReader:
         """Return a member's stored catalog, or None if there is none or the member may not sell here."""
         if (seller := self._cache.sellers.get(member_id)) is not None:
             return seller
-        membership = self._context.membership
-        if membership and membership.roster.is_member(member_id) and self.visibility.shows_member(member_id):
+        coop = self._context.coop
+        if coop and coop.state.is_member(member_id) and self.visibility.shows_member(member_id):
             state = self._tx.catalogs.get_stream(StreamId(member_id, STREAM_PUBLIC))
             if state is not None and state.head is not None:
                 seller = self._cache.sellers[member_id] = _ShownSeller(state, _parse_head(state.head))
@@ -523,12 +523,12 @@ class CatalogReader:
 
 def get_category_tree(context: NodeContext) -> CategoryTree:
     """Return the co-op's category tree, or the default one if there is no co-op yet."""
-    if context.membership is None:
+    if context.coop is None:
         return build_tree({})
-    roster = context.membership.roster
+    state = context.coop.state
     cached = _TREES.get(context)
-    if cached is None or cached[0] is not roster:
-        cached = _TREES[context] = roster, build_tree(roster.policy)
+    if cached is None or cached[0] is not state:
+        cached = _TREES[context] = state, build_tree(state.policy)
     return cached[1]
 
 

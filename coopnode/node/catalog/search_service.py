@@ -86,7 +86,7 @@ class SearchService:
             products = remote.products[:MAX_PAGE_SIZE]
             offers = self._check_offers(tx, [product.offer for product in products], query)
             products = tuple(structs.replace(hit, offer=offers[hit.offer]) for hit in products if hit.offer in offers)
-            members = {member_id.hex() for member_id in self._context.require_roster().current}
+            members = {member_id.hex() for member_id in self._context.require_state().current}
             results = _filter_facet(replace(remote, products=products), "seller", lambda value: value in members)
             return _drop_unknown_categories(results, get_category_tree(self._context))
         results = self._search_index(tx, query)
@@ -274,10 +274,10 @@ class SearchService:
         return load_visibility(tx, self._context)
 
     def _build_ranking_context(self, tx: Transaction, query: SearchQuery) -> RankingContext:
-        roster = None if self._context.membership is None else self._context.membership.roster
+        state = None if self._context.coop is None else self._context.coop.state
         locations = self._indexer.locations
         now_ms = self._context.env.now_ms()
-        ranking_context = self._seller_signals.build_ranking_context(tx, roster, locations, query.near, now_ms)
+        ranking_context = self._seller_signals.build_ranking_context(tx, state, locations, query.near, now_ms)
         exclusions = self._build_exclusions(tx)
         excluded = () if query.excluded_seller is None else (query.excluded_seller.hex(),)
         return structs.replace(
@@ -292,8 +292,8 @@ class SearchService:
     def _build_exclusions(self, tx: Transaction) -> RankingContext:
         visibility = self.load_visibility(tx)
         if self._also_hidden:
-            roster = self._context.require_roster()
-            visibility = CatalogVisibility(roster, visibility.targets | self._also_hidden)
+            state = self._context.require_state()
+            visibility = CatalogVisibility(state, visibility.targets | self._also_hidden)
         return RankingContext(
             hidden=visibility.hidden_sellers, hidden_listings=visibility.hidden_listings, stock=self._indexer.stock
         )
@@ -301,7 +301,7 @@ class SearchService:
 
 def get_seniority(context: NodeContext, member_id: bytes) -> int:
     """Return when a member was admitted, in milliseconds. Unknown members come last."""
-    entry = None if context.membership is None else context.membership.roster.members.get(member_id)
+    entry = None if context.coop is None else context.coop.state.members.get(member_id)
     return sys.maxsize if entry is None else entry.since_ms
 
 

@@ -32,13 +32,13 @@ def check_testimonial(context: NodeContext, signed_testimonial: SignedTestimonia
 
     Raises ProtocolError: not_a_party, unknown_author or a signature error.
     """
-    membership = context.require_membership()
+    coop = context.require_coop()
     if signed_testimonial.subject_id != member_id:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "the testimonial is about another member")
-    identity = membership.get_identity(get_party_member_id(signed_testimonial.buyer))
+    identity = coop.get_identity(get_party_member_id(signed_testimonial.buyer))
     if identity is None:
         raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the buyer's signing key is unknown")
-    testimonial.verify_testimonial(signed_testimonial, membership.origin_id, identity)
+    testimonial.verify_testimonial(signed_testimonial, coop.origin_id, identity)
 
 
 def parse_testimonial_record(
@@ -56,7 +56,7 @@ def parse_testimonial_record(
 
 
 def _is_shown(tx: Transaction, context: NodeContext, member_id: bytes) -> bool:
-    return context.require_roster().is_member(member_id) and load_visibility(tx, context).shows_member(member_id)
+    return context.require_state().is_member(member_id) and load_visibility(tx, context).shows_member(member_id)
 
 
 def find_testimonial(tx: Transaction, context: NodeContext, member_id: bytes, key: bytes) -> SignedTestimonial | None:
@@ -102,7 +102,7 @@ def serialize_testimonial(
     """Return a testimonial with its author and age."""
     buyer = get_party_member_id(signed_testimonial.buyer)
     now_ms = context.env.now_ms()
-    buyer_member = context.require_roster().members.get(buyer)
+    buyer_member = context.require_state().members.get(buyer)
     at_ms = min(signed_testimonial.at_ms, now_ms)  # Clamp future timestamps.
     return TestimonialSchema(
         key=signed_testimonial.key.decode(),

@@ -40,11 +40,11 @@ class CatalogVisibility:
 
     def __init__(
         self,
-        roster: CoopState | None,
+        state: CoopState | None,
         targets: Iterable[moderation.ModerationTarget] = (),
         absences: Mapping[bytes, SellerAbsence] | None = None,
     ) -> None:
-        self._roster = roster
+        self._state = state
         self.targets = frozenset(targets)
         """What is hidden or on hold."""
         self.absences = absences or {}
@@ -61,14 +61,14 @@ class CatalogVisibility:
 
     @cached_property
     def _hidden_members(self) -> set[bytes]:
-        roster = self._roster
-        barred = () if roster is None else (member_id for member_id in roster.members if not roster.can_sell(member_id))
+        state = self._state
+        barred = () if state is None else (member_id for member_id in state.members if not state.can_sell(member_id))
         return {*barred, *(target.member_id for target in self.targets if not target.sku)}
 
     @cached_property
     def hidden_sellers(self) -> frozenset[str]:
         """Hex IDs of the current and former members that searches leave out."""
-        member_ids = () if self._roster is None else self._roster.members
+        member_ids = () if self._state is None else self._state.members
         return frozenset(member_id.hex() for member_id in member_ids if not self.takes_orders(member_id))
 
     @cached_property
@@ -115,7 +115,7 @@ class CatalogVisibility:
 
 class _CachedVisibility(NamedTuple):
     revision: tuple[int, bytes | None]
-    roster: CoopState
+    state: CoopState
     holds: tuple[moderation.ModerationTarget, ...]
     absences: Mapping[bytes, SellerAbsence]
     visibility: CatalogVisibility
@@ -126,32 +126,32 @@ _CACHE: WeakKeyDictionary[NodeContext, _CachedVisibility] = WeakKeyDictionary()
 
 def load_visibility(tx: Transaction, context: NodeContext, change_seq: int | None = None) -> CatalogVisibility:
     """Return what this site shows now. Thread-safe. Pass the catalogs' *change_seq* if known, to save a query."""
-    if context.membership is None:
+    if context.coop is None:
         return CatalogVisibility(None)
-    roster = context.membership.roster
+    state = context.coop.state
     holds = tuple(hold.target for hold in get_holds_in_force(context).values())
     revision = tx.catalogs.get_last_change_seq() if change_seq is None else change_seq, tx.meta.get(_REVISION_KEY)
     absences = load_absences(tx, context)
     cached = _CACHE.get(context)
     if (
         cached is None
-        or cached.roster is not roster
+        or cached.state is not state
         or cached.absences is not absences
         or (cached.revision, cached.holds) != (revision, holds)
     ):
         hidden = (record.target for record in list_own_hiding_records(tx, context) if not record.ended_ms)
-        visibility = CatalogVisibility(roster, (*holds, *hidden), absences)
-        if cached is not None and cached.roster is roster and cached.visibility.tag == visibility.tag:
+        visibility = CatalogVisibility(state, (*holds, *hidden), absences)
+        if cached is not None and cached.state is state and cached.visibility.tag == visibility.tag:
             visibility = cached.visibility  # Most changes to catalogs leave it as it is; keep what it has computed.
-        cached = _CACHE[context] = _CachedVisibility(revision, roster, holds, absences, visibility)
+        cached = _CACHE[context] = _CachedVisibility(revision, state, holds, absences, visibility)
     return cached.visibility
 
 
 def get_holds_in_force(context: NodeContext) -> dict[bytes, HoldEntry]:
     """Return the holds by poll ID. They end by this node's clock, so they lapse even if consensus has stalled."""
-    roster = context.require_roster()
-    now_ms = max(context.env.now_ms(), roster.time_ms)
-    return {poll_id: hold for poll_id, hold in roster.holds.items() if hold.until_ms > now_ms}
+    state = context.require_state()
+    now_ms = max(context.env.now_ms(), state.time_ms)
+    return {poll_id: hold for poll_id, hold in state.holds.items() if hold.until_ms > now_ms}
 
 
 def invalidate_visibility(tx: Transaction, context: NodeContext) -> None:

@@ -18,7 +18,7 @@ from coopnode.node.governance.rpc_schemas import AuditFault, MinutesVerification
 from coopnode.node.state import local_coop_state as core_membership
 from coopnode.node.state.consensus.trustees import TrusteeBoard, verify_counted_ballots
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks, statements
@@ -77,32 +77,32 @@ class AuditReport:
 
 def audit_chain(tx: Transaction, context: NodeContext) -> AuditReport:
     """Verify the chain from genesis to the latest block. Raises NodeError if the node has no co-op."""
-    membership = context.require_membership()
+    coop = context.require_coop()
     report = AuditReport()
     bundle = tx.blocks.get_genesis()
     assert bundle is not None, "a node with a co-op has a genesis"
     try:
-        current = core_membership.membership_from_genesis(blocks.verify_genesis(bundle, membership.coop_id))
+        current = core_membership.coop_from_genesis(blocks.verify_genesis(bundle, coop.coop_id))
     except ProtocolError as error:
         report.faults.append(AuditFault(0, error.reason.value, error.detail))
         return report
     # Include keys that signed a block but were only recorded in a later one.
     current = current.with_identities({**current.identities, **core_membership.load_identities(tx, current)})
-    while certificates := tx.blocks.list_after(current.roster.slot, BATCH_SIZE):
+    while certificates := tx.blocks.list_after(current.state.slot, BATCH_SIZE):
         for data in certificates:
-            after = _verify_certificate(tx, membership, current, data, report)
+            after = _verify_certificate(tx, coop, current, data, report)
             if after is None:
                 return report
             current = core_membership.add_later_key_changes(tx, current, after)
-    if current.roster.state_hash != membership.roster.state_hash:
+    if current.state.state_hash != coop.state.state_hash:
         detail = "the chain leads to a different state than the one this node uses: restart the node"
-        report.faults.append(AuditFault(current.roster.slot, "state_mismatch", detail))
+        report.faults.append(AuditFault(current.state.slot, "state_mismatch", detail))
     return report
 
 
 def _verify_certificate(
-    tx: Transaction, membership: CoopMembership, before: CoopMembership, data: bytes, report: AuditReport
-) -> CoopMembership | None:
+    tx: Transaction, coop: CoopView, before: CoopView, data: bytes, report: AuditReport
+) -> CoopView | None:
     """Verify a batch of finalized blocks and return the resulting view of the co-op.
 
     Faults are added to `report`. Returns None if the audit cannot continue.
@@ -110,9 +110,9 @@ def _verify_certificate(
     try:
         certificate = blocks.decode_certificate(data)
     except ProtocolError as error:
-        report.faults.append(AuditFault(before.roster.slot + 1, error.reason.value, error.detail))
+        report.faults.append(AuditFault(before.state.slot + 1, error.reason.value, error.detail))
         return None
-    ballot_source = _BallotSource(tx, membership, before)
+    ballot_source = _BallotSource(tx, coop, before)
     last_slot = certificate.blocks[-1].slot
     try:
         after = before.apply_certificate(certificate, ballot_source.get_ballots)
@@ -124,19 +124,19 @@ def _verify_certificate(
             return None
     _record_tallies(report, certificate, ballot_source, before)
     _verify_trustee_steps(tx, report, certificate, before)
-    report.block_count += sum(block.slot <= after.roster.slot for block in certificate.blocks)
-    report.last_slot = after.roster.slot
+    report.block_count += sum(block.slot <= after.state.slot for block in certificate.blocks)
+    report.last_slot = after.state.slot
     return after
 
 
 def _record_tallies(
-    report: AuditReport, certificate: FinalityCertificate, ballot_source: _BallotSource, before: CoopMembership
+    report: AuditReport, certificate: FinalityCertificate, ballot_source: _BallotSource, before: CoopView
 ) -> None:
     for block in certificate.blocks:
         for action in block.actions:
             if action["kind"] != "count":
                 continue
-            poll = before.roster.polls.get(action["poll"])
+            poll = before.state.polls.get(action["poll"])
             if (action["poll"], action["count_index"]) in ballot_source.available:
                 report.recounted += 1
             elif poll is not None and poll.is_interim_count and action["lists"]:
@@ -146,13 +146,13 @@ def _record_tallies(
 
 
 def _verify_trustee_steps(
-    tx: Transaction, report: AuditReport, certificate: FinalityCertificate, before: CoopMembership
+    tx: Transaction, report: AuditReport, certificate: FinalityCertificate, before: CoopView
 ) -> None:
     """Check the key generation and decryption of secret polls against the trustees' messages."""
     if all(action["kind"] != "trustees" for block in certificate.blocks for action in block.actions):
         return
     board = TrusteeBoard()
-    for block, state, _after in replay_certificate(certificate, before.roster, before.build_block_context()):
+    for block, state, _after in replay_certificate(certificate, before.state, before.build_block_context()):
         for action in block.actions:
             if action["kind"] != "trustees":
                 continue
@@ -172,8 +172,8 @@ class _BallotSource(Struct):
     """Looks up locally stored ballots for the tallies in one batch of finalized blocks."""
 
     tx: Transaction
-    membership: CoopMembership
-    before: CoopMembership
+    coop: CoopView
+    before: CoopView
     available: set[tuple[bytes, int]] = set()
     """(poll ID, count index) of tallies whose ballots were found."""
 
@@ -182,7 +182,7 @@ class _BallotSource(Struct):
 
         Raises ProtocolError if a ballot is not signed by its voter.
         """
-        poll = self.before.roster.polls.get(action["poll"])
+        poll = self.before.state.polls.get(action["poll"])
         if poll is None:
             return None
         voted = set(poll_lifecycle.decode_voter_bitmap(action["voted"], poll))
@@ -202,7 +202,7 @@ class _BallotSource(Struct):
         ballots = [latest[voter] for voter in sorted(latest)]
         if hashlib.sha256(b"".join(ballot.statement_id for ballot in ballots)).digest() != action["ballots"]:
             return None
-        verify_counted_ballots(ballots, poll, self.membership)
+        verify_counted_ballots(ballots, poll, self.coop)
         self.available.add((action["poll"], action["count_index"]))
         return ballots
 

@@ -32,7 +32,7 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
     governance = GovernanceView(tx, context)
     member_id = context.member_id
     summary, count = governance.chain.last_tallies.get(poll_id, (None, None))
-    poll = context.require_roster().polls.get(poll_id) or (count.poll if count else None)
+    poll = context.require_state().polls.get(poll_id) or (count.poll if count else None)
     if governance.get_state(poll_id) == "withdrawn":
         return _build_status("not_cast", _("This proposal has been withdrawn."))
     if poll is not None and member_id not in poll.electorate:
@@ -59,7 +59,7 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
     if poll is not None and poll.secret is not None and poll.secret.step is SecretStep.DECRYPT:
         return _describe_decrypting(tx, poll, member_id)
     state = governance.get_state(poll_id)
-    can_close_early = poll is not None and early_closing.can_close_early(poll, context.require_roster())
+    can_close_early = poll is not None and early_closing.can_close_early(poll, context.require_state())
     is_open = state == "open" or (state == "notice" and can_close_early)
     if state in ("proposed", "notice") and not is_open:
         cause = None if poll is None else describe_unanswered_nominations(tx, context, poll)
@@ -71,7 +71,7 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
         if is_open and (ballot or own_ballots.load_ballot(tx, poll_id)):
             text = _("Your earlier ballot is void, because your key or the vote has changed. Please vote again.")
         return _build_status("not_cast", text, can_vote=is_open, can_close_early=can_close_early)
-    stage, text = _describe_delivery(ballot, context.require_roster(), governance.get_member_name, is_open=is_open)
+    stage, text = _describe_delivery(ballot, context.require_state(), governance.get_member_name, is_open=is_open)
     return _build_status(stage, text, ballot.statement, can_vote=is_open, can_close_early=can_close_early)
 
 
@@ -90,9 +90,9 @@ def describe_unanswered_nominations(tx: Transaction, context: NodeContext, poll:
 
 def list_unconfirmed_ballots(tx: Transaction, context: NodeContext) -> list[UnconfirmedBallot]:
     """Return a warning for each of this member's ballots that is not known to have reached enough tellers."""
-    if context.membership is None:
+    if context.coop is None:
         return []
-    state = context.membership.roster
+    state = context.coop.state
     now_ms = context.env.now_ms()
     warnings = []
     for poll_id, ballot in own_ballots.get_pending_ballots(tx, context.member_id).items():

@@ -52,13 +52,13 @@ class OfficeRecords:
     def __init__(self, tx: Transaction, context: NodeContext, office: str, terms: TermsByMember) -> None:
         self._tx = tx
         self._context = context
-        self._roster = context.require_roster()
+        self._state = context.require_state()
         self._office = office
         self._collections = (ACCOUNT_COLLECTION,) if office == MEMBER_OFFICE else COLLECTIONS[office]
         self._terms = terms
         self._now_ms = context.env.now_ms()
         witness_ids = {*tx.catalogs.get_collection_roots(COUNTERSIGNED), context.member_id}
-        self._witnesses = frozenset(member_id for member_id in witness_ids if self._roster.is_member(member_id))
+        self._witnesses = frozenset(member_id for member_id in witness_ids if self._state.is_member(member_id))
         self._lists: dict[bytes, WitnessLists] = {}
 
     def get_valid_records(self, author: bytes) -> dict[bytes, RawRecord]:
@@ -68,7 +68,7 @@ class OfficeRecords:
         count.
         """
         published = self._get_author_records(author)
-        is_member = self._roster.is_member(author)
+        is_member = self._state.is_member(author)
         if offices.is_office_holder(self._terms, author, self._now_ms) and is_member:
             return published
         lists = self._get_witness_lists(author)
@@ -89,7 +89,7 @@ class OfficeRecords:
         own_id = self._context.member_id
         lists = self._get_witness_lists(author)
         overdue_ms = self._now_ms - max(last_ms for _, last_ms in self._terms[author]) - GRACE_MS
-        if overdue_ms < 0 and self._roster.is_member(author):
+        if overdue_ms < 0 and self._state.is_member(author):
             return
         is_archiver = (
             own_id in countersignatures.order_witnesses(author, {*lists, own_id})[: countersignatures.COPY_HOLDERS]
@@ -115,7 +115,7 @@ class OfficeRecords:
         # Other witnesses may lie, so rely on their lists only once the author could have changed its records.
         is_early = overdue_ms <= GRACE_MS or len(self._get_witness_lists(author)) < countersignatures.MIN_WITNESSES
         rows = self._get_author_records(author) if is_early else self.get_valid_records(author)
-        return rows if rows or self._roster.is_member(author) else None  # or the catalog was never replicated here
+        return rows if rows or self._state.is_member(author) else None  # or the catalog was never replicated here
 
     def _get_author_records(self, author: bytes) -> dict[bytes, RawRecord]:
         """Return an officeholder's records for this office by hash, including unpublished ones if they are ours."""
@@ -198,7 +198,7 @@ class OfficeRecords:
         Members are split into random groups. The first group always signs; the other groups take turns until there are
         enough signatures.
         """
-        ranking = countersignatures.order_witnesses(author, self._roster.current)
+        ranking = countersignatures.order_witnesses(author, self._state.current)
         group = ranking.index(self._context.member_id) // countersignatures.MAX_WITNESSES
         groups = -(-len(ranking) // countersignatures.MAX_WITNESSES)
         has_turn = self._now_ms // WITNESS_ROTATION_MS % groups == group
@@ -216,7 +216,7 @@ class OfficeRecords:
                 continue  # superseded by a later head
             if state is None or state.head is None or not state.remote_summaries.keys().isdisjoint(self._collections):
                 return False
-            if state.head != item.data and overdue_ms < CATALOG_WAIT_MS and self._roster.is_member(author):
+            if state.head != item.data and overdue_ms < CATALOG_WAIT_MS and self._state.is_member(author):
                 return False
         return True
 
@@ -227,16 +227,16 @@ def countersign_ended_terms(tx: Transaction, context: NodeContext) -> None:
     Does nothing unless this member is among those randomly chosen to countersign. Some of them also keep copies.
     """
     now_ms = context.env.now_ms()
-    if context.membership is None or not context.is_member:
+    if context.coop is None or not context.is_member:
         return
     for office in COLLECTIONS:
-        terms = offices.get_terms(tx, context.membership, office)
+        terms = offices.get_terms(tx, context.coop, office)
         office_records = OfficeRecords(tx, context, office, terms)
-        roster = context.membership.roster
+        state = context.coop.state
         for author, author_terms in terms.items():
             if author == context.member_id or not author_terms:  # recalled, but the election is not replicated yet
                 continue
-            if offices.is_office_holder(terms, author, now_ms) and roster.is_member(author):
+            if offices.is_office_holder(terms, author, now_ms) and state.is_member(author):
                 continue
             rows = list(office_records.build_countersignatures(author))
             if rows:

@@ -73,11 +73,11 @@ class MinutesCache:
 
     def get_chain(self, tx: Transaction, context: NodeContext) -> ChainSummary:
         """Return the summary of all finalized blocks. Raises NodeError if the node has no co-op."""
-        membership = context.require_membership()
+        coop = context.require_coop()
         chain = self._cached
         if chain is None or not tx.blocks.contains(chain.state.slot, chain.state.block_id):  # as after a rewind
-            chain = _summarize_genesis(membership.genesis)
-        identities = membership.build_block_context().for_finalized_blocks()
+            chain = _summarize_genesis(coop.genesis)
+        identities = coop.build_block_context().for_finalized_blocks()
         load_ballots = partial(tx.poll_archive.list_statements, kind=statements.BALLOT)
         while certificates := tx.blocks.list_after(chain.state.slot, BATCH_SIZE):
             # Work on copies, because other threads may be reading the cached summary.

@@ -62,7 +62,7 @@ def second_proposal(
 def cast_ballot(tx: Transaction, context: NodeContext, request: rpc_schemas.CastBallot) -> rpc_schemas.CastBallotResult:
     """Cast or change this member's ballot. A string choice is parsed as user input."""
     statement = find_proposal(tx, context, request.proposal)
-    poll = context.require_roster().polls.get(statement.statement_id)
+    poll = context.require_state().polls.get(statement.statement_id)
     if poll is None:
         stage = GovernanceView(tx, context).get_state(statement.statement_id)
         if stage == "withdrawn":
@@ -129,7 +129,7 @@ def export_vote_calendar(
     now_ms = context.env.now_ms()
     polls = governance.list_polls()
     awaiting_ids = {poll.id for poll in governance.list_awaiting_ballot()}
-    text = calendar.render_feed(context.require_roster().name, polls, now_ms, awaiting_ids)
+    text = calendar.render_feed(context.require_state().name, polls, now_ms, awaiting_ids)
     return rpc_schemas.VoteCalendar(text, event_count=len(list(calendar.iter_events(polls, now_ms))))
 
 
@@ -138,7 +138,7 @@ def export_secret_poll(
 ) -> rpc_schemas.SecretPollExport:
     """Return a decrypted secret poll as a Belenios archive."""
     poll = find_decrypted_poll(tx, context, request.proposal)
-    return secret_polls.export_poll(tx, poll, context.require_membership().coop_id)
+    return secret_polls.export_poll(tx, poll, context.require_coop().coop_id)
 
 
 def find_decrypted_poll(tx: Transaction, context: NodeContext, text: str) -> PollState:
@@ -228,7 +228,7 @@ def get_minutes(tx: Transaction, context: NodeContext, request: rpc_schemas.GetM
     matching = [block for block in blocks if block.slot >= request.since_block and block.time_ms >= request.since_ms]
     latest = matching if request.limit is None else matching[-max(1, request.limit) :]
     return rpc_schemas.MinutesView(
-        coop=context.require_roster().name,
+        coop=context.require_state().name,
         total=len(chain.blocks),
         is_complete=len(latest) == len(chain.blocks),
         blocks=[minutes.serialize_block(block, chain.decisions, renderer) for block in latest],

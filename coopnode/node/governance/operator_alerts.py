@@ -43,20 +43,20 @@ def get_alerts(tx: Transaction, context: NodeContext, *, is_public: bool = False
 
     With `is_public`, they are worded for a page that anyone can open, and say nothing about a proposal.
     """
-    membership = context.membership
+    coop = context.coop
     storage_alerts = []
     if context.database.write_error:
         storage_alerts.append(OperatorAlert(_format_storage_failure(context)))
     elif disk_reserve.is_disk_full(context.data_dir):
         storage_alerts.append(OperatorAlert(_format_low_disk_warning()))
     sheet_alerts = [] if is_public else list(filter(None, [get_sheet_alert(tx, context)]))
-    if membership is None or not context.is_member:
+    if coop is None or not context.is_member:
         return [*storage_alerts, *sheet_alerts]
     takeovers = [_build_takeover_alert(tx, context, proposal) for proposal in _iter_takeover_proposals(tx, context)]
     if takeovers and is_public:
         takeovers = [OperatorAlert(_("An urgent message is waiting for you. Log in to read it."))]
     alerts = [*storage_alerts, *takeovers, *sheet_alerts]
-    identity = membership.get_identity(context.member_id)
+    identity = coop.get_identity(context.member_id)
     if identity is not None and identity.is_frozen:
         text = _("Someone else has your keys, so run `coopnode recover`.")
         alerts.append(OperatorAlert(text, code="key_contested"))
@@ -65,7 +65,7 @@ def get_alerts(tx: Transaction, context: NodeContext, *, is_public: bool = False
             *_iter_key_alerts(tx, context),
             *_iter_fork_alerts(tx, context),
             *_iter_chain_alerts(tx, context),
-            *_iter_version_alerts(tx, membership.roster),
+            *_iter_version_alerts(tx, coop.state),
             *_iter_clock_alerts(tx, context),
             *_iter_membership_alerts(tx, context),
             *_iter_refusal_alerts(tx, context),
@@ -80,7 +80,7 @@ def is_key_refused(tx: Transaction, context: NodeContext) -> bool:
 
 
 def _iter_key_alerts(tx: Transaction, context: NodeContext) -> Iterator[OperatorAlert]:
-    known = context.require_membership().get_identity(context.member_id)
+    known = context.require_coop().get_identity(context.member_id)
     if is_key_refused(tx, context) and not (known and known.is_frozen):
         yield OperatorAlert(HaltReason.KEY_MISMATCH.description.translate(), code="key_replaced")
 
@@ -105,7 +105,7 @@ def _iter_fork_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operato
 
 
 def _iter_chain_alerts(tx: Transaction, context: NodeContext) -> Iterator[OperatorAlert]:
-    for fork in chain_forks.load_forks(tx, context.require_roster())[:1]:
+    for fork in chain_forks.load_forks(tx, context.require_state())[:1]:
         text = chain_forks.describe_fork(fork, context.get_trading_names(tx).get_name(fork.member_id)).translate()
         yield OperatorAlert(text, code="other_minutes") if fork.replacement else OperatorAlert(text)
 
@@ -145,7 +145,7 @@ def _suggest_release(tx: Transaction, state: CoopState, version: int) -> str:
 
 def get_chain_time_ms(context: NodeContext) -> int:
     """Return the date of the latest block on which this node would build, final or not."""
-    return max(context.require_roster().time_ms, context.consensus.tip_time_ms)
+    return max(context.require_state().time_ms, context.consensus.tip_time_ms)
 
 
 def _iter_clock_alerts(tx: Transaction, context: NodeContext) -> Iterator[OperatorAlert]:
@@ -185,7 +185,7 @@ def _iter_clock_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operat
 
 
 def _iter_membership_alerts(tx: Transaction, context: NodeContext) -> Iterator[OperatorAlert]:
-    state = context.require_roster()
+    state = context.require_state()
     if (leaves_at_ms := state.departures.get(context.member_id)) is not None:
         text = _(
             "Your membership ends on {time}. To stay, run `coopnode coop reactivate`. If you did not give notice, run "
@@ -211,7 +211,7 @@ def _iter_membership_alerts(tx: Transaction, context: NodeContext) -> Iterator[O
 
 
 def _build_hearing_alert(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> OperatorAlert:
-    state = context.require_roster()
+    state = context.require_state()
     get_name = context.get_trading_names(tx).get_name
     text = _(
         "{name} has made a proposal about you, “{title}”: it {effect}. You can answer with a comment.",
@@ -229,7 +229,7 @@ def _build_hearing_alert(tx: Transaction, context: NodeContext, proposal: Signed
 
 def _iter_proposals_about_us(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:
     """Yield the polls and the standing proposals whose effect names this member."""
-    state = context.require_roster()
+    state = context.require_state()
     own_id = context.member_id
     for item in tx.gossip_items.list_by_topic(statements.PROPOSAL.encode()):
         if own_id in item.data:  # cheap prefilter: runs for every web page
@@ -315,7 +315,7 @@ def get_sheet_alert(tx: Transaction, context: NodeContext) -> OperatorAlert | No
     if not context.is_member:
         text = _("Your new recovery sheet can take effect only once this node is a member of a co-op.")
         return OperatorAlert(text, code="sheet_pending")
-    state = context.require_roster()
+    state = context.require_state()
     if (proposal := sheet_replacement.find_proposal(tx, state)) is not None:
         return _build_pending_sheet_alert(proposal, state)
     if not sheet_replacement.can_propose(state, context.member_id):
@@ -332,7 +332,7 @@ def _build_refusal_alert() -> OperatorAlert:
 def _get_old_sheet_alert(context: NodeContext) -> OperatorAlert | None:
     """Of two recoveries with one sheet the later wins, until a block records one of them."""
     own = context.keys.identity
-    recorded_id = get_recorded_identity_id(context.require_roster(), own.member_id) if context.is_member else None
+    recorded_id = get_recorded_identity_id(context.require_state(), own.member_id) if context.is_member else None
     recorded = next((statement for statement in own.log if statement.statement_id == recorded_id), None)
     if recorded is None or not any(
         later.overrides(recorded) and later.next_hash != recorded.next_hash for later in own.log
@@ -375,7 +375,7 @@ def _iter_takeover_proposals(tx: Transaction, context: NodeContext) -> Iterator[
 
 def iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:
     """Yield the proposals to replace this member's keys that can still take effect."""
-    state = context.require_roster()
+    state = context.require_state()
     for proposal in _iter_proposals_about_us(tx, context):
         if proposal.effect["kind"] != "rekey":
             continue
@@ -387,7 +387,7 @@ def iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[Sign
 
 
 def _build_takeover_alert(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> OperatorAlert:
-    state = context.require_roster()
+    state = context.require_state()
     poll = state.polls.get(proposal.statement_id)
     if proposal.member_id == context.member_id:
         text = _(

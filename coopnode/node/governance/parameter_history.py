@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from coopnode.node.governance import labels
 from coopnode.node.governance.procedure.history import load_final_proposals
 from coopnode.node.governance.schemas import PolicyHistoryEntrySchema
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.governance import parameters, scheduled_effects
 from coopnode.protocol.governance.parameters import PolicyValue
@@ -16,19 +16,19 @@ from coopnode.protocol.governance.state import CoopState
 
 
 def get_parameter_history(
-    tx: Transaction, membership: CoopMembership, name: str, now_ms: int
+    tx: Transaction, coop: CoopView, name: str, now_ms: int
 ) -> tuple[PolicyHistoryEntrySchema, ...]:
     """Return a policy parameter's values since the co-op was founded, oldest first. Empty if never set.
 
     The sales fee includes changes that are in force at *now_ms*, but that no block has recorded yet.
     """
-    initial = membership.genesis.policy.get(name)
+    initial = coop.genesis.policy.get(name)
     parameter = parameters.PARAMETERS.get(name)
     if initial is None and parameter is not None:
         initial = parameter.default
-    history = [] if initial is None else [_build_entry(name, initial, 0, membership.genesis.time_ms, None)]
-    decision = parameters.get_decision_class(membership.roster.policy, name)
-    outcomes = membership.roster.outcomes.values()
+    history = [] if initial is None else [_build_entry(name, initial, 0, coop.genesis.time_ms, None)]
+    decision = parameters.get_decision_class(coop.state.policy, name)
+    outcomes = coop.state.outcomes.values()
     passed = [outcome for outcome in outcomes if outcome.result is PollResult.PASSED and outcome.decision == decision]
     for outcome in sorted(passed, key=lambda candidate: (candidate.slot, candidate.time_ms)):
         for proposal in load_final_proposals(tx, outcome):
@@ -37,7 +37,7 @@ def get_parameter_history(
                 value = effect["value"] if effect["kind"] == "set_parameter" else outcome.chosen[0]
                 history.append(_build_entry(name, value, outcome.slot, outcome.time_ms, outcome.poll_id))
     if name == parameters.FEE:
-        history.extend(_iter_unrecorded_fees(membership.roster, now_ms))
+        history.extend(_iter_unrecorded_fees(coop.state, now_ms))
     return tuple(history)
 
 

@@ -59,7 +59,7 @@ def _names_by_id(tx: Transaction, context: NodeContext) -> dict[bytes, str]:
 
 def _load_member_names(tx: Transaction, context: NodeContext) -> dict[bytes, str]:
     catalog = CatalogReader(tx, context)
-    return {member_id: catalog.get_member_name(member_id) for member_id in context.require_roster().members}
+    return {member_id: catalog.get_member_name(member_id) for member_id in context.require_state().members}
 
 
 def get_pending_applications(tx: Transaction) -> list[SignedStatement]:
@@ -77,7 +77,7 @@ def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) 
         raise InvalidInputError(
             "Invalid proposal effect. See the API reference for the supported effects and their fields."
         ) from error
-    proposal_checks.check_effect(context.require_roster(), effect)
+    proposal_checks.check_effect(context.require_state(), effect)
     method = request.method
     options = request.options
     seats = request.seats
@@ -136,7 +136,7 @@ def _find_payee(tx: Transaction, context: NodeContext, recipient: str) -> bytes 
     query = parsing.normalize_option(recipient)
     matches = [
         member_id
-        for member_id in context.require_roster().current
+        for member_id in context.require_state().current
         if query in (parsing.normalize_option(catalog.get_member_name(member_id)), member_id.hex())
     ]
     if len(matches) > 1:
@@ -147,7 +147,7 @@ def _find_payee(tx: Transaction, context: NodeContext, recipient: str) -> bytes 
 def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffect) -> Effect:
     """Return what a proposal does if it passes, in protocol form (protocol/spec/voting.md)."""
     resolve = partial(resolve_member, tx, context)
-    roster = context.require_roster()
+    state = context.require_state()
     match requested:
         case rpc_schemas.ResolveEffect():
             return {"kind": "resolve"}
@@ -162,7 +162,7 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
         case rpc_schemas.RuleEffect(decision, rule):
             if not isinstance(rule, list):  # unspecified fields keep their values
                 changes = msgspec.to_builtins(rule)
-                row = roster.charter[decision].to_row()
+                row = state.charter[decision].to_row()
                 rule = [changes.get(name, value) for (name, _), value in zip(RULE_FIELDS, row, strict=True)]
             return {"kind": "set_rule", "decision": decision, "rule": rule}
         case rpc_schemas.ElectEffect(office, names, term_ms):
@@ -199,13 +199,13 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
 
 def _require_parameter(context: NodeContext, text: str) -> str:
     name = resolve_parameter_name(context, text)
-    proposal_checks.check_parameter_name(context.require_roster(), name)
+    proposal_checks.check_parameter_name(context.require_state(), name)
     return name
 
 
 def _default_election_method(context: NodeContext, request: CreateProposal) -> str:
     """Return approval for an election that will be secret, because ranked ballots cannot be."""
-    state = context.require_roster()
+    state = context.require_state()
     is_wanted = secrecy.is_secrecy_expected(state, ELECTION, request.secret)
     is_secret = request.secret or (is_wanted and secrecy.is_large_enough(state, len(state.active)))
     return "approval" if is_secret else "ranked"
@@ -214,7 +214,7 @@ def _default_election_method(context: NodeContext, request: CreateProposal) -> s
 def _default_seats(context: NodeContext, fields: OfficeElection) -> int:
     if fields["office"] != effects.TELLERS_OFFICE:
         return 1
-    return min(len(fields["candidates"]), parameters.get_int_parameter(context.require_roster().policy, "teller_seats"))
+    return min(len(fields["candidates"]), parameters.get_int_parameter(context.require_state().policy, "teller_seats"))
 
 
 def _resolve_application(tx: Transaction, text: str) -> bytes:
@@ -229,7 +229,7 @@ def _resolve_application(tx: Transaction, text: str) -> bytes:
 def _resolve_key_claim(context: NodeContext, text: str) -> tuple[bytes, bytes]:
     """Return the member ID and signed key change in a request for a new key. Raises NodeError or InvalidInputError."""
     claim = keystore.parse_claim(text)
-    for entry in context.require_roster().members.values():
+    for entry in context.require_state().members.values():
         if entry.identity_id == claim.prev and entry.is_current:
             return entry.member_id, claim.signed.to_bytes()
     raise InvalidInputError(
@@ -242,7 +242,7 @@ def list_own_expulsions(context: NodeContext) -> list[bytes]:
     """Return the IDs of the polls that decided to expel this member and can still be appealed."""
     return [
         poll.poll_id
-        for poll in context.require_roster().polls.values()
+        for poll in context.require_state().polls.values()
         if poll.effect["kind"] == "expel"
         and poll.effect["member"] == context.member_id
         and poll.enact_at_ms is not None
@@ -258,9 +258,9 @@ def _find_own_expulsion(context: NodeContext) -> bytes:
 
 def _find_sole_office(context: NodeContext, member_id: bytes) -> str:
     """Return the only elected office that a member holds. Raises InvalidInputError for none or several."""
-    roster = context.require_roster()
-    offices = [name for name, holders in roster.offices.items() if member_id in dict(holders)]
-    offices += [effects.TELLERS_OFFICE] if member_id in roster.elected else []
+    state = context.require_state()
+    offices = [name for name, holders in state.offices.items() if member_id in dict(holders)]
+    offices += [effects.TELLERS_OFFICE] if member_id in state.elected else []
     if not offices:
         raise InvalidInputError("This member holds no office. Run `coopnode coop tellers` to see the officeholders.")
     if len(offices) > 1:
@@ -275,7 +275,7 @@ def _find_sole_office(context: NodeContext, member_id: bytes) -> str:
 def resolve_parameter_name(context: NodeContext, text: str) -> str:
     """Return a policy parameter's full name: `fee_bp` for "fee", `criterion_local` for "local"."""
     normalized = text.strip().lower().replace(" ", "_").replace("-", "_")
-    parameter_names = [*PARAMETERS, *context.require_roster().policy_entries]
+    parameter_names = [*PARAMETERS, *context.require_state().policy_entries]
     candidates = text, normalized, f"{normalized}_bp", f"{normalized}_ms", CRITERION_PREFIX + normalized
     return next((candidate for candidate in candidates if candidate in parameter_names), text)
 
@@ -293,7 +293,7 @@ def parse_parameter_value(name: str, text: str) -> int | str:
 def resolve_candidate(tx: Transaction, context: NodeContext, text: str) -> bytes:
     """Return a candidate's ID. Raises InvalidInputError if they are not eligible."""
     member_id = resolve_member(tx, context, text)
-    if not context.require_roster().is_active(member_id):
+    if not context.require_state().is_active(member_id):
         raise InvalidInputError(
             "{name} currently has no voting rights and cannot hold an office.",
             name=get_display_name(tx, context, member_id),

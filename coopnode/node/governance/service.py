@@ -50,10 +50,10 @@ class ProposalDraft:
 
 def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft) -> SignedStatement:
     """Sign a proposal. Its poll opens with the next block once enough members have seconded it."""
-    membership = context.require_membership()
+    coop = context.require_coop()
     if draft.effect["kind"] != "appeal":
         require_voting_rights(context)
-    proposal_checks.check_rules_version(membership.roster, draft.effect, context.get_trading_names(tx).get_name)
+    proposal_checks.check_rules_version(coop.state, draft.effect, context.get_trading_names(tx).get_name)
     fields = {
         "title": draft.title,
         "text": draft.text,
@@ -68,9 +68,9 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
         **({} if draft.is_secret is None else {"secret": draft.is_secret}),
     }
     proposal = statements.decode_statement(context.sign_statement(tx, statements.PROPOSAL, fields).data)
-    now_ms = max(context.env.now_ms(), membership.roster.time_ms)
+    now_ms = max(context.env.now_ms(), coop.state.time_ms)
     try:
-        poll = poll_lifecycle.create_poll(proposal, replace(membership.roster, time_ms=now_ms))
+        poll = poll_lifecycle.create_poll(proposal, replace(coop.state, time_ms=now_ms))
     except ProtocolError as error:  # the rollback discards the signed statement
         raise InvalidInputError(
             "This proposal cannot be put to a vote: {detail}.", detail=error.detail, code=error.reason.value
@@ -82,7 +82,7 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
 
 def require_voting_rights(context: NodeContext) -> None:
     """Raise NodeError with an explanation if this member cannot vote at present."""
-    state = context.require_roster()
+    state = context.require_state()
     entry = state.members.get(context.member_id)
     if entry is None or entry.is_active or not entry.is_current:
         return  # non-members are reported elsewhere
@@ -107,7 +107,7 @@ def cast_ballot(
     now_ms = context.env.now_ms()
     if poll.secret is not None and poll.secret.is_generating_key:
         raise NodeError("Voting has not started: the key for the secret ballots is not ready yet.")
-    if now_ms < poll.opens_at_ms and not early_closing.can_close_early(poll, context.require_roster()):
+    if now_ms < poll.opens_at_ms and not early_closing.can_close_early(poll, context.require_state()):
         if cause := ballot_status.describe_unanswered_nominations(tx, context, poll):
             raise NodeError(cause)
         raise NodeError("Voting has not started. You can read and comment in the meantime.")
@@ -160,7 +160,7 @@ def _encrypt_ballot(
             value=labels.format_policy_value(get_parameter_name(poll.effect), choice),
             values="; ".join(labels.format_policy_value(get_parameter_name(poll.effect), value) for value in values),
         )
-    coop_id = context.require_membership().coop_id
+    coop_id = context.require_coop().coop_id
     seed = context.env.random_bytes(SEED_BYTES)
     try:
         return elections.encrypt_choice(poll, coop_id, choice, owner, seed)

@@ -49,7 +49,7 @@ class GovernanceView:
         self._context = context
         self._catalog = catalog or CatalogReader(tx, context)
         self._now_ms = context.env.now_ms()
-        state = context.require_roster()
+        state = context.require_state()
         # The writer changes the state in memory before it commits a block, and a result must come with its tally.
         self._state: CoopState = state if tx.blocks.contains(state.slot, state.block_id) else self.chain.state
 
@@ -234,8 +234,8 @@ class GovernanceView:
         """Return a policy parameter with its history, or None if it does not exist."""
         if name not in parameters.PARAMETERS and name not in self._state.policy_entries:
             return None
-        membership = self._context.require_membership()
-        history = parameter_history.get_parameter_history(self._tx, membership, name, self._now_ms)
+        coop = self._context.require_coop()
+        history = parameter_history.get_parameter_history(self._tx, coop, name, self._now_ms)
         return schemas.PolicyHistoryResponse(**asdict(self._serialize_parameter(name)), history=history)
 
     def list_charter_rules(self, *, is_yes_no: bool = True) -> tuple[schemas.CharterRuleSchema, ...]:

@@ -82,7 +82,7 @@ def _exclude(member_ids: Sequence[bytes], excluded: Collection[bytes]) -> tuple[
 
 def _list_dependent_members(tx: Transaction, context: NodeContext) -> list[bytes]:
     """Return the members whom we expect to connect to us once they know where we are."""
-    members = context.require_roster().current
+    members = context.require_state().current
 
     def has_other_way(member_id: bytes) -> bool:
         contact = get_contact(tx, member_id)

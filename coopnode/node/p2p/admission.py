@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Any
 
 from coopnode.node.p2p.connection import PeerConnection
-from coopnode.node.state.local_coop_state import CoopMembership, get_recorded_identity_id
+from coopnode.node.state.local_coop_state import CoopView, get_recorded_identity_id
 from coopnode.node.state.supervision import wait_for_event
 from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.identity import MemberIdentity, resolve_identity
@@ -19,25 +19,25 @@ ADMISSION_TIMEOUT_S = 60.0
 """How long a connection may stay open before the peer is confirmed as a member."""
 
 
-def require_latest_key(membership: CoopMembership, peer: MemberIdentity) -> None:
+def require_latest_key(coop: CoopView, peer: MemberIdentity) -> None:
     """Raise ProtocolError (key_replaced) if the peer's member has replaced the key it used, which may be stolen."""
-    known = membership.get_identity(peer.member_id)
+    known = coop.get_identity(peer.member_id)
     if known is None:
         return
-    recorded_id = get_recorded_identity_id(membership.roster, peer.member_id)
+    recorded_id = get_recorded_identity_id(coop.state, peer.member_id)
     latest = resolve_identity({*known.log, *known.branches, *peer.log}, peer.member_id, recorded_id)
     if latest.current.key != peer.current.key:
         raise ProtocolError(RejectionReason.KEY_REPLACED, "the session key is not the member's latest key")
 
 
-def send_identity_log(membership: CoopMembership, connection: PeerConnection, member_id: bytes) -> None:
+def send_identity_log(coop: CoopView, connection: PeerConnection, member_id: bytes) -> None:
     """Show a peer its own key changes, which are public, as proof that its key was replaced."""
-    known = membership.identities[member_id]
+    known = coop.identities[member_id]
     log = known.branches if known.is_frozen else known.log
     connection.send(PushMessage([], [], [statement.signed.to_bytes() for statement in log[:MAX_ITEMS]]))
 
 
-def close_replaced_sessions(membership: CoopMembership, connections: Iterable[PeerConnection]) -> None:
+def close_replaced_sessions(coop: CoopView, connections: Iterable[PeerConnection]) -> None:
     """Close the sessions that were opened with a key that has since been replaced.
 
     No rejection is recorded: after a routine key change, the member's own node simply reconnects.
@@ -45,9 +45,9 @@ def close_replaced_sessions(membership: CoopMembership, connections: Iterable[Pe
     for connection in connections:
         if connection.identity is not None:
             try:
-                require_latest_key(membership, connection.identity)
+                require_latest_key(coop, connection.identity)
             except ProtocolError as error:
-                send_identity_log(membership, connection, connection.identity.member_id)
+                send_identity_log(coop, connection, connection.identity.member_id)
                 connection.close(None, error.detail)
 
 

@@ -37,12 +37,10 @@ class AntiEntropy:
 
     async def visit_awaited_peer(self) -> None:
         """Catch up with a teller candidate that voting waits for. Without a full mesh, no neighbor may be one."""
-        membership = self._context.membership
-        if membership is None or not self._context.is_member or is_full_mesh(len(membership.roster.current)):
+        coop = self._context.coop
+        if coop is None or not self._context.is_member or is_full_mesh(len(coop.state.current)):
             return
-        awaited = (
-            self._context.consensus.catch_up.list_awaited(membership.roster) - self._gossip.get_connections().keys()
-        )
+        awaited = self._context.consensus.catch_up.list_awaited(coop.state) - self._gossip.get_connections().keys()
         for peer in self._shuffle(awaited)[:1]:
             self._visit(peer)
 
@@ -50,7 +48,7 @@ class AntiEntropy:
         """Catch up with a random member, over an existing connection or a short-lived one."""
         connections = self._gossip.get_connections()
         # Choose among all members: after a partition, each side has neighbors only on its own side.
-        for peer in self._shuffle(set(self._context.require_roster().current) - {self._context.member_id})[:1]:
+        for peer in self._shuffle(set(self._context.require_state().current) - {self._context.member_id})[:1]:
             if peer not in connections and self._visit(peer):
                 return
         for peer in self._shuffle(connections)[:1]:
@@ -58,7 +56,7 @@ class AntiEntropy:
 
     def rotate_unproductive_peer(self) -> None:
         """Close an outbound connection that relays none of the gossip seen elsewhere; the dialer replaces it."""
-        if is_full_mesh(len(self._context.require_roster().current)):
+        if is_full_mesh(len(self._context.require_state().current)):
             return
         connections = self._gossip.get_connections()
         now_ms = self._context.env.monotonic_ms()

@@ -64,7 +64,7 @@ async def run_confirmations(host: PeerHost, gossiper: GossipService, visit: Visi
     previous: set[tuple[bytes, bytes, bool]] = set()
     while True:
         await idle(CHECK_INTERVAL_S)
-        if context.membership is None or not context.membership.roster.polls:
+        if context.coop is None or not context.coop.state.polls:
             continue
         unconfirmed = await host.read(_find_unconfirmed, context)
         neighbors = gossiper.get_neighbors()
@@ -79,7 +79,7 @@ async def run_confirmations(host: PeerHost, gossiper: GossipService, visit: Visi
         previous = current
         if not unconfirmed or context.env.monotonic_ms() < due_ms:
             continue
-        if not is_full_mesh(len(context.require_roster().current)):  # otherwise they are being dialed
+        if not is_full_mesh(len(context.require_state().current)):  # otherwise they are being dialed
             for teller_id in unconfirmed.keys() - host.get_connections().keys():
                 visit(teller_id)
         await confirm_ballots(host)
@@ -89,7 +89,7 @@ async def run_confirmations(host: PeerHost, gossiper: GossipService, visit: Visi
 
 def _find_unconfirmed(tx: Transaction, context: NodeContext) -> dict[bytes, list[bytes]]:
     """Return, by teller, the IDs of the ballots that still lack a quorum and that this teller has not confirmed."""
-    state = context.require_roster()
+    state = context.require_state()
     unconfirmed: dict[bytes, list[bytes]] = {}
     for ballot in own_ballots.get_pending_ballots(tx, context.member_id).values():
         if not ballot.is_delivered(state):

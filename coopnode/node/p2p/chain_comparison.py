@@ -26,12 +26,12 @@ async def is_on_other_chain(host: PeerHost, connection: PeerConnection, status: 
     """
     peer = connection.peer or b""
     context = host.context
-    roster = context.require_roster()
-    if not context.is_member or not roster.is_member(peer) or versions.is_left_behind(roster):
+    state = context.require_state()
+    if not context.is_member or not state.is_member(peer) or versions.is_left_behind(state):
         return False
 
     def look_up(tx: Transaction) -> tuple[bool, bool]:
-        is_known = any(fork.member_id == peer for fork in chain_forks.load_forks(tx, roster))
+        is_known = any(fork.member_id == peer for fork in chain_forks.load_forks(tx, state))
         return chain_forks.has_block(tx, min(status.slot, MAX_SEQ), status.block_id), is_known
 
     is_shared, is_known = await host.read(look_up)
@@ -42,7 +42,7 @@ async def is_on_other_chain(host: PeerHost, connection: PeerConnection, status: 
     except ProtocolError:  # a malformed certificate
         fork = None
     if is_known or fork is not None:
-        await host.write(chain_forks.save_fork, roster, peer, fork)
+        await host.write(chain_forks.save_fork, state, peer, fork)
     return fork is not None
 
 
@@ -56,9 +56,9 @@ async def _compare(host: PeerHost, connection: PeerConnection, peer: bytes) -> C
         received_bytes += sum(map(len, response.certificates))
         if not response.has_more or not response.certificates:
             await host.import_blocks([], response.identities)
-            membership = host.context.require_membership()
+            coop = host.context.require_coop()
             now_ms = host.context.env.now_ms()
-            return await host.read(chain_forks.find_fork, membership, peer, list(chain), now_ms)
+            return await host.read(chain_forks.find_fork, coop, peer, list(chain), now_ms)
         # Its last block may have been discarded with a change of tellers, and share its slot with the next one.
         slot = blocks.decode_certificate(response.certificates[-1]).blocks[0].slot
     return None

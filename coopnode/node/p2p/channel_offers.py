@@ -38,7 +38,7 @@ async def offer_channels(
 ) -> bool:
     """Offer one channel after another until *address* takes no more. Return whether it took any."""
     circuit_url = build_circuit_url(address.url, context.env.random_bytes(MEMBER_ID_BYTES))
-    url = f"{circuit_url}/{OFFER_SEGMENT}/{context.require_membership().coop_id.hex()}"
+    url = f"{circuit_url}/{OFFER_SEGMENT}/{context.require_coop().coop_id.hex()}"
     was_accepted = False
     while True:
         try:

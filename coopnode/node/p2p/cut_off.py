@@ -32,7 +32,7 @@ def get_cut_off_since_ms(tx: Transaction) -> int | None:
 
 def count_other_members(context: NodeContext) -> int:
     """Return the number of members that this node could be connected to: 0 unless it is a member itself."""
-    return len(context.require_roster().current) - 1 if context.is_member else 0
+    return len(context.require_state().current) - 1 if context.is_member else 0
 
 
 class CutOffMonitor:

@@ -153,7 +153,7 @@ class PeerDialer:
 
     def _dial_direct(self, addresses: Sequence[PeerAddressRow], now_ms: int) -> None:
         own_id = self._context.member_id
-        members = self._context.require_roster().current
+        members = self._context.require_state().current
         banned = set(self.get_banned_peers())
         # A circuit does not count here, so that it is replaced as soon as a direct connection is possible.
         relayed = {connection.peer for connection in self._gossip.connections if connection.is_circuit}
@@ -207,7 +207,7 @@ class PeerDialer:
             if is_circuit_url(url) or self._backoffs.get(url, DialBackoff()).wait_ms <= 2 * INITIAL_BACKOFF_MS
         }
         count = count_missing_connections(neighbors.values()) - len(awaited)
-        candidates = set(self._context.require_roster().current).difference(
+        candidates = set(self._context.require_state().current).difference(
             {self._context.member_id}, neighbors, awaited, self.get_banned_peers()
         )
         due: dict[bytes, PeerAddressRow] = {}
@@ -259,7 +259,7 @@ class PeerDialer:
 
     async def _dial(self, address: PeerAddressRow, policy: AddressPolicy, *, visit: bool) -> None:
         url = address.url
-        coop_id = self._context.require_membership().coop_id
+        coop_id = self._context.require_coop().coop_id
         is_from_mdns = parse_address_source(address.source) is AddressSource.MDNS
         # Use a separate client, so that connections and DNS results are never shared between policies.
         async with open_client(policy, self._lookup) as client:

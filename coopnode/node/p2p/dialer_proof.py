@@ -14,7 +14,7 @@ from aiohttp import hdrs
 from aiohttp.connector import Connection
 
 from coopnode.node.p2p.tunnel_transport import HANDSHAKE_HASH_INFO
-from coopnode.node.state.local_coop_state import CoopMembership, get_recorded_identity_id
+from coopnode.node.state.local_coop_state import CoopView, get_recorded_identity_id
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.p2p import tunnel
 
@@ -37,24 +37,24 @@ class ChannelBoundRequest(aiohttp.ClientRequest):
         return await super().send(conn)
 
 
-def identify_dialer(membership: CoopMembership, authorization: str, handshake_hash: bytes) -> bytes | None:
+def identify_dialer(coop: CoopView, authorization: str, handshake_hash: bytes) -> bytes | None:
     """Return the ID whose latest key an Authorization header proves, or None. The caller checks the roster."""
     try:
         proof = tunnel.decode_listener_proof(_decode_header(authorization))
-        known = membership.get_identity(proof.member_id)
+        known = coop.get_identity(proof.member_id)
         log = () if known is None else known.log
-        recorded_id = get_recorded_identity_id(membership.roster, proof.member_id)
-        tunnel.verify_listener_proof(proof, membership.coop_id, handshake_hash, log, recorded_id, tunnel.DIALER_DOMAIN)
+        recorded_id = get_recorded_identity_id(coop.state, proof.member_id)
+        tunnel.verify_listener_proof(proof, coop.coop_id, handshake_hash, log, recorded_id, tunnel.DIALER_DOMAIN)
     except (ProtocolError, ValueError):
         return None
     return proof.member_id
 
 
-def identify_sheet_owner(membership: CoopMembership, authorization: str, handshake_hash: bytes) -> bytes | None:
+def identify_sheet_owner(coop: CoopView, authorization: str, handshake_hash: bytes) -> bytes | None:
     """Like `identify_dialer`, for a proof made with a member's recovery key."""
     try:
         proof = _decode_header(authorization)
-        return tunnel.verify_recovery_proof(proof, membership.coop_id, handshake_hash, membership.identities)
+        return tunnel.verify_recovery_proof(proof, coop.coop_id, handshake_hash, coop.identities)
     except (ProtocolError, ValueError):
         return None
 

@@ -77,7 +77,7 @@ class DuplicateNodeDetector:
 
     async def handle_report(self, connection: PeerConnection, report: DuplicateNodeMessage) -> None:
         """Stop publishing if a peer proves that another live node has signed with our key."""
-        coop_id = self._host.context.require_membership().coop_id
+        coop_id = self._host.context.require_coop().coop_id
         identity = self._host.context.keys.identity
         try:
             instance = duplicate_nodes.verify_duplicate_proof(report.proof, coop_id, identity)

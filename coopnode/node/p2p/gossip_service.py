@@ -99,14 +99,14 @@ class GossipService:
         With *visit*, it closes as soon as both sides have caught up.
         """
         role = session.SessionRole.LISTENER if url is None else session.SessionRole.DIALER
-        membership = self._context.require_membership()
+        coop = self._context.require_coop()
         keys = self._context.keys
 
         def get_recorded_id(member_id: bytes) -> bytes | None:
-            return get_recorded_identity_id(self._context.require_roster(), member_id)
+            return get_recorded_identity_id(self._context.require_state(), member_id)
 
         local_peer = session.LocalPeer(
-            membership.coop_id, keys.identity, keys.signing_seed, self._context.publisher.instance, get_recorded_id
+            coop.coop_id, keys.identity, keys.signing_seed, self._context.publisher.instance, get_recorded_id
         )
         connection = PeerConnection(
             socket,
@@ -141,7 +141,7 @@ class GossipService:
         }
 
     def _is_member(self, connection: PeerConnection) -> bool:
-        return connection.peer is not None and self._context.require_roster().is_member(connection.peer)
+        return connection.peer is not None and self._context.require_state().is_member(connection.peer)
 
     async def sync_with_peer(self, connection: PeerConnection) -> bool:
         """Catch up with a peer; return whether the exchange completed."""
@@ -193,7 +193,7 @@ class GossipService:
     def fetch_missing_blocks(self) -> None:
         """Ask again for the blocks that peers have announced, in the background."""
         for connection in self.get_connections().values():
-            if connection.chain_slot > self._context.require_roster().slot:
+            if connection.chain_slot > self._context.require_state().slot:
                 self._spawn(self._try_fetch_blocks(connection), "blocks")
 
     def schedule_catch_up(self, connection: PeerConnection) -> None:
@@ -232,11 +232,11 @@ class GossipService:
     def _on_opened(self, connection: PeerConnection, opened: session.SessionOpened) -> None:
         """Record who the peer is, before any of its further messages is handled."""
         try:
-            require_latest_key(self._context.require_membership(), opened.identity)
+            require_latest_key(self._context.require_coop(), opened.identity)
             self._peer_bans.require_not_banned(opened.identity.member_id)
         except ProtocolError as rejection:
             if rejection.reason is RejectionReason.KEY_REPLACED:
-                send_identity_log(self._context.require_membership(), connection, opened.identity.member_id)
+                send_identity_log(self._context.require_coop(), connection, opened.identity.member_id)
             connection.close(rejection.reason, rejection.detail)
             return
         connection.peer = opened.identity.member_id
@@ -325,7 +325,7 @@ class GossipService:
     async def _follow_chain(self, connection: PeerConnection, status: messages.StatusMessage) -> None:
         """Fetch the peer's newer blocks. Raises ProtocolError if they are invalid, rather than on another chain."""
         try:
-            if status.slot > self._context.require_roster().slot:
+            if status.slot > self._context.require_state().slot:
                 await self._fetch_blocks(connection)
         except ProtocolError:
             if not await is_on_other_chain(self._host, connection, status):
@@ -338,15 +338,15 @@ class GossipService:
 
         That peer is never admitted, so the admission timeout closes its connection. See protocol/spec/gossip.md §2.
         """
-        roster = self._context.require_roster()
-        entry = roster.members.get(connection.peer or b"")
-        if roster.slot < peer_slot:
+        state = self._context.require_state()
+        entry = state.members.get(connection.peer or b"")
+        if state.slot < peer_slot:
             connection.close(None, "could not catch up with the chain")
         elif entry is None or entry.since_slot <= peer_slot:
             connection.close(RejectionReason.NOT_MEMBER, "this member is not on the local roster")
 
     def _has_capacity(self) -> bool:
-        return can_accept_connection(len(self._context.require_roster().current), len(self._list_admitted()))
+        return can_accept_connection(len(self._context.require_state().current), len(self._list_admitted()))
 
     def _list_admitted(self) -> list[PeerConnection]:
         return [connection for connection in self.connections if connection in self.broadcaster]
@@ -360,11 +360,11 @@ class GossipService:
         connection.close(None, "visit complete")
 
     async def _fetch_blocks(self, connection: PeerConnection) -> None:
-        while not versions.is_left_behind(self._context.require_roster()):
-            slot = self._context.require_roster().slot
+        while not versions.is_left_behind(self._context.require_state()):
+            slot = self._context.require_state().slot
             response = await connection.request_with_retry(messages.BlocksRequest(0, slot), messages.BlocksResponse)
             await self._host.import_blocks(response.certificates, response.identities)
-            if not response.has_more or self._context.require_roster().slot == slot:
+            if not response.has_more or self._context.require_state().slot == slot:
                 return
 
     async def _catch_up(self, connection: PeerConnection) -> None:
@@ -422,7 +422,7 @@ class GossipService:
             return
         # Served before admission: the peer may need blocks to recognize us.
         if isinstance(request, messages.BlocksRequest):
-            entry = self._context.require_roster().members.get(connection.peer or b"")
+            entry = self._context.require_state().members.get(connection.peer or b"")
             connection.send(await self._host.read(handle_blocks_request, request, entry))
             return
         if not self._is_member(connection):  # a visit stays admitted after a block has removed the member

@@ -143,7 +143,7 @@ async def fetch_blocks(
     context: NodeContext, client: PeerClient, address: PeerAddressRow, host: PeerHost | None
 ) -> None:
     """Import the blocks that we lack from whoever answers at *address*. Raises PeerRequestError or ProtocolError."""
-    await _fetch_blocks(context, _BootstrapPeer(client, address, context.require_membership().coop_id), host)
+    await _fetch_blocks(context, _BootstrapPeer(client, address, context.require_coop().coop_id), host)
 
 
 async def fetch_genesis(context: NodeContext, text: str) -> tuple[CoopGenesis, InvitationCode]:
@@ -165,21 +165,21 @@ async def check_invitation(context: NodeContext, text: str) -> None:
     async def fetch(peer: _BootstrapPeer) -> CoopState:
         genesis = await peer.fetch_genesis()
         if proof := await peer.get(f"{ROSTER_PATH}?after=0", AnyListener.UNVERIFIED):
-            return local_coop_state.membership_from_roster_proof(genesis, proof).roster
-        return local_coop_state.membership_from_genesis(genesis).roster
+            return local_coop_state.coop_from_roster_proof(genesis, proof).state
+        return local_coop_state.coop_from_genesis(genesis).state
 
-    roster = await _try_endpoints(context, code, fetch)
-    if context.member_id not in roster.members and (problem := find_invitation_problem(context, code, roster)):
+    state = await _try_endpoints(context, code, fetch)
+    if context.member_id not in state.members and (problem := find_invitation_problem(context, code, state)):
         raise NodeError(problem)
 
 
-def find_invitation_problem(context: NodeContext, code: InvitationCode, roster: CoopState) -> Message | None:
+def find_invitation_problem(context: NodeContext, code: InvitationCode, state: CoopState) -> Message | None:
     """Return why an invitation can no longer admit anyone, as far as the roster shows."""
-    if roster.invitation_uses.get(code.statement.slot, 0) >= code.statement.fields["uses"]:
+    if state.invitation_uses.get(code.statement.slot, 0) >= code.statement.fields["uses"]:
         return Message("This invitation has already been used. Ask the member for a new one.")
-    inviter = roster.members.get(code.statement.member_id)
+    inviter = state.members.get(code.statement.member_id)
     has_new_key = inviter is not None and code.statement.epoch < inviter.epoch
-    if has_new_key or max(roster.time_ms, context.env.now_ms()) > code.statement.fields["until_ms"]:
+    if has_new_key or max(state.time_ms, context.env.now_ms()) > code.statement.fields["until_ms"]:
         return Message("This invitation has expired. Ask the member for a new one.")
     return None
 
@@ -200,7 +200,7 @@ async def restore_chain(context: NodeContext, urls: Sequence[str]) -> bool:
                 log.info("Cannot fetch the chain from %s: %s", url, error)
             if context.is_member:
                 return True
-    return context.membership is not None
+    return context.coop is not None
 
 
 def create_client(context: NodeContext) -> PeerClient:
@@ -239,8 +239,8 @@ async def _fetch_public_genesis(client: PeerClient, address: PeerAddressRow) -> 
 
 def _load_coop_id(tx: Transaction, context: NodeContext) -> bytes | None:
     """Return the stored co-op ID, or None if it is lost or our own signatures show that it is damaged."""
-    if context.membership is not None:
-        return context.membership.coop_id
+    if context.coop is not None:
+        return context.coop.coop_id
     coop_id = tx.meta.get("coop_id")
     if coop_id is None or len(coop_id) != COOP_ID_BYTES:
         return None
@@ -311,12 +311,12 @@ def decode_invitation(text: str) -> InvitationCode:
 
 def _parse_invitation(context: NodeContext, text: str) -> InvitationCode:
     code = decode_invitation(text)
-    membership = context.membership
-    if membership is not None and (context.is_member or membership.coop_id != code.coop_id):
+    coop = context.coop
+    if coop is not None and (context.is_member or coop.coop_id != code.coop_id):
         raise NodeError(
             "This node already belongs to the co-op '{name}'. To move to its successor, use `coopnode coop continue "
             "INVITATION`.",
-            name=membership.roster.name,
+            name=coop.state.name,
         )
     return code
 
@@ -346,14 +346,14 @@ async def _try_endpoints(
 
 
 async def _import_chain(context: NodeContext, peer: _BootstrapPeer) -> None:
-    if context.membership is None:
+    if context.coop is None:
         context.write(context.import_genesis, await peer.get(GENESIS_PATH, AnyListener.UNVERIFIED), peer.coop_id)
     await _fetch_blocks(context, peer)
 
 
 async def _fetch_chain_from(context: NodeContext, peer: _BootstrapPeer) -> dict[bytes, str]:
     await _import_chain(context, peer)
-    members = context.require_roster().members
+    members = context.require_state().members
     names: dict[bytes, str] = {}
     # The count comes from the verified chain, not from the responder.
     for offset in range(0, len(members), NAMES_PER_REQUEST):
@@ -398,7 +398,7 @@ async def _join_via(context: NodeContext, peer: _BootstrapPeer, code: Invitation
 def _prepare_application(
     tx: Transaction, context: NodeContext, code: InvitationCode, bundle: bytes, *, associate: bool
 ) -> bytes:
-    if context.membership is None:  # otherwise an earlier attempt already imported it
+    if context.coop is None:  # otherwise an earlier attempt already imported it
         context.import_genesis(tx, bundle, code.coop_id)
     save_invitation(tx, code)
     application = context.create_application(tx, code, associate=associate)
@@ -411,14 +411,14 @@ async def _fetch_blocks(context: NodeContext, peer: _BootstrapPeer, host: PeerHo
 
     *host* is the running node, if any. Raises ProtocolError for invalid data.
     """
-    membership = context.require_membership()
-    if not membership.roster.slot:
-        if proof := await peer.get(f"{ROSTER_PATH}?after={membership.preview_slot}", AnyListener.UNVERIFIED):
+    coop = context.require_coop()
+    if not coop.state.slot:
+        if proof := await peer.get(f"{ROSTER_PATH}?after={coop.preview_slot}", AnyListener.UNVERIFIED):
             context.write(context.import_roster_proof, proof)
-        if context.member_id not in context.require_roster().members:
+        if context.member_id not in context.require_state().members:
             return
     while True:
-        slot = context.require_roster().slot
+        slot = context.require_state().slot
         response = await peer.request(f"{BLOCKS_PATH}?after={slot}", AnyListener.UNVERIFIED)
         if response.status == 403:  # our key still needs the members' vote
             return
@@ -426,7 +426,7 @@ async def _fetch_blocks(context: NodeContext, peer: _BootstrapPeer, host: PeerHo
         check_value_count(data)
         has_more, blocks, identity_statements = validation.check_row(unpack(data), _BLOCKS_RESPONSE_SHAPE)
         await import_blocks(context, blocks, identity_statements, host)
-        if not has_more or context.require_roster().slot == slot:
+        if not has_more or context.require_state().slot == slot:
             return
 
 
@@ -449,7 +449,7 @@ async def poll_for_admission(host: PeerHost, client: PeerClient) -> None:
     delay_s = INITIAL_POLL_INTERVAL_S
     while True:
         await idle(delay_s)
-        if context.membership is None or context.is_member:
+        if context.coop is None or context.is_member:
             continue
         text, application = context.database.read(load_application)
         if text is None:

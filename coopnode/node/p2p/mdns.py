@@ -124,7 +124,7 @@ def save_hint(tx: Transaction, context: NodeContext, policy: AddressPolicy, url:
     addresses = tx.peers.list_addresses()
     if any(address.url == url and not address.is_hint for address in addresses):
         return
-    members = set(context.require_roster().current)
+    members = set(context.require_state().current)
     rivals = [
         address.url
         for address in addresses

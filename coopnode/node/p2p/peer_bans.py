@@ -130,7 +130,7 @@ class PeerBanList:
 
     async def _fetch_identities(self, connection: PeerConnection) -> bool:
         """Fetch and import the signed key changes that a peer knows; return whether the list was complete."""
-        slot = self._host.context.require_roster().slot
+        slot = self._host.context.require_state().slot
         response = await connection.request(BlocksRequest(0, slot), BlocksResponse)
         await self._host.import_blocks(response.certificates, response.identities)
         return len(response.identities) < MAX_ITEMS
@@ -142,7 +142,7 @@ _KIND_LABELS = {ItemKind.HEAD: "a head", ItemKind.STATEMENT: "a statement", Item
 def _classify_bad_signature(
     tx: Transaction, context: NodeContext, kind: ItemKind, data: bytes, *, identities_fetched: bool
 ) -> PeerVerdict:
-    coop_id = context.require_membership().coop_id
+    coop_id = context.require_coop().coop_id
     signed: SignedObject
     if kind is ItemKind.HEAD:
         head = catalog_head.decode_head(data)

@@ -171,7 +171,7 @@ class PeerClient:
 
         Unconfirmed mDNS addresses come last. Raises the last PeerRequestError. See `request` for the arguments.
         """
-        coop_id = self._context.require_membership().coop_id
+        coop_id = self._context.require_coop().coop_id
         last_error: PeerRequestError = PeerUnreachableError("the node has no known address")
         for address in sorted(addresses, key=lambda address: address.is_hint):
             try:
@@ -216,7 +216,7 @@ class PeerClient:
 
     async def identify(self, address: PeerAddressRow) -> ListenerProof:
         """Return the proof of the member who answers at *address*. Raises ForeignListenerError or PeerRequestError."""
-        target = TunnelTarget(address, self._context.require_membership().coop_id, AnyListener.ON_ROSTER)
+        target = TunnelTarget(address, self._context.require_coop().coop_id, AnyListener.ON_ROSTER)
         with _translate_errors():
             async with AsyncExitStack() as resources, asyncio.timeout(CONNECT_TIMEOUT_S):
                 try:
@@ -244,13 +244,13 @@ class PeerClient:
         It covers what the listener was checked against, so that a tunnel is not reused after a key change or an
         expulsion.
         """
-        membership = self._context.membership
+        coop = self._context.coop
         checked_against = None
-        if membership is not None and isinstance(target.listener, bytes):
-            known = membership.get_identity(target.listener)
+        if coop is not None and isinstance(target.listener, bytes):
+            known = coop.get_identity(target.listener)
             checked_against = None if known is None else known.current.statement_id
-        elif membership is not None and target.listener is AnyListener.ON_ROSTER:
-            checked_against = membership.roster.block_id + b"%d" % membership.preview_slot
+        elif coop is not None and target.listener is AnyListener.ON_ROSTER:
+            checked_against = coop.state.block_id + b"%d" % coop.preview_slot
         key = (target.address.url, target.address.source, target.coop_id, target.listener, checked_against)
         return f"{hashlib.sha256(repr(key).encode()).hexdigest()[:32]}.invalid"
 
@@ -279,19 +279,19 @@ class PeerClient:
             raise ChannelError("the node closed the connection before it identified itself")
         if target.listener is AnyListener.UNVERIFIED:
             return None  # a key that was recovered by vote cannot be verified without the blocks
-        membership = self._context.require_membership()
+        coop = self._context.require_coop()
         try:
             is_long = len(data) > MAX_INLINE_PROOF_BYTES
             proof = await asyncio.to_thread(decode_listener_proof, data) if is_long else decode_listener_proof(data)
-            known = membership.get_identity(proof.member_id)
-            recorded_id = get_recorded_identity_id(membership.roster, proof.member_id)
+            known = coop.get_identity(proof.member_id)
+            recorded_id = get_recorded_identity_id(coop.state, proof.member_id)
             verify_listener_proof(
                 proof, target.coop_id, socket.handshake_hash, () if known is None else known.log, recorded_id
             )
         except ProtocolError as error:
             raise ForeignListenerError(f"the node could not prove its identity: {error.detail}") from error
         if target.listener is AnyListener.ON_ROSTER:
-            if not membership.roster.is_member(proof.member_id):
+            if not coop.state.is_member(proof.member_id):
                 raise ForeignListenerError("the node at this address is not a member of the co-op")
         elif proof.member_id != target.listener:
             raise PeerRequestError("another node answered at this address")

@@ -195,7 +195,7 @@ class QueryForwarder:
         context = self.host.context
         connections = self.host.get_connections()
         addresses, replicas = await self.host.read(_load_addresses_and_replicas)
-        if context.membership is None:
+        if context.coop is None:
             return []
         by_member: dict[bytes, list[PeerAddressRow]] = {}
         counts: Counter[tuple[bytes | None, bool]] = Counter()
@@ -209,7 +209,7 @@ class QueryForwarder:
         candidates = [
             member_id
             for member_id in by_member
-            if context.membership.roster.is_member(member_id) and member_id != context.member_id
+            if context.coop.state.is_member(member_id) and member_id != context.member_id
             if member_id == author or replicas.get(member_id, ReplicaMode.FULL) is ReplicaMode.FULL
         ]
         # Shuffle to spread the load over connected peers.
@@ -290,13 +290,13 @@ class _RowVerifier:
 
         Raises ProtocolError if *head* is invalid, or differs from the one that we hold under the same version number.
         """
-        membership = self._context.require_membership()
-        identity = membership.get_identity(head.stream.member_id)
-        if identity is None or not membership.roster.can_sell(head.stream.member_id):
+        coop = self._context.require_coop()
+        identity = coop.get_identity(head.stream.member_id)
+        if identity is None or not coop.state.can_sell(head.stream.member_id):
             raise ProtocolError(RejectionReason.NOT_MEMBER, "the author of a record is not on the roster")
         if head.stream.number != STREAM_PUBLIC:
             raise ProtocolError(RejectionReason.PROOF_MISMATCH, "a record is not from a public catalog")
-        catalog_head.verify_head(head, membership.coop_id, identity)
+        catalog_head.verify_head(head, coop.coop_id, identity)
         catalog_head.check_not_future(head, self._context.env.now_ms())
         stored = self._tx.gossip_items.get_by_slot(ItemKind.HEAD, get_head_slot(head))
         local_head = None if stored is None else catalog_head.decode_head(stored)

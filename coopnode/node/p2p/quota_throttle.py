@@ -148,7 +148,7 @@ class QuotaThrottle:
         bucket = self._connection_buckets.get(connection)
         if bucket is None:
             context = self._host.context
-            member_count = len(context.require_roster().current)
+            member_count = len(context.require_state().current)
             self._connection_buckets = {
                 other: other_bucket for other, other_bucket in self._connection_buckets.items() if other.is_open
             }
@@ -256,7 +256,7 @@ class QuotaThrottle:
 
     def _get_author_state(self, author: bytes, now_ms: int) -> AuthorThrottleState:
         context = self._host.context
-        if not context.require_roster().is_member(author):
+        if not context.require_state().is_member(author):
             author = b""  # applicants share one account, because their number is unbounded
         state = self._authors.get(author)
         quota = context.get_quota(author)

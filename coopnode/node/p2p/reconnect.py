@@ -29,12 +29,12 @@ async def reconnect(context: NodeContext, text: str, host: PeerHost | None = Non
     Raises:
         NodeError: *text* is no invitation or address, or leads to no other member of this co-op. Nothing is saved.
     """
-    membership = context.require_membership()
-    if join.is_invitation(text) and join.decode_invitation(text).coop_id != membership.coop_id:
+    coop = context.require_coop()
+    if join.is_invitation(text) and join.decode_invitation(text).coop_id != coop.coop_id:
         raise InvalidInputError(
             "This invitation is from another co-op, and this node already belongs to the co-op '{name}'. To move to "
             "its successor, use `coopnode coop continue INVITATION`.",
-            name=membership.roster.name,
+            name=coop.state.name,
         )
     # A relay is a member too, and knows the way to those behind it.
     candidates = {

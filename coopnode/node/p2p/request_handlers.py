@@ -161,9 +161,9 @@ def handle_blocks_request(
 
 def build_status(tx: Transaction, context: NodeContext, peer: bytes) -> messages.StatusMessage:
     """Build the status message for *peer*: our latest governance block and our versions of the peer's catalogs."""
-    roster = context.require_roster()
+    state = context.require_state()
     peer_heads = [item.data for item in tx.gossip_items.list_by_kind(ItemKind.HEAD, peer)]
     nonce = tx.meta.get("store_nonce") or bytes(8)
     return messages.StatusMessage(
-        roster.slot, roster.block_id, nonce, peer_heads[:16], context.env.now_ms(), context.scope.replica.value
+        state.slot, state.block_id, nonce, peer_heads[:16], context.env.now_ms(), context.scope.replica.value
     )

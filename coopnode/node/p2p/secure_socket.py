@@ -114,7 +114,7 @@ class ChannelListener:
             await websocket.close()
 
     async def _accept(self, websocket: WebSocket) -> SecureSocket:
-        coop_id = self._context.require_membership().coop_id
+        coop_id = self._context.require_coop().coop_id
         try:
             request = await _receive_handshake(websocket)
             channel, response = accept_channel(coop_id, request, self._context.env.random_bytes(KEY_BYTES))

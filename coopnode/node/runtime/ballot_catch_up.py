@@ -26,10 +26,10 @@ async def run_ballot_catch_up(host: PeerHost, forwarder: QueryForwarder) -> None
     retry_ms: int | None = None
     while True:
         await idle(CHECK_INTERVAL_S)
-        if context.membership is None:
+        if context.coop is None:
             continue
-        if context.membership.roster.block_id != checked_block_id:
-            checked_block_id = context.membership.roster.block_id
+        if context.coop.state.block_id != checked_block_id:
+            checked_block_id = context.coop.state.block_id
             backoff_ms = MIN_BACKOFF_MS
         elif retry_ms is None or context.env.monotonic_ms() < retry_ms:
             continue

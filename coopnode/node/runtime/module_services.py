@@ -109,8 +109,8 @@ class ModuleServices:
             await self._node.write(lambda tx: tx.modules.enable(module))
 
     def _is_voted(self, module: Module) -> bool:
-        membership = self._node.context.membership
-        policy = {} if membership is None else membership.roster.policy
+        coop = self._node.context.coop
+        policy = {} if coop is None else coop.state.policy
         return any(value for name, value in policy.items() if name.startswith(module.parameter_prefix))
 
     async def start(self) -> None:

@@ -237,14 +237,14 @@ class NodeRuntime:
         invited = await self.read(load_invitation_urls)
         self.peer_client.invitation_urls = invited
         await self.reachability.announce_urls(invited)
-        membership = self.context.membership
-        if membership is None or not self.context.is_member:
+        coop = self.context.coop
+        if coop is None or not self.context.is_member:
             return
         if self._discovery is None and self.context.config.discovery:
             from coopnode.node.p2p import mdns
 
             self._discovery = mdns.MdnsDiscovery(
-                membership.coop_id, self.context.member_id, self.reachability.listen_url, self._on_peer_discovered
+                coop.coop_id, self.context.member_id, self.reachability.listen_url, self._on_peer_discovered
             )
             await self._discovery.start()
 
@@ -285,7 +285,7 @@ class NodeRuntime:
             self.scope.replica is not ReplicaMode.FULL
             or context.config.database_url
             or self.indexer.index.listing_count > MAX_INLINE_LISTINGS
-            or (context.membership and len(context.membership.roster.current) > MAX_INLINE_MEMBERS)
+            or (context.coop and len(context.coop.state.current) > MAX_INLINE_MEMBERS)
         ):
             return await self.read(function)
         return await self._inline.run(partial(context.database.read, function), partial(self.read, function))
@@ -368,14 +368,14 @@ class NodeRuntime:
         if any(item.kind is ItemKind.STATEMENT for item in post_commit.items):
             await self._update_scope()
         if post_commit.roster_changed or any(item.kind is ItemKind.IDENTITY for item in post_commit.items):
-            close_replaced_sessions(self.context.require_membership(), self.gossiper.connections)
+            close_replaced_sessions(self.context.require_coop(), self.gossiper.connections)
         for connection in list(self.gossiper.connections) if post_commit.chain_replaced else ():
             connection.close(None, "the chain was replaced; connect again")
         if post_commit.chain_replaced or any(item.kind is ItemKind.IDENTITY for item in post_commit.own_items):
             self.dial_now()
         if post_commit.roster_changed:
-            self.recent_changes.record_block(self.context.require_roster().slot)
-            log.info("chain advanced to block %d", self.context.require_roster().slot)
+            self.recent_changes.record_block(self.context.require_state().slot)
+            log.info("chain advanced to block %d", self.context.require_state().slot)
             await self.start_coop_services()
             await self.gossiper.broadcast_status()
             if self._dialer is not None:
@@ -494,7 +494,7 @@ class NodeRuntime:
         peers = dict.fromkeys([*providers, *others])
         candidates = [peer for peer in peers if peer.replica is not ReplicaMode.LIGHT and peer not in own]
         candidates.sort(key=lambda peer: peer.replica is not ReplicaMode.FULL)
-        is_small_coop = is_full_mesh(len(self.context.require_roster().current))
+        is_small_coop = is_full_mesh(len(self.context.require_state().current))
         order = [*own, *candidates] if is_small_coop else [*candidates, *own]
         return sorted(order, key=lambda connection: connection.session.is_unresponsive)
 
@@ -522,7 +522,7 @@ class NodeRuntime:
             self._tick_rescheduled.clear()
             if await idle(self._get_tick_delay_s(), self._tick_rescheduled):
                 continue
-            if self.context.membership is None:
+            if self.context.coop is None:
                 continue
             if await self.run_action(self._process_tick):
                 self.gossiper.fetch_missing_blocks()

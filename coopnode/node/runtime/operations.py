@@ -35,12 +35,12 @@ from coopnode.protocol.governance.state import DORMANT
 
 def get_status(tx: Transaction, context: NodeContext, request: rpc_schemas.GetStatus) -> rpc_schemas.NodeStatus:
     """Return the node's status as read from the database. A running node adds `runtime` and live reports."""
-    membership = context.membership
+    coop = context.coop
     catalog = CatalogReader(tx, context)
     members = msgspec.convert(catalog.list_members(include_hidden=True), list[MemberSchema])
     head = context.publisher.get_own_head(tx)
-    entry = None if membership is None else membership.roster.members.get(context.member_id)
-    polls = [] if membership is None else GovernanceView(tx, context, catalog).list_awaiting_ballot()
+    entry = None if coop is None else coop.state.members.get(context.member_id)
+    polls = [] if coop is None else GovernanceView(tx, context, catalog).list_awaiting_ballot()
     version = (
         None if head is None else rpc_schemas.PublishedVersion(head.version.epoch, head.version.rev, head.record_count)
     )
@@ -49,14 +49,14 @@ def get_status(tx: Transaction, context: NodeContext, request: rpc_schemas.GetSt
         name=context.config.name,
         member=context.member_id.hex(),
         data_dir=str(context.data_dir.path),
-        coop=None if membership is None else membership.roster.name,
-        coop_id=None if membership is None else membership.coop_id.hex(),
+        coop=None if coop is None else coop.state.name,
+        coop_id=None if coop is None else coop.coop_id.hex(),
         is_member=context.is_member,
         membership_status=None if entry is None else "suspended" if entry.suspended_until_ms else entry.status,
-        block=None if membership is None else membership.roster.slot,
+        block=None if coop is None else coop.state.slot,
         polls_awaiting_ballot=len(polls),
         members=members,
-        coverage=None if membership is None else msgspec.convert(catalog.get_coverage(), CoverageSchema),
+        coverage=None if coop is None else msgspec.convert(catalog.get_coverage(), CoverageSchema),
         replication=publication_status.get_replication_status(context, members),
         published_version=version,
         frontier=tx.gossip_items.get_frontier().hex(),
@@ -85,9 +85,9 @@ def _list_recovery_warnings(tx: Transaction, context: NodeContext) -> list[str]:
 
 def _list_membership_warnings(tx: Transaction, context: NodeContext) -> list[str]:
     """Return warnings if this member is dormant (cannot vote), others are leaving or the tellers' term is ending."""
-    if context.membership is None:
+    if context.coop is None:
         return []
-    state = context.membership.roster
+    state = context.coop.state
     warnings = []
     entry = state.members.get(context.member_id)
     if context.is_member and entry is not None and entry.status == DORMANT:
@@ -109,7 +109,7 @@ def take_over_publishing(
     tx: Transaction, context: NodeContext, request: rpc_schemas.TakeOverPublishing
 ) -> PublishResult:
     """Resume publishing from this node after another node with the same keys was detected."""
-    context.require_membership()
+    context.require_coop()
     context.publisher.take_over(tx)
     context.process_pending(tx)
     return PublishResult(publication_status.get_publication_status(tx, context))

@@ -29,8 +29,8 @@ def list_periodic_tasks(host: NodeHost) -> list[tuple[str, TaskWork]]:
 
 
 async def _countersign(host: NodeHost) -> None:
-    membership = host.context.membership
-    if membership is None or not (membership.roster.outcomes or membership.roster.offices):  # nobody was ever elected
+    coop = host.context.coop
+    if coop is None or not (coop.state.outcomes or coop.state.offices):  # nobody was ever elected
         return
     from coopnode.node.governance import countersignatures
 

@@ -205,7 +205,7 @@ def _start_feature_tasks(node: NodeRuntime) -> Iterator[asyncio.Task[None]]:
 def _create_channel_handler(node: NodeRuntime) -> Handler:
     async def handle_channel(request: web.Request) -> web.StreamResponse:
         """Accept an encrypted connection from another node."""
-        node.context.require_membership()
+        node.context.require_coop()
         websocket = await accept_websocket(request)
         origin = ConnectionOrigin(get_client_address(request), on_admitted=partial(fair_queue.release_slot, request))
         await node.channel_listener.serve(websocket, origin)

@@ -111,10 +111,10 @@ class ControlOperations:
 
     async def _start_sync(self, request: rpc_schemas.StartSync) -> rpc_schemas.StartSyncResult:
         """Start syncing with all connected peers, replacing any earlier manually started sync."""
-        membership = self._node.context.require_membership()
+        coop = self._node.context.require_coop()
         self.stop()
         self._manual_sync = OnDemandSync(self._node.gossiper, self._node.sync_scheduler)
-        others = sum(member_id != self._node.context.member_id for member_id in membership.roster.active)
+        others = sum(member_id != self._node.context.member_id for member_id in coop.state.active)
         return rpc_schemas.StartSyncResult(peers_contacted=self._manual_sync.start(), other_members=others)
 
     async def _get_sync_report(self, request: rpc_schemas.GetSyncReport) -> rpc_schemas.SyncReport:

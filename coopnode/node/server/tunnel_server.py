@@ -49,7 +49,7 @@ class TunnelServer:
         if self._server is None:
             return
         context = self._node.context
-        coop_id = context.require_membership().coop_id
+        coop_id = context.require_coop().coop_id
         keys = context.keys
         await socket.send(sign_listener_proof(keys.identity, keys.signing_seed, coop_id, socket.handshake_hash))
         # The dialer is anonymous so far, so this is all the admission there is. The connection limiter takes over.

@@ -40,7 +40,7 @@ from coopnode.node.state.genesis import sign_sole_genesis
 from coopnode.node.state.ingest.pipeline import DEFERRED_KEY, IngestPipeline, IngestResult, IngestStatus, get_head_slot
 from coopnode.node.state.ingest.statement_rules import ValidationContext
 from coopnode.node.state.isolation import ItemOutcome, isolate
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.state.publisher import OWN_STREAMS, CatalogPublisher, PublisherPhase
 from coopnode.node.state.replica_scope import ReplicaScopeResolver
 from coopnode.node.state.supervision import TaskSupervisor
@@ -127,26 +127,24 @@ class NodeContext:
 
     def reload(self, tx: Transaction) -> None:
         """Reload the co-op state that another process has written."""
-        self.ingest.membership = local_coop_state.load_membership(tx)
+        self.ingest.coop = local_coop_state.load_coop(tx)
         self._apply_reports(tx)
         self.resolve_scope(tx)
         destination_settings.apply_config(tx, self, self.config)
 
     def _apply_reports(self, tx: Transaction) -> bool:
         """On a node left behind, stop trusting the members whom the tellers report. Return whether they changed."""
-        if (membership := self.ingest.membership) is None or not versions.is_left_behind(membership.roster):
+        if (coop := self.ingest.coop) is None or not versions.is_left_behind(coop.state):
             return False
-        slots = (statements.compute_slot(statements.CONTACT, teller) for teller in membership.roster.tellers)
+        slots = (statements.compute_slot(statements.CONTACT, teller) for teller in coop.state.tellers)
         contacts = filter(None, (tx.gossip_items.get_by_slot(ItemKind.STATEMENT, slot) for slot in slots))
-        roster = versions.apply_reports(
-            membership.roster, [*map(statements.decode_statement, contacts)], self.member_id
-        )
-        if roster is not membership.roster:
-            self.ingest.membership = structs.replace(membership, roster=roster)
-        return roster is not membership.roster
+        state = versions.apply_reports(coop.state, [*map(statements.decode_statement, contacts)], self.member_id)
+        if state is not coop.state:
+            self.ingest.coop = structs.replace(coop, state=state)
+        return state is not coop.state
 
     def _start(self, tx: Transaction) -> None:
-        self.ingest.membership = local_coop_state.load_membership(tx)
+        self.ingest.coop = local_coop_state.load_coop(tx)
         self._apply_reports(tx)
         destination_settings.apply_config(tx, self, self.config)
         self.publisher.start(tx)
@@ -164,7 +162,7 @@ class NodeContext:
         self.resolve_scope(tx)
         self._was_member = self.is_member
         if self.is_member:
-            ctx = ValidationContext(tx, self.require_membership(), self.env.now_ms())
+            ctx = ValidationContext(tx, self.require_coop(), self.env.now_ms())
             if heartbeats.was_off(ctx, self.member_id, grace_period.MIN_SKIPPED_MS):
                 grace_period.start_grace_period(tx, ctx.now_ms)
         self._update_publisher(tx)
@@ -176,11 +174,11 @@ class NodeContext:
 
     def resolve_scope(self, tx: Transaction) -> bool:
         """Recompute which catalogs to replicate from the settings and the roster; return whether that changed."""
-        return self.scope_resolver.resolve(self.membership, lambda: self.get_trading_names(tx))
+        return self.scope_resolver.resolve(self.coop, lambda: self.get_trading_names(tx))
 
     def _ingest_own_identity_log(self, tx: Transaction) -> None:
         """Store our own key changes that reached the key file but not the database before a crash."""
-        if self.membership is None:
+        if self.coop is None:
             return
         for data in self.keys.identity_log:
             if self.ingest.ingest(tx, ItemKind.IDENTITY, data).status is IngestStatus.ACCEPTED:
@@ -226,15 +224,15 @@ class NodeContext:
             raise
 
     @property
-    def membership(self) -> CoopMembership | None:
+    def coop(self) -> CoopView | None:
         """The current view of the co-op, or None before creating or joining one."""
-        return self.ingest.membership
+        return self.ingest.coop
 
     def list_branding_logos(self) -> set[str]:
         """Return the co-op's logo and the logos being voted on, each as `CoopBranding.logo`."""
-        if self.membership is None:
+        if self.coop is None:
             return set()
-        state = self.membership.roster
+        state = self.coop.state
         effects = [
             poll.effect for poll in state.polls.values() if get_parameter_name(poll.effect) == BRANDING_PARAMETER
         ]
@@ -244,18 +242,18 @@ class NodeContext:
         ]
         return {read_branding(value).logo for value in values} - {""}
 
-    def require_membership(self) -> CoopMembership:
+    def require_coop(self) -> CoopView:
         """Return the membership. Raises NodeError if this node belongs to no co-op."""
-        if self.ingest.membership is None:
+        if self.ingest.coop is None:
             raise NodeError(
                 "This node does not belong to a co-op yet. Create one with `coopnode coop create NAME` or join "
                 "one with `coopnode coop join INVITATION`."
             )
-        return self.ingest.membership
+        return self.ingest.coop
 
-    def require_roster(self) -> CoopState:
-        """Return the co-op's finalized state. Raises as `require_membership` does."""
-        return (self.ingest.membership or self.require_membership()).roster
+    def require_state(self) -> CoopState:
+        """Return the co-op's finalized state. Raises as `require_coop` does."""
+        return (self.ingest.coop or self.require_coop()).state
 
     @property
     def is_tenant(self) -> bool:
@@ -265,11 +263,11 @@ class NodeContext:
     @property
     def is_member(self) -> bool:
         """Whether this member is on the roster with this node's key."""
-        current_membership = self.ingest.membership
+        current_membership = self.ingest.coop
         return (
             current_membership is not None
             and not current_membership.preview_slot
-            and current_membership.roster.is_member(self.member_id)
+            and current_membership.state.is_member(self.member_id)
             and not self.publisher.is_awaiting_key_vote(current_membership)
         )
 
@@ -284,25 +282,25 @@ class NodeContext:
 
     def get_quota(self, member_id: bytes) -> AuthorQuota:
         """Return a member's publishing quota under the current policy."""
-        roster = self.require_membership().roster
+        state = self.require_coop().state
         cached_roster, quotas = self._quotas
-        if cached_roster is not roster:
-            quotas = {tier: get_quota(roster.policy, tier) for tier in QuotaTier}
-            self._quotas = roster, quotas
-        return quotas[get_quota_tier(is_member=roster.is_member(member_id))]
+        if cached_roster is not state:
+            quotas = {tier: get_quota(state.policy, tier) for tier in QuotaTier}
+            self._quotas = state, quotas
+        return quotas[get_quota_tier(is_member=state.is_member(member_id))]
 
     def get_trading_names(self, tx: Transaction) -> TradingNames:
         """Return the members' names after the latest block. Raises NodeError if this node belongs to no co-op."""
-        membership = self.require_membership()
+        coop = self.require_coop()
         cached = self._trading_names
-        if cached is None or cached[0] is not membership.roster:
-            names = TradingNames(membership.roster, tx.predecessors.get_member_names(), membership.genesis.time_ms)
-            cached = self._trading_names = membership.roster, names
+        if cached is None or cached[0] is not coop.state:
+            names = TradingNames(coop.state, tx.predecessors.get_member_names(), coop.genesis.time_ms)
+            cached = self._trading_names = coop.state, names
         return cached[1]
 
     def check_name(self, tx: Transaction, name: str) -> None:
         """Raise InvalidInputError (name_taken) if buyers could mistake *name* for another member's."""
-        if self.membership is not None:
+        if self.coop is not None:
             self.get_trading_names(tx).check_name(name, self.member_id)
 
     # Incoming items
@@ -340,7 +338,7 @@ class NodeContext:
             for data in blocks:
                 has_new_blocks |= self._import_certificate(tx, data)
         except versions.UnsupportedRulesError as error:  # Members reconvened before the activation was final.
-            block_id = self.require_membership().roster.block_id
+            block_id = self.require_coop().state.block_id
             tx.meta.set_int(local_coop_state.UNAPPLIED_VERSION_PREFIX + block_id.hex(), error.version)
             self.reload(tx)
         except ProtocolError as error:
@@ -353,9 +351,9 @@ class NodeContext:
 
     def import_roster_proof(self, tx: Transaction, data: bytes) -> None:
         """Preview the co-op's public state, unless this node has blocks or a newer preview. Raises ProtocolError."""
-        current = self.require_membership()
-        preview = local_coop_state.membership_from_roster_proof(current.genesis, data)
-        if current.roster.slot or preview.preview_slot <= current.preview_slot:
+        current = self.require_coop()
+        preview = local_coop_state.coop_from_roster_proof(current.genesis, data)
+        if current.state.slot or preview.preview_slot <= current.preview_slot:
             return
         for member_id, member_identity in preview.identities.items():
             for statement in member_identity.branches:
@@ -400,32 +398,32 @@ class NodeContext:
             )
         self._was_member = self.is_member
         self.consensus_due_ms = self.consensus.next_deadline_ms()
-        self.publisher.update_phase(tx, self.membership)
+        self.publisher.update_phase(tx, self.coop)
         self.publish(tx)
 
     def _follow_identity(self, tx: Transaction) -> None:
         """Adopt a change of our identity that keeps the signing key, such as a new recovery sheet."""
-        known = None if self.membership is None else self.membership.get_identity(self.member_id)
+        known = None if self.coop is None else self.coop.get_identity(self.member_id)
         if known is not None:
             self.keys = self.publisher.keys = keystore.follow_identity(self.keys, known)
         if known is not None and self.keys.is_sheet_pending:
-            keys = sheet_replacement.drop_refused_request(tx, self.require_roster(), self.keys)
+            keys = sheet_replacement.drop_refused_request(tx, self.require_state(), self.keys)
             self.keys = self.publisher.keys = keys
 
     def _pursue_sheet_request(self, tx: Transaction) -> None:
         if not self.keys.is_sheet_pending or not self.is_member or self.publisher.halt_reason is not None:
             return
-        membership = self.require_membership()
-        if versions.is_left_behind(membership.roster) or not self.publisher.can_sign(tx, membership):
+        coop = self.require_coop()
+        if versions.is_left_behind(coop.state) or not self.publisher.can_sign(tx, coop):
             return
-        ctx = ValidationContext(tx, membership, self.env.now_ms())
+        ctx = ValidationContext(tx, coop, self.env.now_ms())
         with suppress(ProtocolError):  # It is tried again, and must not stop a sale. The status shows what is missing.
             for item in sheet_replacement.pursue_request(ctx, self.keys, self.consensus.publish_statement):
                 tx.post_commit.own_items.append(item)
 
     def _update_publisher(self, tx: Transaction) -> None:
         """Update the publisher's phase, and pass on what a recovery means for consensus."""
-        self.publisher.update_phase(tx, self.membership)
+        self.publisher.update_phase(tx, self.coop)
         state = self.publisher.state
         if state.may_have_voted:
             state.may_have_voted = False
@@ -439,7 +437,7 @@ class NodeContext:
         catch_up = self.consensus.catch_up
         self.publisher.record_contact(tx)
         catch_up.record_peer(member_id)
-        catch_up.update(tx, self.require_roster())
+        catch_up.update(tx, self.require_state())
         if catch_up.is_complete and not self.publisher.awaited_branches:
             # Enough peers had their chance to return what a lost machine signed with an earlier key.
             self.publisher.ignore_replaced_keys(tx)
@@ -466,7 +464,7 @@ class NodeContext:
 
     def _notice_branch(self, tx: Transaction, head: SignedHead, *, is_news: bool) -> bool:
         """Return whether to fetch a branch now. It may be a thief's if our key is in doubt or a copy is running."""
-        can_sign = self.publisher.can_sign(tx, self.require_membership())
+        can_sign = self.publisher.can_sign(tx, self.require_coop())
         if not can_sign and self.publisher.halt_reason is None:
             return False
         # A halted node still takes note, to merge the branch if its operator goes on without a key recovery.
@@ -543,9 +541,9 @@ class NodeContext:
             self._deferred_publications += 1
             return
         self.publish_due_ms = None
-        if self.publisher.phase is not PublisherPhase.READY or self.membership is None:
+        if self.publisher.phase is not PublisherPhase.READY or self.coop is None:
             return
-        if not self.publisher.can_sign(tx, self.membership):
+        if not self.publisher.can_sign(tx, self.coop):
             return
         if tx.meta.get(PUBLISHING_PAUSED_KEY) is not None:
             return
@@ -554,7 +552,7 @@ class NodeContext:
             self.publisher.redate_future_heads(tx, max(self.env.now_ms(), peers_ms))
         if self._is_over_quota(tx):
             return  # the edits stay queued on disk; one later head will cover them all
-        for published in self.publisher.publish(tx, self.membership.coop_id, self.config.name):
+        for published in self.publisher.publish(tx, self.coop.coop_id, self.config.name):
             self._get_own_account().force_consume(self.env.monotonic_ms(), get_head_cost(published.head))
             tx.post_commit.published.append(published)
             tx.post_commit.own_items.append(_head_to_item(published.head))
@@ -594,8 +592,8 @@ class NodeContext:
 
     def create_coop(self, tx: Transaction, name: str, preset: charter_presets.CharterPreset) -> None:
         """Create a co-op with this member as its only founder, under the newest rules that this software has."""
-        if self.membership is not None:
-            raise NodeError("This node already belongs to the co-op '{name}'.", name=self.membership.roster.name)
+        if self.coop is not None:
+            raise NodeError("This node already belongs to the co-op '{name}'.", name=self.coop.state.name)
         policy = {parameters.RULES_VERSION: versions.SUPPORTED_VERSION, **preset.policy}
         try:
             genesis = sign_sole_genesis(
@@ -611,14 +609,14 @@ class NodeContext:
         genesis = blocks.verify_genesis(bundle, coop_id)
         tx.meta.set("coop_id", coop_id)
         tx.blocks.append(0, coop_id, bundle)
-        self.ingest.membership = local_coop_state.membership_from_genesis(genesis)
+        self.ingest.coop = local_coop_state.coop_from_genesis(genesis)
         for founder in genesis.founders:
             for statement in founder.log:
                 self.ingest.store_identity(tx, founder.member_id, statement)
 
     def create_invitation(self, tx: Transaction, uses: int, days: int, endpoints: Sequence[str]) -> str:
         """Sign an invitation and return its text form."""
-        current_membership = self.require_membership()
+        current_membership = self.require_coop()
         secret = self.env.random_bytes(invitation.SECRET_BYTES)
         invitation_secrets.save_secret(tx, self.keys, secret, self.env.random_bytes)
         item = self.sign_statement(
@@ -665,11 +663,11 @@ class NodeContext:
         """Publish this node's name, URLs and settings for receiving direct messages, if any of them has changed."""
         if not self.is_member or self.publisher.phase is PublisherPhase.HALTED:
             return
-        if not self.publisher.can_sign(tx, self.require_membership()):
+        if not self.publisher.can_sign(tx, self.require_coop()):
             return
         self._request_rename(tx)
         fields = {"name": self.config.name, "endpoints": list(endpoints), "software": __version__, **messaging_fields}
-        fields |= versions.build_report(self.require_membership().roster)
+        fields |= versions.build_report(self.require_coop().state)
         if self.scope.replica is not ReplicaMode.FULL:
             fields["replica"] = self.scope.replica.value
         for item in tx.gossip_items.list_by_kind(ItemKind.STATEMENT, self.member_id):
@@ -681,23 +679,23 @@ class NodeContext:
     def _request_rename(self, tx: Transaction) -> None:
         """Ask the tellers to record the configured name, unless it is recorded, requested or another member's."""
         name = self.config.name
-        roster = self.require_membership().roster
+        state = self.require_coop().state
         slot = statements.compute_slot(statements.RENAME, self.member_id)
         pending = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, slot)
         if (
-            any(current.name == name for current in roster.names.get(self.member_id, ())[-1:])
-            or versions.is_left_behind(roster)
+            any(current.name == name for current in state.names.get(self.member_id, ())[-1:])
+            or versions.is_left_behind(state)
             or (pending is not None and statements.decode_statement(pending).fields["name"] == name)
             or self.get_trading_names(tx).find_holder(name, self.member_id) is not None
         ):
             return
-        item = self.consensus.publish_statement(tx, statements.RENAME, {"slot": roster.slot, "name": name})
+        item = self.consensus.publish_statement(tx, statements.RENAME, {"slot": state.slot, "name": name})
         tx.post_commit.own_items.append(item)
 
     def request_sheet(self, tx: Transaction, new_keys: keystore.MemberKeys) -> None:
         """Ask the co-op for the recovery sheet that *new_keys* await. The key file must already be written."""
         self.keys = self.publisher.keys = new_keys
-        if self.membership is not None:
+        if self.coop is not None:
             self.process_pending(tx)
 
     def rotate_key(self, tx: Transaction, new_keys: keystore.MemberKeys) -> None:
@@ -709,7 +707,7 @@ class NodeContext:
             suspect_threads.start_watch(tx, self.env.now_ms())
             destinations.start_review(tx, self, self.env)
             destination_settings.apply_config(tx, self, self.config)
-        if self.membership is None:
+        if self.coop is None:
             return
         result = self.ingest.ingest(tx, ItemKind.IDENTITY, new_keys.identity_log[-1])
         if result.item is None:
@@ -725,11 +723,11 @@ class NodeContext:
     def require_member(self) -> None:
         """Raise NodeError if this member cannot publish right now."""
         if not self.is_member:
-            if self.publisher.is_awaiting_key_vote(self.require_membership()):
+            if self.publisher.is_awaiting_key_vote(self.require_coop()):
                 raise NodeError(
                     "The members have not approved your new key yet. Run `coopnode key show` for the next steps."
                 )
-            if self.member_id in self.require_membership().roster.members:
+            if self.member_id in self.require_coop().state.members:
                 raise NodeError("This member has left the co-op or was expelled. Readmission requires a vote.")
             raise NodeError("This node is not a member: the co-op has not recorded its admission.")
         if self.publisher.halt_reason is not None:
@@ -738,8 +736,8 @@ class NodeContext:
     def sign_statement(self, tx: Transaction, kind: str, fields: dict[str, Any], revision: int = 0) -> GossipItem:
         """Sign and broadcast a statement, such as a ballot. Raises InvalidInputError if the protocol rejects it."""
         self.require_member()
-        local_coop_state.require_supported_rules(self.require_membership().roster)
-        if (chain_ms := self.require_membership().roster.time_ms) > self.env.now_ms() + MAX_BLOCK_AGE_MS:
+        local_coop_state.require_supported_rules(self.require_coop().state)
+        if (chain_ms := self.require_coop().state.time_ms) > self.env.now_ms() + MAX_BLOCK_AGE_MS:
             raise NodeError(block_dates.describe_future_chain(chain_ms, self.env.now_ms()))
         try:
             item = self.consensus.publish_statement(tx, kind, fields, revision)

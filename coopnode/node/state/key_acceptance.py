@@ -12,7 +12,7 @@ _ACCEPTED_KEY, _REJECTED_KEY = "accepted_signing_key", "rejected_signing_key"
 def is_accepted(tx: Transaction, context: NodeContext) -> bool:
     """Return whether a block records this node's key, or another member has admitted a session with it."""
     key = context.keys.identity.current.key
-    entry = context.require_membership().roster.members.get(context.member_id)
+    entry = context.require_state().members.get(context.member_id)
     return (entry is not None and entry.key == key) or tx.meta.get(_ACCEPTED_KEY) == key
 
 

@@ -33,14 +33,14 @@ ROSTER_PROOF_KEY = "roster_proof"
 """Key in `meta`: the latest proof of the public state, kept until the node receives its first block."""
 
 
-class CoopMembership(Struct, frozen=True):
+class CoopView(Struct, frozen=True):
     """The co-op's founding data, current state and members' keys: all that is needed to validate signed data."""
 
     genesis: CoopGenesis
-    roster: CoopState
+    state: CoopState
     identities: Mapping[bytes, MemberIdentity]
     preview_slot: int = 0
-    """If not 0, this node has no blocks, which are for members only, and `roster` is the public state at this slot.
+    """If not 0, this node has no blocks, which are for members only, and `state` is the public state at this slot.
 
     `roster.slot` and `roster.block_id` then name the genesis, which is where the node's own chain ends.
     """
@@ -63,41 +63,39 @@ class CoopMembership(Struct, frozen=True):
         """Return the lookups of member keys and ballots that are needed to validate blocks."""
         return BlockContext(self.get_identity, get_ballots)
 
-    def apply_certificate(
-        self, certificate: FinalityCertificate, get_ballots: BallotLookup = no_ballots
-    ) -> CoopMembership:
+    def apply_certificate(self, certificate: FinalityCertificate, get_ballots: BallotLookup = no_ballots) -> CoopView:
         """Verify the next batch of finalized blocks and return the resulting view of the co-op.
 
         Raises ProtocolError as specified in protocol/spec/consensus.md.
         """
-        new_state = block_validation.verify_certificate(certificate, self.roster, self.build_block_context(get_ballots))
+        new_state = block_validation.verify_certificate(certificate, self.state, self.build_block_context(get_ballots))
         return structs.replace(
             self,
-            roster=new_state,
+            state=new_state,
             identities={**self.identities, **self.build_block_context().get_updated_identities(new_state)},
         )
 
-    def with_identities(self, new_identities: Mapping[bytes, MemberIdentity]) -> CoopMembership:
+    def with_identities(self, new_identities: Mapping[bytes, MemberIdentity]) -> CoopView:
         """Return a copy of this view of the co-op with the members' keys replaced by *new_identities*."""
         return structs.replace(self, identities=new_identities)
 
 
-def membership_from_genesis(genesis: CoopGenesis) -> CoopMembership:
+def coop_from_genesis(genesis: CoopGenesis) -> CoopView:
     """Return the view of a co-op at its founding: its genesis, initial state and founders' keys."""
-    return CoopMembership(
+    return CoopView(
         genesis, state.create_genesis_state(genesis), {founder.member_id: founder for founder in genesis.founders}
     )
 
 
-def membership_from_roster_proof(genesis: CoopGenesis, data: bytes) -> CoopMembership:
+def coop_from_roster_proof(genesis: CoopGenesis, data: bytes) -> CoopView:
     """Return an outsider's view of a co-op. Raises ProtocolError for an invalid proof, NodeError for newer rules."""
     with explain_unsupported_rules():
         public, identities = state_proofs.verify_roster_proof(data, genesis.coop_id)
-    roster = replace(public, slot=0, block_id=genesis.coop_id, outcomes={})
-    return CoopMembership(genesis, roster, identities, preview_slot=public.slot)
+    coop_state = replace(public, slot=0, block_id=genesis.coop_id, outcomes={})
+    return CoopView(genesis, coop_state, identities, preview_slot=public.slot)
 
 
-def load_membership(tx: Transaction) -> CoopMembership | None:
+def load_coop(tx: Transaction) -> CoopView | None:
     """Load the co-op's state and members' keys from the database; return None if the node has no co-op.
 
     The latest snapshot is verified against the block that commits to it, and later blocks are replayed.
@@ -107,26 +105,26 @@ def load_membership(tx: Transaction) -> CoopMembership | None:
         return None
     coop_id = tx.meta.get("coop_id")
     assert coop_id is not None
-    membership = _load_snapshot(tx, membership_from_genesis(blocks.verify_genesis(bundle, coop_id)))
+    coop = _load_snapshot(tx, coop_from_genesis(blocks.verify_genesis(bundle, coop_id)))
     if (roster_proof := tx.meta.get(ROSTER_PROOF_KEY)) is not None:
-        membership = membership_from_roster_proof(membership.genesis, roster_proof)
+        coop = coop_from_roster_proof(coop.genesis, roster_proof)
     logs = _load_identity_logs(tx)
-    membership = membership.with_identities({**membership.identities, **_reduce_identity_logs(logs, membership)})
-    for data in tx.blocks.list_after(membership.roster.slot, 1_000_000):
-        require_supported_rules(membership.roster)
+    coop = coop.with_identities({**coop.identities, **_reduce_identity_logs(logs, coop)})
+    for data in tx.blocks.list_after(coop.state.slot, 1_000_000):
+        require_supported_rules(coop.state)
         with explain_unsupported_rules():
-            membership = replay_certificate(tx, membership, data)
-    if version := tx.meta.get_int(UNAPPLIED_VERSION_PREFIX + membership.roster.block_id.hex()):
-        membership = structs.replace(membership, roster=replace(membership.roster, unapplied_version=version))
-    return membership.with_identities({**membership.identities, **_reduce_identity_logs(logs, membership)})
+            coop = replay_certificate(tx, coop, data)
+    if version := tx.meta.get_int(UNAPPLIED_VERSION_PREFIX + coop.state.block_id.hex()):
+        coop = structs.replace(coop, state=replace(coop.state, unapplied_version=version))
+    return coop.with_identities({**coop.identities, **_reduce_identity_logs(logs, coop)})
 
 
-def replay_certificate(tx: Transaction, membership: CoopMembership, data: bytes) -> CoopMembership:
+def replay_certificate(tx: Transaction, coop: CoopView, data: bytes) -> CoopView:
     """Apply a stored certificate, and then `add_later_key_changes`. Raises ProtocolError."""
-    return add_later_key_changes(tx, membership, membership.apply_certificate(blocks.decode_certificate(data)))
+    return add_later_key_changes(tx, coop, coop.apply_certificate(blocks.decode_certificate(data)))
 
 
-def add_later_key_changes(tx: Transaction, before: CoopMembership, after: CoopMembership) -> CoopMembership:
+def add_later_key_changes(tx: Transaction, before: CoopView, after: CoopView) -> CoopView:
     """Add the stored key changes that build on those which a certificate has just recorded.
 
     A key change that needs a vote counts only once it is recorded, and a later one may have signed the next block.
@@ -156,14 +154,14 @@ def require_supported_rules(state: CoopState) -> None:
             versions.check_supported(state.needed_version)
 
 
-def save_snapshot_if_due(tx: Transaction, membership: CoopMembership) -> None:
+def save_snapshot_if_due(tx: Transaction, coop: CoopView) -> None:
     """Save a periodic snapshot of the co-op state, so that startup need not replay years of blocks."""
-    state = membership.roster
+    state = coop.state
     if state.slot >= tx.blocks.get_state_slot() + SNAPSHOT_INTERVAL_SLOTS:
         tx.blocks.save_state(state.slot, encode([list(row) for row in state.rows()]))
 
 
-def _load_snapshot(tx: Transaction, initial: CoopMembership) -> CoopMembership:
+def _load_snapshot(tx: Transaction, initial: CoopView) -> CoopView:
     stored = tx.blocks.get_state()
     if stored is None:
         return initial
@@ -173,21 +171,19 @@ def _load_snapshot(tx: Transaction, initial: CoopMembership) -> CoopMembership:
     try:
         block = next(candidate for candidate in blocks.decode_certificate(certificate).blocks if candidate.slot == slot)
         return structs.replace(
-            initial, roster=state_restoration.restore_state(decode(data, len(data)), initial.genesis, block)
+            initial, state=state_restoration.restore_state(decode(data, len(data)), initial.genesis, block)
         )
     except ProtocolError as error:
         log.warning("The state snapshot is damaged (%s); replaying all blocks", error)
         return initial
 
 
-def load_identities(
-    tx: Transaction, membership: CoopMembership, member_id: bytes | None = None
-) -> dict[bytes, MemberIdentity]:
+def load_identities(tx: Transaction, coop: CoopView, member_id: bytes | None = None) -> dict[bytes, MemberIdentity]:
     """Compute the current keys of one or all members from their stored key changes.
 
     Includes members that are not on the roster yet.
     """
-    return _reduce_identity_logs(_load_identity_logs(tx, member_id), membership)
+    return _reduce_identity_logs(_load_identity_logs(tx, member_id), coop)
 
 
 def _load_identity_logs(tx: Transaction, member_id: bytes | None = None) -> dict[bytes, list[IdentityStatement]]:
@@ -197,11 +193,9 @@ def _load_identity_logs(tx: Transaction, member_id: bytes | None = None) -> dict
     )
 
 
-def _reduce_identity_logs(
-    logs: Mapping[bytes, list[IdentityStatement]], membership: CoopMembership
-) -> dict[bytes, MemberIdentity]:
+def _reduce_identity_logs(logs: Mapping[bytes, list[IdentityStatement]], coop: CoopView) -> dict[bytes, MemberIdentity]:
     return {
-        member_id: identity.resolve_identity(log, member_id, get_recorded_identity_id(membership.roster, member_id))
+        member_id: identity.resolve_identity(log, member_id, get_recorded_identity_id(coop.state, member_id))
         for member_id, log in logs.items()
     }
 

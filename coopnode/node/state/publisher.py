@@ -33,7 +33,7 @@ from coopnode.node.state.catalog_history import CatalogChanges
 from coopnode.node.state.high_water_mark import HighWaterMark
 from coopnode.node.state.ingest.pipeline import get_head_slot
 from coopnode.node.state.keystore import MemberKeys
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.storage import Transaction, instance_ids
 from coopnode.node.storage.post_commit import PublishedHead
 from coopnode.node.storage.tables.catalogs import StreamState
@@ -246,18 +246,18 @@ class CatalogPublisher:
         candidates = (self.get_own_head(tx, number) for number in OWN_STREAMS)
         return [head for head in candidates if head is not None]
 
-    def is_awaiting_key_vote(self, membership: CoopMembership) -> bool:
+    def is_awaiting_key_vote(self, coop: CoopView) -> bool:
         """Return whether members have yet to approve this node's new key; until then, peers reject its signatures."""
         claim_id = self.keys.claim_id
-        identity = membership.get_identity(self.stream.member_id)
+        identity = coop.get_identity(self.stream.member_id)
         return claim_id is not None and (
             identity is None or all(statement.statement_id != claim_id for statement in identity.log)
         )
 
-    def can_sign(self, tx: Transaction, membership: CoopMembership) -> bool:
+    def can_sign(self, tx: Transaction, coop: CoopView) -> bool:
         """Return whether peers accept this node's signatures. Halts publishing if our key has been replaced."""
-        identity = membership.get_identity(self.stream.member_id)
-        if identity is None or self.is_awaiting_key_vote(membership):
+        identity = coop.get_identity(self.stream.member_id)
+        if identity is None or self.is_awaiting_key_vote(coop):
             return False
         if self._key_match_cache[0] is not identity:
             self._key_match_cache = identity, identity.current.key == derive_public_key(self.keys.signing_seed)
@@ -267,13 +267,13 @@ class CatalogPublisher:
             self.halt(tx, HaltReason.KEY_MISMATCH)
         return self._key_match_cache[1]
 
-    def update_phase(self, tx: Transaction, membership: CoopMembership | None) -> None:
+    def update_phase(self, tx: Transaction, coop: CoopView | None) -> None:
         """Derive the phase from the membership and from the branches that are being merged."""
-        if self.phase is PublisherPhase.HALTED or membership is None or membership.preview_slot:
+        if self.phase is PublisherPhase.HALTED or coop is None or coop.preview_slot:
             return
-        if not membership.roster.is_member(self.stream.member_id) or self.is_awaiting_key_vote(membership):
+        if not coop.state.is_member(self.stream.member_id) or self.is_awaiting_key_vote(coop):
             return
-        self._peer_count = len(membership.roster.current) - 1
+        self._peer_count = len(coop.state.current) - 1
         self._act_on_reports(tx)
         self.state.phase = PublisherPhase.MERGING if self._must_wait_for_merge(tx) else PublisherPhase.READY
 

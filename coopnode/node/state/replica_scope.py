@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.replica_config import ReplicaScope, parse_region, resolve_member_names
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.state.trading_names import TradingNames
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.governance.state import CoopState
@@ -28,18 +28,18 @@ class ReplicaScopeResolver:
         self._is_resolved = False
         self._resolved_roster: CoopState | None = None
 
-    def resolve(self, membership: CoopMembership | None, get_names: Callable[[], TradingNames]) -> bool:
+    def resolve(self, coop: CoopView | None, get_names: Callable[[], TradingNames]) -> bool:
         """Recompute which catalogs this node replicates; return whether that changed."""
         config = self._config
         previous = self.scope
         members: frozenset[bytes] | None = None
         if config.replica_members:
-            roster = None if membership is None else membership.roster
-            if self._is_resolved and roster is self._resolved_roster:
+            state = None if coop is None else coop.state
+            if self._is_resolved and state is self._resolved_roster:
                 return False
             self._is_resolved = True
-            self._resolved_roster = roster
-            ids = () if roster is None else roster.members
+            self._resolved_roster = state
+            ids = () if state is None else state.members
             names = {member_id: get_names().get_name(member_id) for member_id in ids}
             members, self.problems = resolve_member_names(config.replica_members, ids, names)
         elif config.replica_regions:

@@ -88,7 +88,7 @@ def forget_refusal(tx: Transaction) -> None:
 def pursue_request(ctx: ValidationContext, keys: MemberKeys, publish: PublishStatement) -> Iterator[GossipItem]:
     """Sign the proposal or the ballot that a pending request still lacks. Raises ProtocolError as *publish* does."""
     tx = ctx.tx
-    state = ctx.roster
+    state = ctx.state
     member_id = keys.identity.member_id
     statement = keystore.sign_sheet_change(keys)
     if get_own_statement(tx) != statement:
@@ -112,10 +112,10 @@ def pursue_request(ctx: ValidationContext, keys: MemberKeys, publish: PublishSta
 
 def _withdraw_proposal(ctx: ValidationContext, member_id: bytes, publish: PublishStatement) -> Iterator[GossipItem]:
     """Spare the members a proposal for a request that is obsolete, unless it is too late to withdraw it."""
-    proposal = find_proposal(ctx.tx, ctx.roster)
+    proposal = find_proposal(ctx.tx, ctx.state)
     if proposal is None or proposal.member_id != member_id:
         return
-    poll = ctx.roster.polls.get(proposal.statement_id)
+    poll = ctx.state.polls.get(proposal.statement_id)
     if poll is None or ctx.now_ms < poll.opens_at_ms:
         with suppress(ProtocolError):
             yield publish(ctx.tx, statements.WITHDRAWAL, {"proposal": proposal.statement_id})

@@ -251,7 +251,7 @@ def _estimate_seller(
     buyer: DiscountBuyer | None,
 ) -> Iterable[SellerEstimate]:
     seller = seller_terms.member_id
-    can_sell = context.require_membership().roster.is_member(seller) and seller_terms.visibility.shows_member(seller)
+    can_sell = context.require_state().is_member(seller) and seller_terms.visibility.shows_member(seller)
     seller_terms.prefetch(item.sku for item in items if can_sell)
     listings = {item.sku: seller_terms.get_listing(item.sku) if can_sell else None for item in items}
     # An order has one currency. Items without a price go with the first.
@@ -329,9 +329,7 @@ def _list_payment_options(
     can_collect: bool,
 ) -> tuple[PaymentOptionSchema, ...]:
     is_guest = customer_id != context.member_id
-    if not currency or (
-        not is_guest and statements.is_central_billing_enabled(context.require_membership().roster.policy)
-    ):
+    if not currency or (not is_guest and statements.is_central_billing_enabled(context.require_state().policy)):
         return ()
     announced = payment_methods.list_announced_methods(terms)
     methods = payment_methods.filter_methods(announced, currency, is_guest=is_guest, can_collect=can_collect)

@@ -143,9 +143,7 @@ class SellerTerms:
         """Return a storefront's commission rate for a listing, or None if it has no license."""
         if operator_id == self.member_id:
             return 0
-        if not self._context.require_membership().roster.is_member(operator_id) or not self.visibility.shows_member(
-            operator_id
-        ):
+        if not self._context.require_state().is_member(operator_id) or not self.visibility.shows_member(operator_id):
             return None
         return commissions.get_commission_bp(self._licenses, self._get_operator(operator_id), sku, listing, self.now_ms)
 
@@ -204,18 +202,18 @@ class SellerTerms:
         """
         if len(member_id) != MEMBER_ID_BYTES:
             return DiscountBuyer(member_id, lambda _: False, 0)
-        roster = self._context.require_membership().roster
+        state = self._context.require_state()
         now_ms = self.now_ms
-        if member_id == self.member_id or not roster.is_member(member_id):
+        if member_id == self.member_id or not state.is_member(member_id):
             return None
         reciprocal_bp = discounts.get_storewide_discount_bp(
             SellerTerms(self._tx, self._context, member_id).list_discounts(self.member_id),
             self.member_id,
-            lambda criterion: roster.meets_criterion(self.member_id, criterion, now_ms),
+            lambda criterion: state.meets_criterion(self.member_id, criterion, now_ms),
             now_ms,
         )
         return DiscountBuyer(
-            member_id, lambda criterion: roster.meets_criterion(member_id, criterion, now_ms), reciprocal_bp
+            member_id, lambda criterion: state.meets_criterion(member_id, criterion, now_ms), reciprocal_bp
         )
 
     @cached_property
@@ -242,7 +240,7 @@ def require_orderable(tx: Transaction, context: NodeContext, seller_id: bytes, s
     Raises NodeError (409, seller_away) if the seller has been away for too long.
     """
     visibility = load_visibility(tx, context)
-    if not context.require_membership().roster.is_member(seller_id) or not visibility.shows_member(seller_id):
+    if not context.require_state().is_member(seller_id) or not visibility.shows_member(seller_id):
         raise NotFoundError("This shop does not exist or is not currently selling.")
     if not visibility.takes_orders(seller_id):
         raise NodeError(

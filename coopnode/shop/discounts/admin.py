@@ -29,7 +29,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         result = await admin.execute(request, rpc_schemas.ListDiscounts())
         selected = next((discount for discount in result.discounts if discount.name == request.query.get("name")), None)
         values = form or _to_form_values(selected, node.context.config.currency)
-        criteria = parameters.get_criteria(node.context.membership.roster.policy) if node.context.membership else {}
+        criteria = parameters.get_criteria(node.context.coop.state.policy) if node.context.coop else {}
         return {**asdict(result), "form": values, "criteria": criteria}
 
     async def load_codes(request: web.Request, form: Form) -> PageValues:

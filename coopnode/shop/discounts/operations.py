@@ -66,9 +66,9 @@ def list_discounts(tx: Transaction, context: NodeContext, request: schemas.ListD
     """Return this member's discounts and the other members' discounts that apply to them."""
     catalog = CatalogReader(tx, context)
     now_ms = context.env.now_ms()
-    membership = context.membership
+    coop = context.coop
     available = []
-    for member_id in () if membership is None else membership.roster.current:
+    for member_id in () if coop is None else coop.state.current:
         terms = SellerTerms(tx, context, member_id)
         rules = [] if terms.is_own else terms.list_published_discounts()
         buyer = terms.get_discount_buyer(context.member_id) if rules else None
@@ -135,9 +135,9 @@ def _make_key(name: str) -> bytes:
 
 def _validate_discount(context: NodeContext, rule: DiscountRule) -> None:
     """Reject a discount that is well-formed but could never apply."""
-    roster = context.require_membership().roster
+    state = context.require_state()
     audience = rule.get("audience")
-    if audience == CRITERION and rule.get("criterion") not in parameters.get_criteria(roster.policy):
+    if audience == CRITERION and rule.get("criterion") not in parameters.get_criteria(state.policy):
         raise InvalidInputError("Unknown criterion. Run `coopnode policy` to see the voted criteria.")
     if audience == MUTUAL and "discount_bp" not in rule:
         raise InvalidInputError("A reciprocal discount must be a percentage, not a fixed price.")

@@ -81,16 +81,16 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         offset = catalog.parse_int_param(request, "offset", 0, 0, MAX_ROW_OFFSET)
 
         def build(views: PublicGovernanceView) -> Json:
-            membership = catalog.require_coop(node)
+            coop = catalog.require_coop(node)
             return {
                 **asdict(views.list_members(MEMBERS_PER_PAGE, offset)),
                 **asdict(views.governance.get_tellers()),
                 "polls": views.list_proposals(LATEST_PROPOSALS, 0).proposals,
                 "charter": views.governance.list_charter_rules(),
                 "fee": views.get_policy(CHARTED_POLICY),
-                "criteria": parameters.get_criteria(membership.roster.policy),
-                "coop_id": membership.coop_id.hex(),
-                "founded_ms": membership.genesis.time_ms,
+                "criteria": parameters.get_criteria(coop.state.policy),
+                "coop_id": coop.coop_id.hex(),
+                "founded_ms": coop.genesis.time_ms,
             }
 
         return await render(request, "shop/about.html", build)

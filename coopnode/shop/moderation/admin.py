@@ -67,7 +67,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "members": [(member["member"], member["name"]) for member in members],
                 "outsiders": {seller.hex(): name for seller, name in catalog.external_sellers.items()},
                 "hold_days": HOLD_DAYS,
-                "is_steward": holds.is_steward(node.context.require_roster(), node.context.member_id),
+                "is_steward": holds.is_steward(node.context.require_state(), node.context.member_id),
             }
 
         return build

@@ -86,16 +86,16 @@ def _publish(tx: Transaction, context: NodeContext, record: HidingRecord) -> rpc
 def propose_hold(tx: Transaction, context: NodeContext, request: rpc_schemas.ProposeHold) -> ProposalView:
     """Submit a hold. An interim hold applies with the next block. Raises NodeError."""
     reason = reports.parse_text(request.reason, "reason", is_required=True)
-    roster = context.require_roster()
+    state = context.require_state()
     target = _resolve_target(tx, context, resolve_member(tx, context, request.member), request.sku)
-    if request.is_interim and not holds.is_steward(roster, context.member_id):
+    if request.is_interim and not holds.is_steward(state, context.member_id):
         raise NodeError("Only an elected steward can place a hold before the vote. You can propose one instead.")
     effect = ListingHold(kind="hold", member=target.member_id, for_ms=request.for_ms, interim=request.is_interim)
     if target.sku:
         effect["sku"] = target.sku
     if target.fingerprints:
         effect["fingerprints"] = list(target.fingerprints)
-    proposal_checks.check_effect(roster, effect)
+    proposal_checks.check_effect(state, effect)
     if (request.window_ms or 0) > MAX_HOLD_WINDOW_MS:
         raise InvalidInputError("The vote on a hold cannot be made longer than one day. Leave out the voting period.")
     title = _("Hold on a listing") if target.sku else _("Hold on a member's listings")
@@ -149,13 +149,13 @@ def get_moderation_log(
 ) -> rpc_schemas.ModerationLog:
     """Return the holds in force and the decisions of all current members."""
     catalog = CatalogReader(tx, context)
-    roster = context.require_roster()
+    state = context.require_state()
     in_force = sorted(visibility.get_holds_in_force(context).items())
     hidden = (_serialize_record(catalog, *entry) for entry in _iter_records(tx, context))
     return rpc_schemas.ModerationLog(
         holds=[_serialize_hold(tx, catalog, poll_id, hold) for poll_id, hold in in_force],
         hidden=sorted(hidden, key=lambda view: -view.at_ms),
-        is_steward=holds.is_steward(roster, context.member_id),
+        is_steward=holds.is_steward(state, context.member_id),
     )
 
 
@@ -180,13 +180,13 @@ def get_tasks(tx: Transaction, context: NodeContext) -> ModerationTasks:
 
 def _iter_records(tx: Transaction, context: NodeContext) -> Iterator[tuple[bytes, HidingRecord]]:
     """Yield (operator's member ID, decision)."""
-    roster = context.require_roster()
+    state = context.require_state()
     for record in visibility.list_own_hiding_records(tx, context):
         yield context.member_id, record
     for site_id in tx.catalogs.get_collection_roots(HIDDEN):
-        if site_id != context.member_id and roster.is_member(site_id):
+        if site_id != context.member_id and state.is_member(site_id):
             rows = tx.catalogs.iter_records(StreamId(site_id, STREAM_MEMBERS), HIDDEN)
-            for record in visibility.parse_hiding_records(islice(rows, MAX_RECORDS_PER_SITE + len(roster.members))):
+            for record in visibility.parse_hiding_records(islice(rows, MAX_RECORDS_PER_SITE + len(state.members))):
                 yield site_id, record
 
 

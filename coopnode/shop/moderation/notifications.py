@@ -46,7 +46,7 @@ def get_due_statements(
     tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel
 ) -> list[OutgoingNotification]:
     """Return the unsent statements of reasons about this member's catalog: one per hold, and one per hiding site."""
-    if context.membership is None:
+    if context.coop is None:
         return []
     sent = _get_sent_ids(tx, channel)
     return [statement for statement in _iter_statements(tx, context, url) if statement.notification_id not in sent]

@@ -24,8 +24,8 @@ def get_notification_id(notice: NotificationRow) -> str:
 
 def describe_sender(context: NodeContext) -> dict[str, str]:
     """Return the webhook fields that name the co-op and this member."""
-    membership = context.require_membership()
-    return {"coop": membership.roster.name, "coop_id": membership.coop_id.hex(), "member": context.member_id.hex()}
+    coop = context.require_coop()
+    return {"coop": coop.state.name, "coop_id": coop.coop_id.hex(), "member": context.member_id.hex()}
 
 
 def build_link_notification(

@@ -37,7 +37,7 @@ CALLED, SCHEDULED = RECONVENE_KINDS = ("reconvene_called", "reconvene_scheduled"
 
 def list_events(tx: Transaction, context: NodeContext) -> dict[str, tuple[bytes, str]]:
     """Return the ID of the proposal or member and the kind of each recent event, by notification ID."""
-    state = context.require_roster()
+    state = context.require_state()
     own_id = context.member_id
     if own_id not in state.members:
         return {}
@@ -66,7 +66,7 @@ def list_events(tx: Transaction, context: NodeContext) -> dict[str, tuple[bytes,
 
 def describe_event(tx: Transaction, context: NodeContext, subject: bytes, kind: str) -> str | Message:
     """Return the text for a result of `list_events`, in the current locale."""
-    state = context.require_roster()
+    state = context.require_state()
     get_name = context.get_trading_names(tx).get_name
     if kind == DECIDED:
         blocks = reversed(GovernanceView(tx, context).chain.blocks)
@@ -103,7 +103,7 @@ def describe_event(tx: Transaction, context: NodeContext, subject: bytes, kind: 
 
 def iter_poll_notices(context: NodeContext, poll_id: bytes) -> Iterator[tuple[bytes, str, str, str]]:
     """Yield (poll ID, kind, a key that is unique within the poll, text) for each notice that applies now."""
-    poll = context.require_roster().polls.get(poll_id)
+    poll = context.require_state().polls.get(poll_id)
     member_id = context.member_id
     if poll is None or context.env.now_ms() >= poll.closes_at_ms:
         return
@@ -128,7 +128,7 @@ def iter_poll_notices(context: NodeContext, poll_id: bytes) -> Iterator[tuple[by
 
 def iter_proxy_notices(tx: Transaction, context: NodeContext) -> Iterator[tuple[bytes, str, str, str]]:
     """Yield the same for each recent vote that this member's proxy cast."""
-    state = context.require_roster()
+    state = context.require_state()
     member_id = context.member_id
     if member_id not in state.proxies:
         return
@@ -148,19 +148,19 @@ def is_recent(state: CoopState, poll_id: bytes) -> bool:
 
 def iter_reconvene_notices(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
     """Yield a notice about the current calls to reconvene, if there are any."""
-    membership = context.require_membership()
-    calls = report.find_reconvene_calls(ValidationContext(tx, membership, context.env.now_ms()))
+    coop = context.require_coop()
+    calls = report.find_reconvene_calls(ValidationContext(tx, coop, context.env.now_ms()))
     if calls is None:
         return
     kind = CALLED if calls.start_ms is None else SCHEDULED
     # Named after the finalized block, so that a member who calls again and again causes only one notice.
-    notification_id = f"{membership.roster.block_id.hex()}.{kind}"
+    notification_id = f"{coop.state.block_id.hex()}.{kind}"
     finding = findings.describe_calls(report.describe_calls(tx, context, calls))
-    subject = _("{coop}: members want to go on without those who are offline.", coop=membership.roster.name)
+    subject = _("{coop}: members want to go on without those who are offline.", coop=coop.state.name)
     body = {
         "id": notification_id,
         "kind": kind,
-        "text": f"{membership.roster.name}: {finding.text.translate()} {url}/admin/continue",
+        "text": f"{coop.state.name}: {finding.text.translate()} {url}/admin/continue",
         **describe_sender(context),
     }
     yield OutgoingNotification(notification_id, body, subject)

@@ -48,7 +48,7 @@ def address_to_guest(
         if is_confirmation:
             introduction = [notification.body["text"], _("To view your order and get updates, confirm your address:")]
         else:
-            subject = _("Confirm your email address for {name}", name=context.require_roster().name)
+            subject = _("Confirm your email address for {name}", name=context.require_state().name)
             introduction = [
                 _("This address was entered for an order, project or report. To get updates, confirm here:")
             ]
@@ -99,6 +99,6 @@ def build_sign_in_email(tx: Transaction, context: NodeContext, link_id: bytes, u
             f"{url}/account/sign-in/{sign_in.make_link_token(context, link_id)}",
             _("Do not forward this email."),
         ]
-        subject = _("Sign in to {name}", name=context.require_roster().name)
+        subject = _("Sign in to {name}", name=context.require_state().name)
         email = OutgoingNotification(link_id.hex(), {"text": "\n\n".join(paragraphs)}, subject)
         return address_to_user(tx, context, email, link.email, url)

@@ -73,7 +73,7 @@ def build_confirmation(
         sections.append("\n\n".join(filter(None, blocks)))
         attachments += files
     is_accepted = all(order.status not in _UNACCEPTED_STATUSES for order in orders)
-    coop = context.require_roster().name
+    coop = context.require_state().name
     subject = _("Order confirmation from {name}", name=coop) if is_accepted else _("Your order at {name}", name=coop)
     text = f"\n\n{_RULE}\n".join(sections) + f"\n\n{_RULE}"
     return OrderEmail(subject, text, tuple(dict.fromkeys(attachments)))

@@ -52,7 +52,7 @@ def get_due_reminders(
     tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel = DeliveryChannel.WEBHOOK
 ) -> list[OutgoingNotification]:
     """Return the unsent governance alerts, and the unsent reminders of polls that the member has not voted in."""
-    if context.membership is None:
+    if context.coop is None:
         return []
     sent = _get_sent_ids(tx, channel)
     parts = {
@@ -66,7 +66,7 @@ def get_due_reminders(
             f"{poll_id.hex()}.procedure": _iter_procedure(
                 context, governance_events.iter_poll_notices(context, poll_id), url
             )
-            for poll_id in context.membership.roster.polls
+            for poll_id in context.coop.state.polls
         },
         "proxy": _iter_procedure(context, governance_events.iter_proxy_notices(tx, context), url),
         "warnings": _iter_warnings(tx, context),
@@ -116,7 +116,7 @@ def _iter_procedure(
 
 
 def _iter_warnings(tx: Transaction, context: NodeContext) -> Iterator[OutgoingNotification]:
-    state = context.require_roster()
+    state = context.require_state()
     if warning := get_term_end_warning(state, context.env.now_ms()):
         yield _build_alert(context, f"{state.elected_until_ms}.tellers", "term_ending", warning)
     for key, warning in get_name_warnings(tx, context).items():
@@ -140,7 +140,7 @@ def _get_week(context: NodeContext) -> str:
 def _build_alert(
     context: NodeContext, notification_id: str, kind: str, text: str | Message, url: str = "", proposal: str = ""
 ) -> OutgoingNotification:
-    subject = f"{context.require_roster().name}: {text}"
+    subject = f"{context.require_state().name}: {text}"
     body = {"id": notification_id, "kind": kind, "text": subject, **describe_sender(context)}
     if proposal:
         body |= {"text": f"{subject} {url}/votes/{proposal}", "proposal": proposal}
@@ -161,7 +161,7 @@ def mark_reminder_sent(
 def _is_current(tx: Transaction, context: NodeContext, notification_id: str) -> bool:
     """Return whether the poll or alert that a notification was about is still active."""
     subject, _dot, kind = notification_id.partition(".")
-    state = context.require_roster()
+    state = context.require_state()
     if kind.startswith("weekly."):
         return subject == _get_week(context)
     if kind == "name":
@@ -210,7 +210,7 @@ async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float |
     seen_version = None
     while True:
         context = node.context
-        version = context.membership and context.membership.roster.slot, context.ingest.change_count
+        version = context.coop and context.coop.state.slot, context.ingest.change_count
         if version != seen_version:  # the subject of a proposal hears of it at once
             seen_version = version
             due_s[VOTE_SOURCE] = 0.0

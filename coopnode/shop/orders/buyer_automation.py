@@ -130,7 +130,7 @@ def request_quote(
         )
     if company_seed is not None:
         home_id = mailbox.context.member_id
-        coop_id = mailbox.context.require_membership().origin_id
+        coop_id = mailbox.context.require_coop().origin_id
         body["company"] = sign_company_proof(company_seed, coop_id, seller, home_id, thread_id)
     save_authorization(mailbox, thread_id, checkout_id, private, price_limit or PriceLimit(-1, ""), payment_method)
     if earlier:

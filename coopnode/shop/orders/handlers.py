@@ -136,7 +136,7 @@ def _set_timer(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None
         deadlines_ms.append(deadline.at_ms)
     if is_seller and limits.is_waiting(order):  # perhaps only for other buyers' quotes to lapse
         deadlines_ms.append(order.history[-1].message.sent_at_ms + reservations.RESERVATION_TTL_MS)
-    if versions.may_lack_blocks(mailbox.context.require_membership().roster, mailbox.context.member_id):
+    if versions.may_lack_blocks(mailbox.context.require_state(), mailbox.context.member_id):
         deadlines_ms.append(now_ms + DAY_MS)  # The fee may have changed, so derive it again after the upgrade.
     next_ms = min((at_ms for at_ms in deadlines_ms if at_ms > now_ms), default=None)
     mailbox.tx.messages.set_timer(thread_id, events.ORDER_MESSAGE_KIND, next_ms)

@@ -59,7 +59,7 @@ _replay_cached = lru_cache(maxsize=256)(replay_messages)
 
 def get_customer_id(mailbox: MessageBox, order: OrderState) -> bytes | None:
     """Return the buying member's ID or the buying company's verified key, or None for a guest."""
-    return customers.get_customer_id(order, mailbox.context.require_membership().origin_id)
+    return customers.get_customer_id(order, mailbox.context.require_coop().origin_id)
 
 
 def load_guest_contact(mailbox: MessageBox, thread_id: bytes) -> tuple[CustomerDetails, str]:

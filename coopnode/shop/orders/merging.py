@@ -95,9 +95,9 @@ def _has_message(tx: Transaction, message: DirectMessage) -> bool:
 
 
 def _verify(context: NodeContext, message: DirectMessage) -> None:
-    membership = context.require_membership()
-    if (identity := membership.get_identity(message.member_id)) is not None:  # we may not know a newcomer yet
-        messages.verify_direct_message(message, membership.origin_id, identity)
+    coop = context.require_coop()
+    if (identity := coop.get_identity(message.member_id)) is not None:  # we may not know a newcomer yet
+        messages.verify_direct_message(message, coop.origin_id, identity)
 
 
 def _has_forked(mailbox: MessageBox, thread_id: bytes, theirs: OrderState) -> bool:

@@ -10,7 +10,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.state.consensus import state_proofs
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
@@ -23,7 +23,7 @@ from coopnode.shop.orders.amendments.views import list_discounts
 from coopnode.shop.payments import views as payment_views
 
 
-def export_order_record(tx: Transaction, membership: CoopMembership, thread_id: bytes) -> bytes:
+def export_order_record(tx: Transaction, coop: CoopView, thread_id: bytes) -> bytes:
     """Export an order's signed messages as a verifiable file, without the buyer's name and address."""
     messages = [messages_module.decode_direct_message(data) for data in tx.messages.list_thread(thread_id)]
     members = sorted({get_party_member_id(party) for message in messages for party in message.parties})
@@ -34,18 +34,18 @@ def export_order_record(tx: Transaction, membership: CoopMembership, thread_id: 
         if member_id != sent.member_id and (receipt := tx.messages.get_receipt(sent.message_id, member_id)) is not None
     ]
     # The other party may not have followed this member into a successor co-op.
-    left_behind = [member_id for member_id in members if member_id not in membership.roster.members]
+    left_behind = [member_id for member_id in members if member_id not in coop.state.members]
     state_proof = next(
         filter(None, map(tx.predecessors.get_state_proof, left_behind)), None
-    ) or state_proofs.build_state_proof(tx, membership, [MEMBER_PREFIX + party_id for party_id in members])
+    ) or state_proofs.build_state_proof(tx, coop, [MEMBER_PREFIX + party_id for party_id in members])
     return order_proof.encode_order_proof([sent.signed.to_bytes() for sent in messages], receipts, state_proof)
 
 
-def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data: bytes) -> Json:
+def verify_order_record(coop: CoopView, catalog: CatalogReader, data: bytes) -> Json:
     """Verify an exported order file and return its contents for display. Raises InvalidInputError."""
     try:
         proof = order_proof.verify_order_proof(data, None)
-        if proof.state_proof.coop_id not in (membership.coop_id, *membership.genesis.predecessors):
+        if proof.state_proof.coop_id not in (coop.coop_id, *coop.genesis.predecessors):
             raise ProtocolError(RejectionReason.WRONG_COOP, "the genesis does not match the co-op ID")
     except ProtocolError as error:
         raise InvalidInputError(

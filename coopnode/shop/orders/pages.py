@@ -182,11 +182,11 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         if (redirect := await check_access(request, access_token)) is not None:
             return redirect
         # Read on the writer thread, so its block is already committed.
-        membership = await node.write(lambda _: node.context.require_membership())
+        coop = await node.write(lambda _: node.context.require_coop())
 
         def build(tx: Transaction) -> bytes:
             return order_file.export_order_record(
-                tx, membership, checkout.get_checkout_order(tx, access_token, order).thread_id
+                tx, coop, checkout.get_checkout_order(tx, access_token, order).thread_id
             )
 
         return download_response(await node.read(build), f"order-{order[:8]}.coopnode", "application/octet-stream")
@@ -200,9 +200,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         csrf.check_origin(request, node.context.config.public_url)
         file = (await read_posted_form(request)).get_file("file")
         data = file.file.read() if isinstance(file, web.FileField) else b""
-        membership = await node.write(lambda _: node.context.require_membership())
+        coop = await node.write(lambda _: node.context.require_coop())
         try:
-            order = await node.read(lambda tx: order_file.verify_order_record(membership, node.open_catalog(tx), data))
+            order = await node.read(lambda tx: order_file.verify_order_record(coop, node.open_catalog(tx), data))
         except InvalidInputError as error:
             return await render_verification(request, None, translate_message(error))
         return await render_verification(request, order, "")

@@ -174,7 +174,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
         draft = pricing.price_request(
             mailbox, terms, order, lambda sku: reservations.get_available_quantity(tx, context, terms, sku, thread_id)
         )
-    if not draft.lines or not context.require_membership().roster.can_sell(context.member_id):
+    if not draft.lines or not context.require_state().can_sell(context.member_id):
         is_reserved = reservations.has_quote_reservations(
             mailbox, (sku for sku, reason in draft.unavailable if reason == SOLD_OUT)
         )
@@ -183,13 +183,13 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     if not draft.shipping_methods:
         reject_order(mailbox, order, automatic_texts.NO_DELIVERY)
         return
-    roster = context.require_membership().roster
+    state = context.require_state()
     body = draft.to_body(
         now_ms + QUOTE_TTL_MS, reservations.reserve_for_quote(tx, terms, thread_id, order, draft.lines)
     )
     body |= _apply_discount_code(mailbox.tx, terms, order, draft) | (extra_fields or {})
-    body |= {"fee_bp": scheduled_effects.get_fee_bp(roster, now_ms), "block": roster.slot}
-    if statements.is_central_billing_enabled(roster.policy):
+    body |= {"fee_bp": scheduled_effects.get_fee_bp(state, now_ms), "block": state.slot}
+    if statements.is_central_billing_enabled(state.policy):
         if not order.buyer[-1]:
             body["on_statement"] = True
         if draft.commission is not None:  # commissions are between members, even if the buyer is a guest

@@ -49,12 +49,12 @@ def check_message_date(mailbox: MessageBox, message: DirectMessage) -> None:
 
 def save_sales(mailbox: MessageBox, thread_id: bytes, thread_sales: Iterable[RecognizedSale]) -> None:
     """Store the sales derived from one order's or commission's messages, from this member's point of view."""
-    membership = mailbox.context.require_membership()
+    coop = mailbox.context.require_coop()
     table = mailbox.tx.table(TreasurySaleTable)
-    if membership.genesis.predecessors:
+    if coop.genesis.predecessors:
         stored_ids = table.list_sale_ids(thread_id)  # These stay if a reinstatement changes the seller's `since_ms`.
         thread_sales = [
-            sale for sale in thread_sales if sale.sale_id in stored_ids or _is_after_admission(sale, membership.roster)
+            sale for sale in thread_sales if sale.sale_id in stored_ids or _is_after_admission(sale, coop.state)
         ]
     table.set_order_sales(thread_id, thread_sales, mailbox.context.member_id)
 
@@ -127,13 +127,13 @@ def _do_agree(first: sales_reports.AccountEntry, second: sales_reports.AccountEn
 
 def get_lowest_fee_bp(tx: Transaction, context: NodeContext, at_ms: int) -> int:
     """Return the co-op's lowest sales fee, in basis points, during the 24 hours before *at_ms*."""
-    membership = context.require_membership()
+    coop = context.require_coop()
     window_start_ms = at_ms - DAY_MS
-    state = scheduled_effects.anticipate_fee(membership.roster, at_ms)
+    state = scheduled_effects.anticipate_fee(coop.state, at_ms)
     current = state.policy_entries.get(parameters.FEE)
     if current is None or current.since_ms <= window_start_ms:
         return parameters.get_int_parameter(state.policy, parameters.FEE)
-    values = parameter_history.get_parameter_history(tx, membership, parameters.FEE, at_ms)
+    values = parameter_history.get_parameter_history(tx, coop, parameters.FEE, at_ms)
     initial = [change for change in values if change.since_ms <= window_start_ms][-1:]
     in_force = [*initial, *(change for change in values if window_start_ms < change.since_ms <= at_ms)]
     return min(

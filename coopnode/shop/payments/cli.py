@@ -16,7 +16,7 @@ from coopnode.shop.payments import rpc_schemas
 
 KINDS = ("pickup", "invoice", "transfer", "link", "stripe")
 API_KEY_VARIABLE = "COOPNODE_STRIPE_API_KEY"
-WEBHOOK_SECRET_VARIABLE = "COOPNODE_STRIPE_WEBHOOK_SECRET"
+WEBHOOK_SECRET_VARIABLE = "COOPNODE_STRIPE_WEBHOOK_SECRET"  # noqa: S105
 
 
 @click.group("payment")

@@ -245,8 +245,8 @@ async def render_page(
     *build* is the template's values, or a function that reads them. A `referral` names the storefront around the page.
     """
     visitor = PageVisitor() if is_anonymous else get_visitor(request, node)
-    membership = node.context.membership
-    needs_coop = membership is None and template not in ACCOUNT_TEMPLATES
+    coop = node.context.coop
+    needs_coop = coop is None and template not in ACCOUNT_TEMPLATES
     if needs_coop and request.path.startswith("/admin"):
         return see_other("/admin/coop")
     if needs_coop:
@@ -262,8 +262,8 @@ async def render_page(
         catalog = open_catalog(tx, node.context, node.catalog_cache, load_customer_id(tx, node, visitor))
         panel_page = PanelPage(tx, node, catalog, request)
         common = {
-            "coop": node.context.config.name if membership is None else membership.roster.name,
-            "branding": read_branding(membership and membership.roster.policy.get(BRANDING_PARAMETER)),
+            "coop": node.context.config.name if coop is None else coop.state.name,
+            "branding": read_branding(coop and coop.state.policy.get(BRANDING_PARAMETER)),
             "node": node.context.config.name,
             "site": node.context.config.public_url.rstrip("/") or node.url,
             "done": get_flash_message(request.query.get("done", "")) if is_logged_in else "",
@@ -278,7 +278,7 @@ async def render_page(
             "images": node.context.config.images,
             "geocoder_host": urlsplit(node.context.config.geocoder_url).hostname,
             "map_credit": node.context.config.map_attribution if node.context.config.map_tile_url else None,
-            "sponsors": membership and reports.list_sponsors(tx, node.context, catalog),
+            "sponsors": coop and reports.list_sponsors(tx, node.context, catalog),
             "is_logged_in": is_logged_in,
             "business": sign_in.find_business(tx, node.context, visitor.buyer_token),
             "can": can,

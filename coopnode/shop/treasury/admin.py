@@ -42,7 +42,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             own_cost = next(filter(None, (totals.node_costs.own for totals in report.currencies)), None)
-            payees = node.context.require_roster().members if report.is_treasurer else ()
+            payees = node.context.require_state().members if report.is_treasurer else ()
             return {
                 **asdict(report),
                 "fee": PublicGovernanceView(tx, node.context, catalog).get_policy("fee_bp"),

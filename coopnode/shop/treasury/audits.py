@@ -46,8 +46,8 @@ def request_proof(mailbox: MessageBox, trade: TradeKey) -> int:
     """
     tx = mailbox.tx
     context = mailbox.context
-    ledger = LedgerSnapshot(tx, context.require_membership())
-    is_known = all(context.require_membership().get_identity(member_id) for member_id in trade[2:])
+    ledger = LedgerSnapshot(tx, context.require_coop())
+    is_known = all(context.require_coop().get_identity(member_id) for member_id in trade[2:])
     if not is_known or trade not in ledger.list_disputed_trades(AccountingPeriod(trade[0], trade[0])):
         raise InvalidInputError(
             "These members have no dispute in that month. Run `coopnode treasury show` to list them."
@@ -104,10 +104,10 @@ def _respond(mailbox: MessageBox, first: DirectMessage, trade: TradeKey) -> None
     requests, responses = _load_exchange(mailbox, first.thread_id)
     if not requests or context.member_id not in trade[2:]:
         return
-    membership = context.require_membership()
-    terms = reports.get_treasurer_terms(tx, membership).get(first.member_id, [])
+    coop = context.require_coop()
+    terms = reports.get_treasurer_terms(tx, coop).get(first.member_id, [])
     is_entitled = any(first_ms <= now_ms <= last_ms for first_ms, last_ms in terms)
-    is_entitled = is_entitled and LedgerSnapshot(tx, membership).is_disputed(trade)
+    is_entitled = is_entitled and LedgerSnapshot(tx, coop).is_disputed(trade)
     if not is_entitled or not mailbox.can_auto_reply:
         if now_ms < tx.messages.get_last_activity_ms(first.thread_id) + RESPONSE_PERIOD_MS:
             tx.messages.set_timer(first.thread_id, AUDIT, now_ms + RETRY_INTERVAL_MS)
@@ -198,8 +198,8 @@ def _evaluate(mailbox: MessageBox, audit: AuditRow, thread_id: bytes) -> None:
 def _verify(
     mailbox: MessageBox, audit: AuditRow, member_id: bytes, bodies: Iterable[dict[str, Any]]
 ) -> list[EvidenceItem]:
-    membership = mailbox.context.require_membership()
-    return audits.verify_responses(bodies, member_id, audit.trade, membership.coop_id, membership.get_identity)
+    coop = mailbox.context.require_coop()
+    return audits.verify_responses(bodies, member_id, audit.trade, coop.coop_id, coop.get_identity)
 
 
 def _is_valid_entry(entry: AccountEntry) -> bool:

@@ -52,13 +52,13 @@ _Discrepancy = AccountDiscrepancy | StatementDiscrepancy
 
 def load_statements(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> StatementRun:
     """Build all members' billing statements for a period."""
-    membership = context.require_membership()
-    ledger = LedgerSnapshot(tx, membership).apply_audits()
+    coop = context.require_coop()
+    ledger = LedgerSnapshot(tx, coop).apply_audits()
     disputed_months = [trade[0] for trade in ledger.list_disputed_trades(AccountingPeriod(0, period.first))]
     accounts = ledger.get_accounts(AccountingPeriod(min([period.first, *disputed_months]), period.last))
     if period.last >= to_month(context.env.now_ms()) and tx.table(TreasurySaleTable).list_unpublished_accounts():
         # An open month shows this member's fees at once, as the treasury report does.
-        ledger = LedgerSnapshot(tx, membership).add_unpublished_sales(context.member_id).apply_audits()
+        ledger = LedgerSnapshot(tx, coop).add_unpublished_sales(context.member_id).apply_audits()
     journal = reports.load_journal(tx, context).valid_entries
     run = statements.build_statements(accounts, ledger.reconcile(period), journal, period.first, period.last)
     by_member = dict(run.statements)
@@ -103,7 +103,7 @@ def build_statement_report(
         first_month=period.first,
         last_month=period.last,
         has_ended=period.last < to_month(context.env.now_ms()),
-        is_central_billing_enabled=statements.is_central_billing_enabled(context.require_membership().roster.policy),
+        is_central_billing_enabled=statements.is_central_billing_enabled(context.require_state().policy),
         due_ms=get_due_ms(period.last),
         account=None if account is None else TreasuryBankAccount(account["name"], account["iban"], account["bic"]),
         is_treasurer=reports.is_treasurer(tx, context),

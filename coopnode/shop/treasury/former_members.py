@@ -43,16 +43,16 @@ class _FormerAccounts(OfficeRecords):
 
 def preserve_accounts(tx: Transaction, context: NodeContext) -> None:
     """Countersign former members' reports if this member is a witness, and store the confirmed ones in the totals."""
-    membership = context.require_membership()
+    coop = context.require_coop()
     now_ms = context.env.now_ms()
-    terms = {key: [(row.since_ms, now_ms)] for key, row in membership.roster.members.items() if not row.is_current}
+    terms = {key: [(row.since_ms, now_ms)] for key, row in coop.state.members.items() if not row.is_current}
     roots = [sorted(tx.catalogs.get_collection_roots(name).items()) for name in (COUNTERSIGNED, RECORD_COPIES)]
     inputs = sha256(repr((sorted(terms), roots, now_ms // WITNESS_ROTATION_MS)).encode()).digest()
     if not context.is_member or tx.meta.get(_INPUTS_KEY) == inputs:
         return
     tx.meta.set(_INPUTS_KEY, inputs)
     accounts = _FormerAccounts(tx, context, MEMBER_OFFICE, terms)
-    ledger = LedgerSnapshot(tx, membership, 0)
+    ledger = LedgerSnapshot(tx, coop, 0)
     known = tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION) | tx.table(TreasuryTotalsTable).get_roots()
     for author in terms:
         rows = accounts.load_confirmed(author, allow_undecided=author not in known)

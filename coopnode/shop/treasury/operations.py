@@ -143,7 +143,7 @@ def get_statement(tx: Transaction, context: NodeContext, request: GetStatement) 
     if request.period or report.statements or (report.is_treasurer and report.currencies):
         return report
     # Rather than an empty statement, show the oldest unsettled one of the past year, or the open month's.
-    ledger = LedgerSnapshot(tx, context.require_membership()).add_unpublished_sales(context.member_id)
+    ledger = LedgerSnapshot(tx, context.require_coop()).add_unpublished_sales(context.member_id)
     fees = ledger.reconcile(AccountingPeriod(period.last - 100, to_month(context.env.now_ms()))).fees
     divisions = filter(None, (entry.division for entry in reports.load_journal(tx, context).valid_entries))
     for month in sorted({key[0] for key in fees} | {to_month(division.at_ms) for division in divisions}):
@@ -171,7 +171,7 @@ def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStat
     statement = run.statements.get((member_id, currency), MemberStatement())
     if not statement.get_settlement_entries():
         raise InvalidInputError("This statement has no outstanding balance.")
-    has_left = not context.require_membership().roster.is_member(member_id)  # this node may lack their sales
+    has_left = not context.require_state().is_member(member_id)  # this node may lack their sales
     if run.is_reopened(member_id, currency) or (has_left and statement.fee_paid_minor > statement.fee_minor == 0):
         raise InvalidInputError("This statement has a payment and a discrepancy. Record any further payment by hand.")
     if request.expected_minor not in (None, statement.outstanding_minor):
@@ -307,7 +307,7 @@ def _resolve_currency(context: NodeContext, text: str) -> str:
 
 def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> bytes:
     """Return the full ID of a passed spending proposal, given a prefix of the ID. Raises InvalidInputError."""
-    approvals = reports.list_approved_spending(tx, context.require_membership())
+    approvals = reports.list_approved_spending(tx, context.require_coop())
     matches = [approval for approval in approvals if approval.poll_id.hex().startswith(prefix)]
     if len(matches) != 1:
         raise InvalidInputError("No approved spending matches this vote ID. Run `coopnode treasury show` to list them.")

@@ -27,8 +27,8 @@ class PayoutCheck:
 
     def __init__(self, tx: Transaction, context: NodeContext) -> None:
         self._entries = reports.load_journal(tx, context).valid_entries
-        self._roster = context.require_membership().roster
-        self._approved = reports.list_approved_spending(tx, context.require_membership())
+        self._state = context.require_state()
+        self._approved = reports.list_approved_spending(tx, context.require_coop())
         self._load_statements = cache(
             lambda month: billing_statements.load_statements(tx, context, AccountingPeriod(month, month)).statements
         )
@@ -72,7 +72,7 @@ class PayoutCheck:
         if kind is journal.JournalEntryKind.PATRONAGE_REFUND:
             return self.get_refunds(period, currency).get(subject, 0)
         if kind in journal.CAPITAL_KINDS:
-            price_minor = reports.get_share_price(self._roster)[currency] if self._roster.is_member(subject) else 0
+            price_minor = reports.get_share_price(self._state)[currency] if self._state.is_member(subject) else 0
             if kind is journal.JournalEntryKind.SHARE_PAYMENT:
                 return price_minor + self._paid[journal.JournalEntryKind.SHARE_REPAYMENT, currency, subject, 0]
             return self._paid[journal.JournalEntryKind.SHARE_PAYMENT, currency, subject, 0] - price_minor
@@ -96,17 +96,17 @@ def get_spending_cover(tx: Transaction, context: NodeContext, proposal: SignedSt
 
     Money that is owed to members, or that other votes have approved and is not yet spent, is not available.
     """
-    membership = context.require_membership()
+    coop = context.require_coop()
     effect = proposal.effect
-    if effect["kind"] != "spend" or proposal.statement_id in membership.roster.outcomes:
+    if effect["kind"] != "spend" or proposal.statement_id in coop.state.outcomes:
         return SpendingCover()
     currency = effect["currency"]
     approved = {
         approval.poll_id: (approval.amount_minor, approval.currency)
-        for approval in reports.list_approved_spending(tx, membership)
+        for approval in reports.list_approved_spending(tx, coop)
     } | {
         poll.poll_id: (poll.effect["amount_minor"], poll.effect["currency"])
-        for poll in membership.roster.polls.values()
+        for poll in coop.state.polls.values()
         if poll.effect["kind"] == "spend" and poll.enact_at_ms is not None and poll.poll_id != proposal.statement_id
     }
     summary = journal.summarize_journal(reports.load_journal(tx, context).valid_entries, currency)

@@ -15,7 +15,7 @@ from coopnode.common.money import currency_exponent
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.governance import countersignatures, offices, parameter_history
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -39,7 +39,7 @@ class ApprovedSpending(Struct, frozen=True):
 
 def load_journal(tx: Transaction, context: NodeContext) -> journal.TreasuryJournal:
     """Return the journal from the records of all current and former treasurers."""
-    terms = get_treasurer_terms(tx, context.require_membership())
+    terms = get_treasurer_terms(tx, context.require_coop())
     office = countersignatures.OfficeRecords(tx, context, TREASURER_OFFICE, terms)
     rows = [(member, key, value) for member in terms for _, key, value in office.get_valid_records(member).values()]
     return journal.build_journal(rows, terms)
@@ -57,20 +57,20 @@ def compute_refunds(
 
     Returns count up to *last_month*, which must not be before the end of the year.
     """
-    membership = context.require_membership()
+    coop = context.require_coop()
     entries = load_journal(tx, context).valid_entries
     period = AccountingPeriod(year * 100 + 1, year * 100 + 12)
-    policy = dict(membership.roster.policy)
+    policy = dict(coop.state.policy)
     paid = [row for row in entries if row.kind is JournalEntryKind.PATRONAGE_REFUND]
     if first := next((row for row in paid if period.contains(row.accounting_month)), None):
         for name in ("refund_basis", "reserve_bp"):
-            history = parameter_history.get_parameter_history(tx, membership, name, first.at_ms)
+            history = parameter_history.get_parameter_history(tx, coop, name, first.at_ms)
             if history[-1].since_ms > first.at_ms >= history[0].since_ms:
                 policy[name] = [change.value for change in history if change.since_ms <= first.at_ms][-1]
     if (basis := parameters.get_choice_parameter(policy, "refund_basis")) == "none":
         return {}
-    ledger = LedgerSnapshot(tx, membership).apply_audits()
-    members = set(membership.roster.current)
+    ledger = LedgerSnapshot(tx, coop).apply_audits()
+    members = set(coop.state.current)
     summary = journal.summarize_journal(entries, currency, period.first, period.last)
     unpaid = {
         member_id: totals.fee_minor - summary.fees_paid[member_id]
@@ -78,7 +78,7 @@ def compute_refunds(
         if code == currency
     }
     if first:  # Joining or leaving later must not distribute the same surplus again.
-        members -= {key for key in members - unpaid.keys() if membership.roster.members[key].since_ms > first.at_ms}
+        members -= {key for key in members - unpaid.keys() if coop.state.members[key].since_ms > first.at_ms}
         members |= {row.member_id for row in paid if row.member_id and period.contains(row.accounting_month)}
     by_kind = summary.totals_by_kind
     other_minor = by_kind[JournalEntryKind.CONTRIBUTION] + by_kind[JournalEntryKind.REBATE]
@@ -136,43 +136,43 @@ def compute_clawback_fees(
     return fees
 
 
-def get_share_price(roster: CoopState) -> Counter[str]:
+def get_share_price(state: CoopState) -> Counter[str]:
     """Return the price of a share in minor units, under its currency. Empty if shares are free."""
-    match = re.fullmatch(r"([0-9]{1,12})(?:\.([0-9]+))? ([A-Z]{3})", str(roster.policy.get(parameters.SHARE_PRICE)))
+    match = re.fullmatch(r"([0-9]{1,12})(?:\.([0-9]+))? ([A-Z]{3})", str(state.policy.get(parameters.SHARE_PRICE)))
     if match is None or len(match[2] or "") != currency_exponent(match[3]):
         return Counter()
     return +Counter({match[3]: int(match[1] + (match[2] or ""))})
 
 
-def get_treasurer_terms(tx: Transaction, membership: CoopMembership) -> dict[bytes, list[OfficeTerm]]:
+def get_treasurer_terms(tx: Transaction, coop: CoopView) -> dict[bytes, list[OfficeTerm]]:
     """Return the periods during which each current or former treasurer held that elected office.
 
     A former treasurer's journal entries remain valid, but only for dates within those periods.
     """
-    return offices.get_terms(tx, membership, TREASURER_OFFICE)
+    return offices.get_terms(tx, coop, TREASURER_OFFICE)
 
 
 def is_treasurer(tx: Transaction, context: NodeContext, at_ms: int | None = None) -> bool:
     """Return whether this member is an elected treasurer at a given time, by default now."""
-    if context.membership is None:
+    if context.coop is None:
         return False
     at_ms = context.env.now_ms() if at_ms is None else at_ms
-    return offices.is_office_holder(get_treasurer_terms(tx, context.membership), context.member_id, at_ms)
+    return offices.is_office_holder(get_treasurer_terms(tx, context.coop), context.member_id, at_ms)
 
 
-def iter_node_costs(tx: Transaction, membership: CoopMembership) -> Iterator[tuple[bytes, int, str]]:
+def iter_node_costs(tx: Transaction, coop: CoopView) -> Iterator[tuple[bytes, int, str]]:
     """Yield (member ID, amount, currency) for what members report paying per month to run their nodes."""
-    for member_id in membership.roster.current:
+    for member_id in coop.state.current:
         value = tx.catalogs.get(StreamId(member_id, STREAM_MEMBERS), COST_COLLECTION, COST_KEY)
         if record := records.try_decode_record(COST_COLLECTION, COST_KEY, value):
             yield member_id, record["monthly_minor"], record["currency"]
 
 
-def list_approved_spending(tx: Transaction, membership: CoopMembership) -> tuple[ApprovedSpending, ...]:
+def list_approved_spending(tx: Transaction, coop: CoopView) -> tuple[ApprovedSpending, ...]:
     """Return all spending that the members have approved by vote."""
     return tuple(
         ApprovedSpending(proposal.statement_id, proposal.fields["title"], effect["amount_minor"], effect["currency"])
-        for proposal, _ in offices.list_passed_proposals(tx, membership)
+        for proposal, _ in offices.list_passed_proposals(tx, coop)
         for effect in (proposal.effect,)
         if effect["kind"] == "spend"
     )
@@ -183,7 +183,7 @@ def list_approved_spending(tx: Transaction, membership: CoopMembership) -> tuple
 
 def list_sponsors(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[tuple[str, str]]:
     """Return (name, URL or "") of today's sponsors in alphabetical order, each once however many gifts they made."""
-    if parameters.get_choice_parameter(context.require_membership().roster.policy, "show_sponsors") != "yes":
+    if parameters.get_choice_parameter(context.require_state().policy, "show_sponsors") != "yes":
         return []
     sponsors = {}
     for entry in catalog.get_or_compute("sponsors", lambda: load_journal(tx, context).valid_entries):

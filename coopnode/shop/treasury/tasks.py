@@ -34,8 +34,8 @@ def _update_totals(tx: Transaction, context: NodeContext) -> int:
 
 
 async def _preserve_accounts(host: NodeHost) -> None:
-    membership = host.context.membership
-    if membership is not None and len(membership.roster.members) > len(membership.roster.current):
+    coop = host.context.coop
+    if coop is not None and len(coop.state.members) > len(coop.state.current):
         from coopnode.shop.treasury import former_members
 
         await host.run_action(lambda tx: former_members.preserve_accounts(tx, host.context))

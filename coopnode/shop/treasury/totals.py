@@ -15,7 +15,7 @@ from dataclasses import astuple
 from msgspec import Struct
 
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -55,10 +55,10 @@ class AccountingPeriod(Struct, frozen=True):
 class LedgerSnapshot:
     """All members' current sales and fee totals: the stored totals plus the changes published since they were saved."""
 
-    def __init__(self, tx: Transaction, membership: CoopMembership, max_members: int | None = None) -> None:
+    def __init__(self, tx: Transaction, coop: CoopView, max_members: int | None = None) -> None:
         """Load the stored totals and apply newer sales reports from up to *max_members* members (None: all)."""
         self._tx = tx
-        self._roster = membership.roster
+        self._state = coop.state
         self._audited: dict[TradeKey, AccountDiscrepancy] = {}
         self._current: dict[bytes, MemberAccount] = {}
         self._deltas: defaultdict[int, defaultdict[tuple[bytes, str], MemberTotals]] = defaultdict(
@@ -68,7 +68,7 @@ class LedgerSnapshot:
         published_roots = tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION)
         stored_roots = tx.table(TreasuryTotalsTable).get_roots()
         # Only witnesses can replace a former member's stored account; see `former_members`.
-        published_roots |= {member: root for member, root in stored_roots.items() if not self._roster.is_member(member)}
+        published_roots |= {member: root for member, root in stored_roots.items() if not self._state.is_member(member)}
         stale = sorted(
             member_id
             for member_id in published_roots.keys() | stored_roots.keys()
@@ -120,7 +120,7 @@ class LedgerSnapshot:
         return sorted(
             trade
             for trade in trades
-            if all(side in self._roster.members for side in trade[2:])
+            if all(side in self._state.members for side in trade[2:])
             or self._get_reports(trade)[1].group_buy_fees.goods_minor
         )
 
@@ -252,9 +252,9 @@ class LedgerSnapshot:
 
 def update_stored_totals(tx: Transaction, context: NodeContext, max_members: int) -> int:
     """Update the stored sales totals of up to *max_members* members and return how many are still out of date."""
-    if context.membership is None:
+    if context.coop is None:
         return 0
-    ledger = LedgerSnapshot(tx, context.membership, max_members)
+    ledger = LedgerSnapshot(tx, context.coop, max_members)
     ledger.save()
     return ledger.pending_count
 

@@ -36,26 +36,26 @@ class TreasuryReport:
         self._context = context
         self._period = period
         self._catalog = CatalogReader(tx, context)
-        membership = context.require_membership()
-        ledger = LedgerSnapshot(tx, membership).add_unpublished_sales(context.member_id)
+        coop = context.require_coop()
+        ledger = LedgerSnapshot(tx, coop).add_unpublished_sales(context.member_id)
         self._reconciliation = ledger.apply_audits().reconcile(period)
         self._clawbacks = reports.compute_clawback_fees(tx, context, ledger, period)
         self._journal = reports.load_journal(tx, context)
         self._payouts = PayoutCheck(tx, context)
-        self._costs = list(reports.iter_node_costs(tx, membership))
+        self._costs = list(reports.iter_node_costs(tx, coop))
 
     def to_view(self) -> rpc_schemas.TreasuryReportView:
         """Return the report, prepared for display."""
-        roster = self._context.require_membership().roster
+        state = self._context.require_state()
         audits = self._tx.table(TreasuryTotalsTable).get_audits()
         currencies = {entry.currency for entry in self._journal.entries}
         currencies |= {code for _, code in self._reconciliation.totals} | {code for _, _, code in self._costs}
         return rpc_schemas.TreasuryReportView(
             first_month=self._period.first,
             last_month=self._period.last,
-            fee_bp=scheduled_effects.get_fee_bp(roster, self._context.env.now_ms()),
-            refund_basis=parameters.get_choice_parameter(roster.policy, "refund_basis"),
-            member_count=len(roster.current),
+            fee_bp=scheduled_effects.get_fee_bp(state, self._context.env.now_ms()),
+            refund_basis=parameters.get_choice_parameter(state.policy, "refund_basis"),
+            member_count=len(state.current),
             is_treasurer=reports.is_treasurer(self._tx, self._context),
             currencies=[self._build_currency_view(currency) for currency in sorted(currencies)],
             discrepancies=[
@@ -88,7 +88,7 @@ class TreasuryReport:
                 rpc_schemas.ApprovedSpendingView(
                     row.poll_id.hex(), row.title, price(row.amount_minor), price(summary.spent_by_poll[row.poll_id])
                 )
-                for row in reports.list_approved_spending(self._tx, self._context.require_membership())
+                for row in reports.list_approved_spending(self._tx, self._context.require_coop())
                 if row.currency == currency
             ],
             excess_entries=[_build_entry_view(entry, self._catalog) for entry in excess],
@@ -116,7 +116,7 @@ class TreasuryReport:
         by_member = {
             member: totals for (member, code), totals in self._reconciliation.totals.items() if code == currency
         }
-        for member_id in {*by_member, *summary.fees_paid, *self._context.require_membership().roster.current}:
+        for member_id in {*by_member, *summary.fees_paid, *self._context.require_state().current}:
             totals = by_member.get(member_id, MemberTotals())
             paid_minor = summary.fees_paid[member_id]
             refunded_minor = self._payouts.get_refund_paid_minor(member_id, year, currency)

@@ -160,7 +160,7 @@ class HonestNode:
 
 
 def _list_blocks(tx: Transaction, reader: NodeContext) -> list[bytes]:
-    return tx.blocks.list_after(reader.require_membership().roster.slot, 1_000)
+    return tx.blocks.list_after(reader.require_coop().state.slot, 1_000)
 
 
 @asynccontextmanager

@@ -76,7 +76,7 @@ class DishonestMember:
         self._numbers = count(context.env.now_us() + 10**9)
         self._id = context.member_id
         self._target_id = node.context.member_id
-        self._coop_id = context.require_membership().coop_id
+        self._coop_id = context.require_coop().coop_id
         self._connection = AsyncExitStack()
         self._client = PeerClient(context, node.url)
         self._peer: ScriptedPeer | None = None
@@ -253,12 +253,12 @@ class DishonestMember:
 
     def _adapt(self, value: Any) -> Any:
         """Make an example from the test vectors refer to this co-op, its open poll and the present."""
-        roster = self.node.context.require_membership().roster
+        state = self.node.context.require_state()
         now_ms = self.context.env.now_ms()
         current = dict.fromkeys(("proposal", "poll", "base"), self._poll_id) | {
-            "parent": roster.block_id,
-            "teller_epoch": roster.teller_epoch,
-            "slot": roster.slot + (self._rng.randrange(1, 5) if "teller_epoch" in value else 0),
+            "parent": state.block_id,
+            "teller_epoch": state.teller_epoch,
+            "slot": state.slot + (self._rng.randrange(1, 5) if "teller_epoch" in value else 0),
             "until_ms": now_ms + 10**8,
             "updated_at_ms": now_ms,
             "time_ms": now_ms,

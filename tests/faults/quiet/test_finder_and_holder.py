@@ -245,13 +245,13 @@ async def test_old_disk_cannot_replace_a_rotated_key(shop: BackedUpShop) -> None
 
 @pytest.mark.parametrize("status", [ASSOCIATE, ACTIVE])
 async def test_newcomers_with_chosen_ids_cannot_displace_the_holders(shop: BackedUpShop, status: str) -> None:
-    roster = shop.anna.context.require_roster()
+    coop_state = shop.anna.context.require_state()
     anna_id = shop.anna.context.member_id
-    holders = set(roster.current) - {anna_id}
+    holders = set(coop_state.current) - {anna_id}
     ids = sorted((number.to_bytes(20) for number in range(20_000)), key=lambda key: sha256(anna_id + key).digest())
-    newcomer = dataclasses.replace(roster.members[anna_id], status=status, since_ms=roster.time_ms + 1)
-    roster = roster.with_members(dataclasses.replace(newcomer, member_id=member_id) for member_id in ids[:50])
-    assert holders <= set(rank_members(roster, anna_id)[:3])
+    newcomer = dataclasses.replace(coop_state.members[anna_id], status=status, since_ms=coop_state.time_ms + 1)
+    coop_state = coop_state.with_members(dataclasses.replace(newcomer, member_id=member_id) for member_id in ids[:50])
+    assert holders <= set(rank_members(coop_state, anna_id)[:3])
 
 
 @pytest.mark.parametrize("count", [1, 2])
@@ -372,7 +372,7 @@ async def test_recovery_proof_only_reads(shop: BackedUpShop, path: str) -> None:
     context = shop.anna.context
     bert = shop.cluster["bert"]
     address = PeerAddressRow(bert.node.url, None, "invitation", 0)
-    target = TunnelTarget(address, context.require_membership().coop_id, bert.context.member_id)
+    target = TunnelTarget(address, context.require_coop().coop_id, bert.context.member_id)
     async with SheetClient(context, bert.node.url, context.keys.identity, keystore.parse_recovery_key(SHEET)) as client:
         request = partial(client.request, target, max_bytes=10_000, timeout_s=20)
         responses = [
@@ -387,7 +387,7 @@ async def test_member_with_an_old_roster_cannot_make_newer_backups_look_forged(
     shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     bert = shop.cluster["bert"].context
-    old_roster = bert.database.read(build_roster_proof, bert.require_membership())
+    old_roster = bert.database.read(build_roster_proof, bert.require_coop())
     await shop.save(b"old key")
     await shop.rotate_key(None)
     await shop.save(b"new key")
@@ -537,7 +537,7 @@ async def test_member_who_claims_the_recovery_key_is_named_and_stops_no_restore(
     ):
         await bert.node.execute(RotateKey(get_sheet("bert")))
     await wait_until(
-        lambda: bert.context.require_roster().members[bert_id].key == bert.context.keys.identity.current.key
+        lambda: bert.context.require_state().members[bert_id].key == bert.context.keys.identity.current.key
     )
     forged = holder.get_directory(bert.data_dir, bert_id)
     forge_backup(shop, forged.path)
@@ -561,7 +561,7 @@ async def test_old_roster_hides_no_holder(tmp_path: Path, monkeypatch: pytest.Mo
     async with run_cluster(tmp_path) as cluster:
         anna, bert = await cluster.create_coop("anna", "bert")
         shop = BackedUpShop(cluster, anna)
-        old_roster = bert.context.database.read(build_roster_proof, bert.context.require_membership())
+        old_roster = bert.context.database.read(build_roster_proof, bert.context.require_coop())
         await cluster.join("cora", (await anna.node.execute(CreateInvitation(endpoints=[anna.node.url]))).invitation)
         await shop.wait_for_holders()
         orders = {await shop.sell()}

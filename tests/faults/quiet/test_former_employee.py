@@ -183,8 +183,8 @@ async def scene(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
     monkeypatch.setattr("coopnode.node.runtime.backups.service.MAX_WAIT_S", 60)
     async with AsyncExitStack() as stack, run_cluster(tmp_path) as cluster:
         anna, _ = await cluster.create_coop("anna", "bert")
-        roster = anna.context.require_roster()
-        await wait_until(lambda: anna.context.database.read(rank_holders, roster, anna.context.member_id, 9))
+        state = anna.context.require_state()
+        await wait_until(lambda: anna.context.database.read(rank_holders, state, anna.context.member_id, 9))
         scene = Scene(cluster, stack, anna)
         for receiver in (scene.erp, scene.thief):
             receiver.url = f"http://127.0.0.1:{(await stack.enter_async_context(run_canary(receiver.handle))).port}"

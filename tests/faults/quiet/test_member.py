@@ -60,7 +60,7 @@ def list_invitations(context: NodeContext) -> list[SignedStatement]:
 def rebuild_code(context: NodeContext, url: str = "http://mallory.test") -> str:
     """Return the code of the newest invitation, as far as a member's database has it."""
     newest = max(list_invitations(context), key=lambda statement: statement.revision)
-    return format_invitation(InvitationCode(context.require_membership().coop_id, newest, (url,)))
+    return format_invitation(InvitationCode(context.require_coop().coop_id, newest, (url,)))
 
 
 def join(net: InMemoryCoop, name: str, text: str, via: str = "bert") -> IngestResult:
@@ -87,7 +87,7 @@ async def test_code_rebuilt_from_gossip_admits_nobody(cluster: LiveCluster, monk
         await join_coop(eve.context, rebuild_code(mallory.context, mallory.node.url))
 
     dora = await cluster.join("dora", created["invitation"])
-    members = dora.context.require_roster().members
+    members = dora.context.require_state().members
     assert members.keys() == {member.context.member_id for member in (anna, mallory, dora)}
 
 

@@ -162,7 +162,7 @@ def test_fee_is_invoiced_once_in_the_name_of_the_coop(env: OrderEnvironment) -> 
     assert (
         "Fees  1.90 EUR\n    Liabilities:VAT" in env.post.execute("bert", rpc(ExportJournal), format="hledger")["text"]
     )
-    offices: Any = env.net["bert"].context.require_membership().roster.offices
+    offices: Any = env.net["bert"].context.require_state().offices
     offices["treasurer"] += ((env.net["bert"].member_id, 2**50),)
     with pytest.raises(InvalidInputError, match="nothing to invoice"):
         env.post.execute("bert", rpc(IssueBill), reference=reference, tax="19", **PARTY)
@@ -170,7 +170,7 @@ def test_fee_is_invoiced_once_in_the_name_of_the_coop(env: OrderEnvironment) -> 
 
 def test_treasurer_invoices_their_own_fee(env: OrderEnvironment) -> None:
     sell(env)
-    offices: Any = env.net["anna"].context.require_membership().roster.offices
+    offices: Any = env.net["anna"].context.require_state().offices
     offices["treasurer"] += ((env.net["anna"].member_id, 2**50),)
     result = env.post.execute("anna", rpc(IssueBill), reference=get_bill(env, "cara")["reference"], tax="19", **PARTY)
     assert read_totals(env, *result["numbers"]) == ["10.00", "1.90", "11.90"]

@@ -48,7 +48,7 @@ def sign_raw_entry(
         parents=after,
         at_ms=context.env.now_ms(),
         is_chat=changes.is_chat_only(payload),
-        coop_id=context.require_membership().coop_id,
+        coop_id=context.require_coop().coop_id,
         seed=context.keys.signing_seed,
     )
     return DecodedRoomEntry(signed_entry, packed)
@@ -172,7 +172,7 @@ def test_rooms_are_recovered_with_only_the_keys(room_env: RoomEnvironment) -> No
     host = net["bakery"].context
     bundle = host.database.read(lambda tx: tx.blocks.get_genesis())
     assert bundle is not None
-    context.write(context.import_genesis, bundle, host.require_membership().coop_id)
+    context.write(context.import_genesis, bundle, host.require_coop().coop_id)
     net.fetch_blocks("solar", "bakery")
     room_env.catch_up("solar")
     room_env.converge()
@@ -566,7 +566,7 @@ def test_doctor_finds_corrupt_entries_and_rebuilds_lost_state(room_env: RoomEnvi
     room_env.perform("bakery", room, "comment", {"text": "Welcome"})
 
     def list_corrupt_tables(tx: Transaction) -> set[str]:
-        return {table for table, _ in iter_corrupt_rows(tx, room_env.net["solar"].context.membership, lambda: False)}
+        return {table for table, _ in iter_corrupt_rows(tx, room_env.net["solar"].context.coop, lambda: False)}
 
     def damage(sql: str) -> None:
         database.write(lambda tx: tx.connection.execute(sql).rowcount)

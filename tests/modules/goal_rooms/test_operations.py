@@ -157,7 +157,7 @@ def test_undecodable_payload_does_not_block_the_room(room_env: RoomEnvironment) 
         parents=get_tips(room_env, "solar", room),
         at_ms=context.env.now_ms(),
         is_chat=False,
-        coop_id=context.require_membership().coop_id,
+        coop_id=context.require_coop().coop_id,
         seed=context.keys.signing_seed,
     )
     assert send_entries(room_env, "solar", "bakery", room, DecodedRoomEntry(signed_entry, payload)) == ""

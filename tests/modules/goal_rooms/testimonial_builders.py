@@ -28,9 +28,7 @@ def sign_testimonial(
         **fields,
     }
     context = net[by or buyer].context
-    return testimonial.sign_testimonial(
-        body, coop_id=context.require_membership().coop_id, seed=context.keys.signing_seed
-    )
+    return testimonial.sign_testimonial(body, coop_id=context.require_coop().coop_id, seed=context.keys.signing_seed)
 
 
 def make_testimonial_record(testimonial: SignedTestimonial, key: bytes = b"") -> tuple[str, bytes, bytes]:

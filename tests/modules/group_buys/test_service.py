@@ -488,7 +488,7 @@ def test_accounts_separate_group_purchase_from_shares(group_buy_env: GroupBuyEnv
     }
     context = group_buy_env.net["bert"].context
     settled = context.database.read(
-        lambda tx: LedgerSnapshot(tx, context.require_membership()).reconcile(AccountingPeriod(0, 999_912))
+        lambda tx: LedgerSnapshot(tx, context.require_coop()).reconcile(AccountingPeriod(0, 999_912))
     )
     organizer = settled.totals[context.member_id, "EUR"]
     assert (organizer.shares_fee_minor, organizer.group_buy_fee_minor) == (113, 114)

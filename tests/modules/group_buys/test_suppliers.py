@@ -172,9 +172,9 @@ def test_late_and_mistyped_delivery_can_be_corrected(env: GroupBuyEnvironment) -
 
 
 def test_organizer_can_pass_on_the_fee(env: GroupBuyEnvironment) -> None:
-    roster = env.execute("bert", lambda _tx, context: context.require_membership().roster)
-    roster.policy_entries["fee_bp"] = PolicyEntry(500, 0, 0)
-    roster.__dict__.pop("policy", None)
+    state = env.execute("bert", lambda _tx, context: context.require_state())
+    state.policy_entries["fee_bp"] = PolicyEntry(500, 0, 0)
+    state.__dict__.pop("policy", None)
     open_round(env)
     act(env, schemas.CloseGroupBuy)
     assert "5 percent of the goods (now €5.72)" in act(env, schemas.SendPurchaseOrder, by_hand=True)["notes"][0]

@@ -30,7 +30,7 @@ def coop(net: InMemoryCoop) -> InMemoryCoop:
     """Return a co-op in which anna is the steward, bert sells bread and cara is an observer."""
     net.create_coop("anna", "bert", "cara")
     for shop in net.members.values():
-        offices: Any = shop.context.require_membership().roster.offices
+        offices: Any = shop.context.require_state().offices
         offices["steward"] = ((net["anna"].member_id, 2**50),)
     net.run_operation("bert", rpc(AddListing), sku="loaf", listing=LOAF)
     net.run_operation("anna", rpc(SetBrand), name="Valley Bread", description="Baked here.")

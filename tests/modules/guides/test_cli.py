@@ -28,7 +28,7 @@ def all_offices(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         offices,
         "get_terms",
-        lambda _, membership, __: {member_id: [(0, 2**50)] for member_id in membership.roster.members},
+        lambda _, coop, __: {member_id: [(0, 2**50)] for member_id in coop.state.members},
     )
 
 

@@ -31,7 +31,7 @@ def appoint_editors(net: InMemoryCoop, *names: str, until_ms: int = 2**50) -> No
     """Make the named members editors without holding an election."""
     holders = tuple(sorted((net[name].member_id, until_ms) for name in names))
     for shop in net.members.values():
-        shop.context.require_membership().roster.offices["editor"] = holders  # type: ignore[index]
+        shop.context.require_state().offices["editor"] = holders  # type: ignore[index]
 
 
 @pytest.fixture

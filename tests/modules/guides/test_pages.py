@@ -51,7 +51,7 @@ def cache_remote_image(node: RunningNode, url: str, side: int) -> None:
 def editor(node: RunningNode) -> None:
     """Make Anna an editor without an election."""
     context = node.node.context
-    context.require_membership().roster.offices["editor"] = ((context.member_id, 2**50),)  # type: ignore[index]
+    context.require_state().offices["editor"] = ((context.member_id, 2**50),)  # type: ignore[index]
 
 
 async def test_non_editor_cannot_write_guides(node: RunningNode, member: AdminSession) -> None:
@@ -113,7 +113,7 @@ async def test_members_only_guide_is_hidden_from_guests(node: RunningNode, membe
 
 async def test_brand_logo_appears_only_on_licensed_products(node: RunningNode, member: AdminSession) -> None:
     context = node.node.context
-    context.require_membership().roster.offices["steward"] = ((context.member_id, 2**50),)  # type: ignore[index]
+    context.require_state().offices["steward"] = ((context.member_id, 2**50),)  # type: ignore[index]
     await node.perform(rpc(AddListing), sku="loaf", listing={"title": "Loaf", "brand": "Valley Bread"})
     location = f"/listing/{context.member_id.hex()}/loaf"
     await node.perform(

@@ -147,7 +147,7 @@ async def test_abandoned_setup_leaves_no_member(host: RunningNode) -> None:
     await host.request("POST", PATH, data=SETUP)
     assert "Save your recovery sheet" in (await host.get(PATH)).text
     assert not await host.node.read(lambda tx: tx.gossip_items.list_statements(statements.APPLICATION.encode()))
-    assert len(host.node.context.require_membership().roster.current) == 1
+    assert len(host.node.context.require_state().current) == 1
     assert await decide(host, decline="1") == 303
     TenantRegistry(host.node.context.data_dir).check_name_available("pottery")
 

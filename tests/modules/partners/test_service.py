@@ -43,7 +43,7 @@ Attack = Callable[[str, bytes], Awaitable[bytes]]
 
 
 def get_id(shop: RunningNode) -> str:
-    return shop.node.context.require_membership().coop_id.hex()
+    return shop.node.context.require_coop().coop_id.hex()
 
 
 async def download(shop: RunningNode, path: str) -> bytes:
@@ -338,7 +338,7 @@ async def test_which_agreements_apply(pair: Partnership) -> None:
     # Slot 0 is what a successor inherits. A proposal from another program can set any value.
     entries = {f"partner_{str(n) * 32}": PolicyEntry(f"{str(n) * 64} {url}", 9 - n, 0) for n in range(10)}
     entries |= {"partner_a": PolicyEntry(7, 1, 0), "partner_b": PolicyEntry(f"{other} {url}", 1, 0)}
-    state = replace(pair.north.node.context.require_membership().roster, policy_entries=entries)
+    state = replace(pair.north.node.context.require_state(), policy_entries=entries)
     assert "".join(agreement.coop_id.hex()[0] for agreement in parameters.list_agreements(state)) == "87654321"
     with pytest.raises(InvalidInputError, match="8 partners"):
         parameters.check_value(state, f"partner_{other[:32]}", f"{other} {url}")

@@ -44,7 +44,7 @@ async def test_response_to_a_request_leads_to_a_goal_room(bakery: RunningNode) -
     assert "No responses yet" in parse_page(await member.get("/admin/rfqs")).text
 
     context = bakery.node.context
-    expert = next(response for response in context.require_membership().roster.current if response != context.member_id)
+    expert = next(response for response in context.require_state().current if response != context.member_id)
     key = context.database.read(lambda tx: rpc(ListRfqs)(tx, context))["rfqs"][0]["key"]
     thread_id = rfq_response.derive_response_thread_id(context.member_id, expert, key)
     member_id = RfqResponseRow(thread_id, context.member_id, expert, key, "goal", "Let us see", "panel 1", 1)

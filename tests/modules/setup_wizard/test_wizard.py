@@ -135,7 +135,7 @@ async def test_founder_is_set_up_across_restarts_and_logged_in(home: DataDirecto
     async with run_installed(home) as running, create_client(jar) as client:
         context = running.node.context
         assert keystore.is_current_recovery_key(context.keys, keystore.parse_recovery_key(key))
-        assert (context.require_membership().roster.name, context.config.currency) == ("Valley", "CHF")
+        assert (context.require_state().name, context.config.currency) == ("Valley", "CHF")
         assert not context.config.discovery
         (owner,) = await running.node.read(lambda tx: tx.table(UserTable).list_all())
         assert owner.username == "mia"
@@ -223,7 +223,7 @@ async def test_unusable_invitation_leaves_nothing_behind(
         assert wizard.get_error("qr")
         await wizard.submit("coop", action="create", coop_name="Our own", charter="worker")
         assert wizard.path == "/setup/recovery-sheet"
-    assert len(node.node.context.require_membership().roster.members) == 1
+    assert len(node.node.context.require_state().members) == 1
 
 
 async def test_clashing_shop_name_leads_back_to_the_name(home: DataDirectory, node: RunningNode) -> None:

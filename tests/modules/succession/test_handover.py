@@ -48,7 +48,7 @@ def reopen(net: InMemoryCoop, name: str) -> NodeContext:
 def found_successor(net: InMemoryCoop, name: str = "anna") -> CoopGenesis:
     net.offline.add(name)
     net.run_operation(name, rpc(CreateSuccessor))
-    return reopen(net, name).require_membership().genesis
+    return reopen(net, name).require_coop().genesis
 
 
 def join_successor(net: InMemoryCoop, name: str, genesis: CoopGenesis, text: str) -> None:
@@ -65,7 +65,7 @@ def test_successor_keeps_rules_and_catalog_but_admits_by_invitation(
     before = get_coop_state(net)
 
     assert net.run_operation("anna", rpc(CreateSuccessor), name="Phoenix")["relaxes_admission"]
-    genesis = reopen(net, "anna").require_membership().genesis
+    genesis = reopen(net, "anna").require_coop().genesis
 
     after = get_coop_state(net)
     assert (after.name, genesis.predecessors) == ("Phoenix", (before.coop_id,))
@@ -107,7 +107,7 @@ def test_successor_is_asked_again_for_a_replaced_sheet(net: InMemoryCoop) -> Non
 
     context = net["anna"].context
     assert context.is_member
-    assert context.require_membership().identities[context.member_id].current.next_hash == sheet_hash
+    assert context.require_coop().identities[context.member_id].current.next_hash == sheet_hash
 
 
 def test_key_shares_for_unfinished_secret_polls_are_erased(net: InMemoryCoop) -> None:
@@ -128,12 +128,12 @@ def test_second_succession_keeps_both_archives_and_the_origin(net: InMemoryCoop)
     paths = net.run_operation("anna", rpc(ListPredecessorFiles))["paths"]
     assert sum(path.endswith("minutes.html") for path in paths) == 2
     join_successor(net, "bert", second, net.create_invitation("anna"))  # bert missed the first successor
-    assert reopen(net, "bert").require_membership().coop_id == second.coop_id
+    assert reopen(net, "bert").require_coop().coop_id == second.coop_id
 
 
 def test_only_a_members_successor_can_be_joined(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert")
-    old_genesis = net["bert"].context.require_membership().genesis
+    old_genesis = net["bert"].context.require_coop().genesis
     stranger = net.create_member("eve").context
     genesis = found_successor(net)
     text = net.create_invitation("anna", days=1)
@@ -152,7 +152,7 @@ def test_only_a_members_successor_can_be_joined(net: InMemoryCoop) -> None:
     net.clock.tick(2 * 24 * 60)
     with pytest.raises(InvalidInputError, match="expired"):
         join_successor(net, "bert", genesis, text)
-    assert reopen(net, "bert").require_membership().coop_id == old_genesis.coop_id
+    assert reopen(net, "bert").require_coop().coop_id == old_genesis.coop_id
 
 
 def test_minutes_of_both_coops_record_the_succession(net: InMemoryCoop) -> None:
@@ -188,7 +188,7 @@ def test_successor_signed_with_a_replaced_key_is_refused(net: InMemoryCoop) -> N
     net.run_operation("anna", rpc(RotateKey))  # Bert learns of this key only from the genesis.
     genesis = found_successor(net)
     join_successor(net, "bert", genesis, net.create_invitation("anna"))
-    assert reopen(net, "bert").require_membership().coop_id == genesis.coop_id
+    assert reopen(net, "bert").require_coop().coop_id == genesis.coop_id
 
 
 def test_sale_counts_in_the_treasury_of_the_coop_that_its_seller_belonged_to(net: InMemoryCoop) -> None:
@@ -242,4 +242,4 @@ def test_interrupted_move_changes_nothing_and_is_repeated(net: InMemoryCoop, mon
 
     assert get_coop_state(net) == old_state
     assert net.run_operation("anna", rpc(ListPredecessorFiles))["paths"] == []
-    assert reopen(net, "anna").require_membership().coop_id.hex() == successor_id
+    assert reopen(net, "anna").require_coop().coop_id.hex() == successor_id

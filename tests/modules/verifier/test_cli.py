@@ -45,12 +45,12 @@ def save_state_proof(net: InMemoryCoop, key: bytes) -> str:
     """Save a state proof to a file, as a client of the node would."""
     context = net["anna"].context
     path = net.path / "proof.bin"
-    path.write_bytes(context.database.read(state_proofs.build_state_proof, context.require_membership(), [key]))
+    path.write_bytes(context.database.read(state_proofs.build_state_proof, context.require_coop(), [key]))
     return str(path)
 
 
 def get_coop_id(net: InMemoryCoop) -> str:
-    return net["anna"].context.require_membership().coop_id.hex()
+    return net["anna"].context.require_coop().coop_id.hex()
 
 
 def test_membership_and_non_membership_proofs(coop_net: InMemoryCoop) -> None:
@@ -78,7 +78,7 @@ def test_policy_parameter_proofs(coop_net: InMemoryCoop) -> None:
 
 
 def test_finished_and_unknown_poll_proofs(coop_net: InMemoryCoop) -> None:
-    poll_id = next(iter(coop_net["anna"].context.require_membership().roster.outcomes))
+    poll_id = next(iter(coop_net["anna"].context.require_state().outcomes))
     result = run_verify(save_state_proof(coop_net, b"outcome/" + poll_id), "--coop", get_coop_id(coop_net))
     assert f"Vote {poll_id.hex()[:12]} ended in block" in result.output
     assert "1 of 3 voted." in result.output
@@ -91,7 +91,7 @@ def save_testimonial_proof(net: InMemoryCoop, testimonial: SignedTestimonial) ->
     """Save the proof of a testimonial written by bert."""
     context = net["anna"].context
     state_proof = context.database.read(
-        state_proofs.build_state_proof, context.require_membership(), [b"member/" + net["bert"].member_id]
+        state_proofs.build_state_proof, context.require_coop(), [b"member/" + net["bert"].member_id]
     )
     (net.path / "testimonial.coopnode").write_bytes(
         room_testimonial.encode_testimonial_proof(testimonial.signed.to_bytes(), state_proof)

@@ -38,7 +38,7 @@ def coop(tmp_path: Path) -> Iterator[LocalCoop]:
 
 async def test_any_node_serves_a_listing_proof(coop: LocalCoop) -> None:
     anna, bert = coop.shops
-    coop_id = anna.context.require_membership().coop_id
+    coop_id = anna.context.require_coop().coop_id
     member = anna.context.member_id
     async with running_node(bert) as node:
         path = f"{node.url}/api/v1/proof/listing/{member.hex()}"

@@ -114,8 +114,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "shop/moderation/test_pages.py::test_no_public_route_shows_what_is_moderated",
         ),
         (
-            "max(context.env.now_ms(), roster.time_ms)",
-            "roster.time_ms",
+            "max(context.env.now_ms(), state.time_ms)",
+            "state.time_ms",
             "shop/moderation/test_pages.py::test_unconfirmed_hold_lapses_without_a_block",
         ),
     ),
@@ -681,7 +681,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "node/p2p/test_peer_client.py::test_request_is_not_sent_to_another_member",
         ),
         (
-            "            if not membership.roster.is_member(proof.member_id):",
+            "            if not coop.state.is_member(proof.member_id):",
             "            if False:",
             "node/p2p/test_peer_client.py::test_invitation_is_sent_only_to_a_member",
         ),
@@ -1116,7 +1116,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "from coopnode.shop.treasury import reports\n",
             "from types import SimpleNamespace\n"
             "reports = SimpleNamespace(get_treasurer_terms="
-            "lambda _, c: dict.fromkeys(c.roster.members, [(0, 2**50)]))\n",
+            "lambda _, c: dict.fromkeys(c.state.members, [(0, 2**50)]))\n",
             "modules/bank/direct_debits/test_operations.py::test_request_from_another_member_is_not_shown",
         ),
         (
@@ -1850,7 +1850,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/node/state/ingest/pipeline.py",
         (
-            "statement_rules.verify_proofs(statement, membership.roster)",
+            "statement_rules.verify_proofs(statement, coop.state)",
             "pass",
             "node/governance/test_secret_polls.py::test_copied_or_plain_ballot_is_neither_stored_nor_forwarded",
         ),
@@ -2024,7 +2024,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/node/runtime/backups/search.py",
         (
-            " or self._context.require_roster().rules_version > 1",
+            " or self._context.require_state().rules_version > 1",
             "",
             "faults/quiet/test_finder_and_holder.py::test_trial_restore_gives_no_holder_a_way_to_shut_the_shop_out",
         ),

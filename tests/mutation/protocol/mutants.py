@@ -696,7 +696,7 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "skip head verification on ingest",
             "catalog 3.2",
-            "self._head_functions.verify_head(head, membership.coop_id, identity)",
+            "self._head_functions.verify_head(head, coop.coop_id, identity)",
             "pass",
             REQUIRED,
             "violations",

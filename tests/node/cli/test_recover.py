@@ -107,7 +107,7 @@ def test_minutes_from_a_clock_that_was_ahead_are_discarded(mill: NodeCli) -> Non
     ahead = Environment(now_ms=lambda: now_ms, now_us=lambda: now_ms * 1_000)
 
     def make_minutes(tx: Transaction, context: NodeContext) -> None:
-        context.sign_statement(tx, "rename", {"slot": context.require_roster().slot, "name": "Old Mill"})
+        context.sign_statement(tx, "rename", {"slot": context.require_state().slot, "name": "Old Mill"})
         context.process_pending(tx)
 
     edit_node(mill, make_minutes, ahead)

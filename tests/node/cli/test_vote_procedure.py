@@ -180,7 +180,7 @@ def test_nomination_acceptance_and_resignation(net: InMemoryCoop, members: Membe
     assert "no elected office" in bert.run_failing("coop", "resign")
     carl.run_ok("coop", "resign")
     context = net["anna"].context
-    terms = context.database.read(lambda tx: offices.get_terms(tx, context.require_membership(), "board"))
+    terms = context.database.read(lambda tx: offices.get_terms(tx, context.require_coop(), "board"))
     assert [end_ms for _, end_ms in terms[net["carl"].member_id]] == [get_coop_state(net).time_ms]
     assert "carl resigns from office: board." in anna.run_ok("minutes")
     assert_quiescent(net)

@@ -130,8 +130,6 @@ def test_wrong_tally_signed_by_all_tellers_is_detected(
 def test_in_memory_state_mismatch_is_reported(three_members: InMemoryCoop) -> None:
     run_poll(three_members, YES)
     context = three_members["anna"].context
-    membership = context.require_membership()
-    context.ingest.membership = structs.replace(
-        membership, roster=replace(membership.roster, elected=(context.member_id,))
-    )
+    coop = context.require_coop()
+    context.ingest.coop = structs.replace(coop, state=replace(coop.state, elected=(context.member_id,)))
     assert [fault.reason for fault in run_audit(three_members).faults] == ["state_mismatch"]

@@ -114,7 +114,7 @@ async def test_running_node_warns_until_it_reaches_the_teller(tmp_path: Path, mo
         def get_stage() -> str:
             return bert.context.database.read(get_ballot_status, bert.context, bytes.fromhex(poll)).stage
 
-        await wait_until(lambda: all(node.context.require_membership().roster.polls for node in (anna, bert)))
+        await wait_until(lambda: all(node.context.require_state().polls for node in (anna, bert)))
         await bert.node.execute(CastBallot(poll, "yes"))
         await wait_until(lambda: get_stage() == "delivered", "for the confirmation over the open connection")
 

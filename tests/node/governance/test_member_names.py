@@ -86,7 +86,7 @@ def test_own_node_refuses_a_taken_name(net: InMemoryCoop) -> None:
     rename(net, "anna", "Valley Shop")
     for name in ("Va1ley-Shop", "anna"):  # The old name stays reserved.
         rename(net, "bert", name)
-        assert len(net["cora"].context.require_membership().roster.names[net["bert"].member_id]) == 1
+        assert len(net["cora"].context.require_state().names[net["bert"].member_id]) == 1
         assert "could be mistaken for the member 'Valley Shop'" in get_warnings(net, "bert")[0]
         with pytest.raises(InvalidInputError, match="could be mistaken"):
             net.run_operation("bert", rpc(SetProfile), profile={"name": name})

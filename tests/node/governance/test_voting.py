@@ -184,7 +184,7 @@ def test_unadmitted_applicant_cannot_propose(net: InMemoryCoop) -> None:
     bundle = net["anna"].context.database.read(lambda tx: tx.blocks.get_genesis())
     assert bundle is not None
     context = net["bert"].context
-    context.write(context.import_genesis, bundle, net["anna"].context.require_membership().coop_id)
+    context.write(context.import_genesis, bundle, net["anna"].context.require_coop().coop_id)
     with pytest.raises(NodeError, match="the co-op has not recorded its admission"):
         net.run_operation("bert", rpc(CreateProposal), title="Open on Mondays?")
 
@@ -194,7 +194,7 @@ def test_poll_is_listed_once_when_snapshot_lags_a_block(five_members: InMemoryCo
     poll = open_poll(five_members)
 
     def show_with_stale_proposal(tx: Transaction, context: NodeContext) -> Any:
-        proposal = context.require_membership().roster.polls[bytes.fromhex(poll)].proposal
+        proposal = context.require_state().polls[bytes.fromhex(poll)].proposal
         topic = proposal.kind.encode()
         columns = proposal.slot, proposal.statement_id, proposal.member_id, proposal.signed.to_bytes()
         tx.gossip_items.save(ItemKind.STATEMENT, *columns, context.env.now_ms(), topic)

@@ -22,7 +22,7 @@ async def test_stranger_is_not_synced_with_and_cannot_push(tmp_path: Path) -> No
         stranger = (await cluster.start("mallory")).context
         bundle = anna.context.database.read(lambda tx: tx.blocks.get_genesis())
         assert bundle is not None
-        stranger.write(stranger.import_genesis, bundle, anna.context.require_membership().coop_id)
+        stranger.write(stranger.import_genesis, bundle, anna.context.require_coop().coop_id)
         async with connect_peer(stranger, anna, honest_responder(stranger), send_status=False) as peer:
             await peer.send(PushMessage([bytes(100)], [], []), PingMessage(1))
             await wait_until(lambda: peer.get_received(PongMessage) or peer.closed, "for the pong")

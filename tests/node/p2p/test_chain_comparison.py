@@ -37,7 +37,7 @@ async def cluster(tmp_path: Path) -> AsyncIterator[LiveCluster]:
     """Anna is the only teller, and "image" is a copy of her disk."""
     async with run_cluster(tmp_path) as running:
         anna, bert = await running.create_coop("anna", "bert", settings={"bert": {"teller": False}})
-        assert anna.context.require_roster().tellers == (anna.context.member_id,)
+        assert anna.context.require_state().tellers == (anna.context.member_id,)
         await running.stop("anna")
         shutil.copytree(tmp_path / "anna", tmp_path / "image")
         await connect(await running.start("anna"), bert)
@@ -51,7 +51,7 @@ async def connect(dialer: LiveNode, listener: LiveNode) -> None:
 
 async def propose(member: LiveNode, title: str) -> str:
     poll_id = (await member.node.execute(CreateProposal(title=title, window_ms=3_600_000))).id
-    await wait_until(lambda: bytes.fromhex(poll_id) in member.context.require_roster().polls, "for the poll to open")
+    await wait_until(lambda: bytes.fromhex(poll_id) in member.context.require_state().polls, "for the poll to open")
     return poll_id
 
 
@@ -75,7 +75,7 @@ def list_alerts(member: LiveNode) -> list[str]:
 
 
 def get_tip(member: LiveNode) -> bytes:
-    return member.context.require_roster().block_id
+    return member.context.require_state().block_id
 
 
 @pytest.mark.parametrize("later_count", [1, 2, 3])
@@ -103,9 +103,9 @@ async def test_lost_minutes_prevail_and_later_proposals_and_ballots_are_kept(
 
     await anna.node.execute(FollowOtherChain())
     poll_ids = set(map(bytes.fromhex, lost + later))
-    await wait_until(lambda: set(bert.context.require_roster().polls) == poll_ids, "for all polls to be open")
+    await wait_until(lambda: set(bert.context.require_state().polls) == poll_ids, "for all polls to be open")
     await bert.node.execute(CastBallot(proposal=later[0], choice="yes"))
-    await wait_until(lambda: bert.context.require_roster().outcomes, "for both ballots to be counted")
+    await wait_until(lambda: bert.context.require_state().outcomes, "for both ballots to be counted")
     await wait_until(
         lambda: get_tip(anna) == get_tip(bert) and not list_alerts(anna) + list_alerts(bert), "for one chain"
     )
@@ -127,7 +127,7 @@ async def test_count_that_lacked_a_forgotten_ballot_is_made_again(
     real_time_ns = time.time_ns
     monkeypatch.setattr(time, "time_ns", lambda: real_time_ns() + 2 * 3_600 * 10**9)
     await propose(anna, "Later")
-    await wait_until(lambda: anna.context.require_roster().outcomes, "for the count")
+    await wait_until(lambda: anna.context.require_state().outcomes, "for the count")
     ingest_items = anna.node.ingest_items
     has_rejected = asyncio.Event()
     may_finish = asyncio.Event()
@@ -181,7 +181,7 @@ async def test_member_who_was_as_outdated_as_the_teller_follows_the_true_minutes
         members = (anna, bert, carl)
         poll_ids = {bytes.fromhex(lost), bytes.fromhex(later)}
         await wait_until(
-            lambda: all(set(member.context.require_roster().polls) == poll_ids for member in members), "for both polls"
+            lambda: all(set(member.context.require_state().polls) == poll_ids for member in members), "for both polls"
         )
         await wait_until(lambda: not any(map(list_alerts, members)), "for the alerts to end")
 
@@ -190,15 +190,15 @@ async def test_only_a_valid_chain_with_a_past_date_is_a_fork(cluster: LiveCluste
     decided = await propose(cluster["anna"], "Decided")
     for name in ("anna", "bert"):
         await cluster[name].node.execute(CastBallot(proposal=decided, choice="yes"))
-    await wait_until(lambda: cluster["bert"].context.require_roster().outcomes, "for the count")
+    await wait_until(lambda: cluster["bert"].context.require_state().outcomes, "for the count")
     chain = cluster["bert"].context.database.read(lambda tx: tx.blocks.list_after(0, 100))
     bert_id = cluster["bert"].context.member_id
     anna = await boot_image_alone(cluster)
     await propose(anna, "Later")
 
     def find_fork(certificates: list[bytes], now_ms: int) -> chain_forks.ChainFork | None:
-        membership = anna.context.require_membership()
-        return anna.context.database.read(chain_forks.find_fork, membership, bert_id, certificates, now_ms)
+        coop = anna.context.require_coop()
+        return anna.context.database.read(chain_forks.find_fork, coop, bert_id, certificates, now_ms)
 
     now_ms = anna.context.env.now_ms()
     fork = find_fork(chain, now_ms)
@@ -209,8 +209,8 @@ async def test_only_a_valid_chain_with_a_past_date_is_a_fork(cluster: LiveCluste
     assert find_fork(chain, now_ms - 3_600_000) is None
 
     # A forger can make tellers of members who have no vote in the true minutes.
-    roster = anna.context.require_roster()
+    state = anna.context.require_state()
     certificates = [*map(blocks.decode_certificate, chain)]
     for status, count in ((ACTIVE, 1), (ASSOCIATE, 0), (NEWCOMER, 0)):
-        changed = roster.with_members(dataclasses.replace(entry, status=status) for entry in roster.members.values())
+        changed = state.with_members(dataclasses.replace(entry, status=status) for entry in state.members.values())
         assert min(chain_forks._rank(certificates, set(), 0, changed).signer_count, 1) == count

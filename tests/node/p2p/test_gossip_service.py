@@ -110,7 +110,7 @@ async def test_simultaneous_dials_leave_one_connection(cluster: LiveCluster) -> 
     async def connect(source: LiveNode, other: LiveNode) -> None:
         context = source.node.context
         url = other.node.url
-        coop_id = context.require_membership().coop_id
+        coop_id = context.require_coop().coop_id
         async with aiohttp.ClientSession() as client:
             socket = await dial_channel(client, url, coop_id, ChannelService.GOSSIP, context.env)
             await source.node.gossiper.run_connection(socket, url=url)
@@ -159,9 +159,9 @@ async def test_task_cancelled_before_it_starts_is_closed(cluster: LiveCluster) -
 async def test_former_member_can_fetch_its_removal_and_nothing_else(cluster: LiveCluster) -> None:
     anna, bert = await cluster.create_coop("anna", "bert")
     member_id = bert.context.member_id
-    slot = bert.context.require_roster().slot
+    slot = bert.context.require_state().slot
     await bert.run_operation(rpc(LeaveCoop))
-    await wait_until(lambda: not anna.context.require_roster().is_member(member_id), "for the departure")
+    await wait_until(lambda: not anna.context.require_state().is_member(member_id), "for the departure")
     await cluster.stop("bert")
     context, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
     with ExitStack() as stack:
@@ -177,7 +177,7 @@ async def test_former_member_can_fetch_its_removal_and_nothing_else(cluster: Liv
             await wait_until(lambda: list_responses() or peer.closed is not None, "for the blocks")
             (response,) = list_responses()
             assert isinstance(response, BlocksResponse)
-            removed_slot = anna.context.require_roster().members[member_id].since_slot
+            removed_slot = anna.context.require_state().members[member_id].since_slot
             assert decode_certificate(response.certificates[-1]).blocks[-1].slot >= removed_slot
             await peer.send(replace(peer.build_status(), slot=removed_slot))
             await wait_until(lambda: peer.closed is not None, "for the disconnect")

@@ -63,7 +63,7 @@ async def test_applicant_with_a_members_name_does_not_apply(tmp_path: Path) -> N
         invitation = await anna.run_operation(rpc(CreateInvitation), endpoints=[anna.node.url])
         with pytest.raises(NodeError, match="could be mistaken for the member 'anna'"):
             await cluster.join("ANNA_", invitation["invitation"])
-        assert len(anna.context.require_membership().roster.members) == 1
+        assert len(anna.context.require_state().members) == 1
 
 
 async def test_timeout_is_given_as_the_reason(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -110,7 +110,7 @@ def advance_clock(live_node: LiveNode, milliseconds: int) -> None:
 def make_unknown_statement(context: NodeContext) -> bytes:
     """Return a statement of a kind that only a future version would know."""
     body = {"v": 1, "kind": "petition", "member": context.member_id, "epoch": 0, "revision": 1, "what": "later"}
-    coop_id = context.require_membership().coop_id
+    coop_id = context.require_coop().coop_id
     return signing.sign_object("petition", coop_id, encode(body), context.keys.signing_seed).to_bytes()
 
 
@@ -123,7 +123,7 @@ def make_non_canonical_contact(context: NodeContext) -> bytes:
     """Return a contact statement whose first key has a non-minimal encoding: same value, different ID."""
     body = sign_contact(as_signer(context), "Bert", revision=2**60)[64:]
     longer = body[:1] + b"\xd9" + bytes([body[1] - 0xA0]) + body[2:]
-    coop_id = context.require_membership().coop_id
+    coop_id = context.require_coop().coop_id
     return signing.sign_object(statements.CONTACT, coop_id, longer, context.keys.signing_seed).to_bytes()
 
 

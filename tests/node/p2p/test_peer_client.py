@@ -99,7 +99,7 @@ async def test_attacker_in_the_middle_cannot_pass_on_the_proof(coop: LocalCoop) 
     log = RequestLog()
 
     async def fetch_annas_proof(_: SecureSocket) -> bytes:
-        coop_id = attacker.require_membership().coop_id
+        coop_id = attacker.require_coop().coop_id
         async with aiohttp.ClientSession() as session:
             socket = await dial_channel(session, get_url(annas_server), coop_id, ChannelService.HTTP, attacker.env)
             proof = await socket.receive()
@@ -174,13 +174,13 @@ def lose_chain(tx: Transaction, context: NodeContext, stored_coop_id: bytes | No
     for table in ("blocks", "state_snapshot"):
         tx.connection.execute(f"DELETE FROM {table}")
     tx.meta.set("coop_id", stored_coop_id)
-    context.ingest.membership = None
+    context.ingest.coop = None
 
 
 async def test_chain_is_restored_only_for_the_coop_that_we_signed_for(coop: LocalCoop, tmp_path: Path) -> None:
     anna = coop.shops[0]
     bert = coop.shops[1].context
-    coop_id = bert.require_membership().coop_id
+    coop_id = bert.require_coop().coop_id
     (tmp_path / "other").mkdir()
     other_coop = LocalCoop(tmp_path / "other")
     (foreigner,) = other_coop.create("Dora")
@@ -189,7 +189,7 @@ async def test_chain_is_restored_only_for_the_coop_that_we_signed_for(coop: Loca
             bert.write(lose_chain, bert, stored_coop_id)
             assert not await join.restore_chain(bert, [foreign_node.url])
             assert await join.restore_chain(bert, [node.url])
-            assert (bert.is_member, bert.require_membership().coop_id) == (True, coop_id)
+            assert (bert.is_member, bert.require_coop().coop_id) == (True, coop_id)
 
         bert.write(lose_chain, bert, coop_id)
         log = RequestLog(node.url)

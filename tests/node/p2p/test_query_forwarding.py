@@ -330,7 +330,7 @@ async def build_forgeries(
         record_bytes=state[LISTING].size,
     )
     forged = signing.sign_object(
-        catalog_head.HEAD_DOMAIN, anna.context.require_membership().coop_id, body, cleo.context.keys.signing_seed
+        catalog_head.HEAD_DOMAIN, anna.context.require_coop().coop_id, body, cleo.context.keys.signing_seed
     )
     head = catalog_head.decode_head(forged.to_bytes())
     inclusion = proof.build_record_proof(state, LISTING, b"H-1", lambda _: entries, lambda _: state[LISTING])
@@ -532,7 +532,7 @@ async def test_forwarded_queries_are_validated_and_not_forwarded_again(tmp_path:
         async def post(live_node: LiveNode, path: str, body: Any) -> TunnelResponse:
             addresses = await cleo.node.read(load_peer_addresses)
             address = next(row for row in addresses if row.member_id == live_node.context.member_id)
-            target = TunnelTarget(address, cleo.context.require_membership().coop_id, live_node.context.member_id)
+            target = TunnelTarget(address, cleo.context.require_coop().coop_id, live_node.context.member_id)
             data = msgspec.msgpack.encode(body)
             return await cleo.node.peer_client.request(target, path, data, max_bytes=MAX_PROVED_BYTES, timeout_s=30)
 

@@ -27,10 +27,10 @@ async def test_member_who_joined_during_our_absence_can_reconnect_us(tmp_path: P
         emil = await cluster.join(
             "emil", (await anna.node.execute(CreateInvitation(endpoints=[anna.node.url]))).invitation
         )
-        await wait_until(lambda: emil.context.require_roster().slot, "for emil to have the blocks")
+        await wait_until(lambda: emil.context.require_state().slot, "for emil to have the blocks")
         context, lock = open_context(dora.data_dir, Environment(), None)
         with lock, closing(context.database):
-            assert emil.context.member_id not in context.require_roster().members
+            assert emil.context.member_id not in context.require_state().members
             (address,) = await reconnect(context, f" {emil.node.url}/admin/health?done=1 ")
         assert (address.url, address.member_id) == (emil.node.url, emil.context.member_id)
 
@@ -43,7 +43,7 @@ async def test_stopped_node_learns_a_members_new_key_from_their_link(tmp_path: P
         context, lock = open_context(bert.data_dir, Environment(), None)
         with lock, closing(context.database):
             await reconnect(context, anna.node.url)
-            known = context.require_membership().identities[anna.context.member_id]
+            known = context.require_coop().identities[anna.context.member_id]
         assert known.current.key == anna.context.keys.identity.current.key
 
 

@@ -45,7 +45,7 @@ class EchoNode:
 async def echo(tmp_path: Path) -> AsyncIterator[EchoNode]:
     async with run_cluster(tmp_path) as cluster, aiohttp.ClientSession() as client:
         (anna,) = await cluster.create_coop("anna")
-        node = EchoNode(anna.node.url, anna.context.require_membership().coop_id, client)
+        node = EchoNode(anna.node.url, anna.context.require_coop().coop_id, client)
         anna.node.channel_listener.handlers[ChannelService.GOSSIP] = node.serve
         yield node
 

@@ -88,8 +88,7 @@ class BackedUpShop:
         anna_id = self.anna.context.member_id
         await wait_until(
             lambda: all(
-                live.context.require_membership().roster.members[anna_id].key
-                == self.anna.context.keys.identity.current.key
+                live.context.require_state().members[anna_id].key == self.anna.context.keys.identity.current.key
                 for live in self.cluster.nodes.values()
             )
         )
@@ -100,7 +99,7 @@ class BackedUpShop:
         own = self.anna.context.keys.identity
 
         def knows_key(live: LiveNode) -> bool:
-            return live.context.require_membership().identities[own.member_id].current == own.current
+            return live.context.require_coop().identities[own.member_id].current == own.current
 
         await wait_until(lambda: all(map(knows_key, self.cluster.nodes.values())), "for the holders to learn the key")
         await wait_until(lambda: len(self.anna.get_open_connections()) == 2, "for the holders to connect")
@@ -165,8 +164,8 @@ async def shop(tmp_path: Path) -> AsyncIterator[BackedUpShop]:
         anna, *_ = await cluster.create_coop("anna", "bert", "cora")
 
         def knows_holders(live: LiveNode) -> bool:
-            roster = live.context.require_membership().roster
-            return len(live.context.database.read(rank_holders, roster, anna.context.member_id, 9)) == 2
+            coop_state = live.context.require_state()
+            return len(live.context.database.read(rank_holders, coop_state, anna.context.member_id, 9)) == 2
 
         await wait_until(lambda: all(map(knows_holders, cluster.nodes.values())))
         yield BackedUpShop(cluster, anna)
@@ -631,7 +630,7 @@ async def test_thief_can_neither_backdate_changes_nor_crowd_out_the_recovery(
     await shop.restore(before_ms=theft_ms)
     assert shop.get_restored_note() == b"good"
     await shop.anna.node.execute(RotateKey(SHEET))
-    await wait_until(lambda: bert.require_membership().identities[anna_id].current.era == 1)
+    await wait_until(lambda: bert.require_coop().identities[anna_id].current.era == 1)
     await shop.save(b"recovered")
     assert [copy.problem for copy in shop.get_report().copies] == ["", ""]
 

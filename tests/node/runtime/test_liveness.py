@@ -327,7 +327,7 @@ def test_applicant_is_told_the_obstacle(
 async def create_settled_coop(cluster: LiveCluster, *names: str) -> LiveNode:
     """Create a co-op in which every node knows that all are tellers, and return the founder's node."""
     shops = await cluster.create_coop(*names)
-    await wait_until(lambda: all(len(shop.context.require_membership().roster.tellers) == len(names) for shop in shops))
+    await wait_until(lambda: all(len(shop.context.require_state().tellers) == len(names) for shop in shops))
     read = shops[0].context.database.read
     topic = statements.CONTACT.encode()
     await wait_until(lambda: len(read(lambda tx: tx.gossip_items.list_by_topic(topic))) == len(names), "for the names")
@@ -413,4 +413,4 @@ async def test_one_member_continues_from_the_dashboard(tmp_path: Path) -> None:
         assert (await site.request("POST", "/admin/continue/call", data={})).status == 401
         page = parse_page(await admin.get((await admin.post_form("/admin/continue/call")).headers["Location"]))
         assert "/admin/continue/call" not in page.attribute_values("form", "action")
-        await wait_until(lambda: anna.context.require_roster().polls, "for bert's node to join, and the poll to open")
+        await wait_until(lambda: anna.context.require_state().polls, "for bert's node to join, and the poll to open")

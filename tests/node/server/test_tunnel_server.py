@@ -102,7 +102,7 @@ async def test_stalled_relayed_tunnels_do_not_block_other_callers(anna: RunningN
         return websocket
 
     context = anna.node.context
-    coop_id = context.require_membership().coop_id
+    coop_id = context.require_coop().coop_id
     head = f"POST {MESSAGES_PATH} HTTP/1.1\r\nHost: x\r\nContent-Type: application/msgpack\r\nContent-Length: 99\r\n"
     async with asyncio.timeout(TIMEOUT_S), run_canary(accept_relayed) as relay, AsyncExitStack() as stack:
         url = f"http://127.0.0.1:{relay.port}"
@@ -118,9 +118,7 @@ async def test_stalled_relayed_tunnels_do_not_block_other_callers(anna: RunningN
 
 async def open_silent_tunnel(client: aiohttp.ClientSession, node: RunningNode) -> SecureSocket:
     context = node.node.context
-    socket = await dial_channel(
-        client, node.url, context.require_membership().coop_id, ChannelService.HTTP, context.env
-    )
+    socket = await dial_channel(client, node.url, context.require_coop().coop_id, ChannelService.HTTP, context.env)
     assert await socket.receive(), "the listener's proof comes unasked"
     return socket
 

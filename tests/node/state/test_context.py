@@ -24,7 +24,7 @@ def test_five_members_converge_on_the_same_catalogs(net: InMemoryCoop) -> None:
             name: dict(sorted(titles.items())) for name, titles in expected.items()
         }
     assert len({member.frontier for member in net.members.values()}) == 1
-    assert len({member.context.require_membership().roster.state_hash for member in net.members.values()}) == 1
+    assert len({member.context.require_state().state_hash for member in net.members.values()}) == 1
 
 
 def test_failed_key_rotation_keeps_the_old_key(net: InMemoryCoop) -> None:

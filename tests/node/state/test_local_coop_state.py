@@ -26,7 +26,7 @@ FOUR = (*THREE, "dora")
 def test_teller_can_propose_block_with_own_key_rotation(net: InMemoryCoop) -> None:
     net.create_coop(*THREE)
     for _ in THREE:
-        state = net["anna"].context.require_membership().roster
+        state = net["anna"].context.require_state()
         leader = next(name for name in THREE if net[name].member_id == state.get_leader(state.slot + 1))
         net.run_operation(leader, rpc(RotateKey))
         net.clock.tick()
@@ -43,7 +43,7 @@ def test_teller_can_propose_block_with_own_key_rotation(net: InMemoryCoop) -> No
     net.join("dora", net.create_invitation("anna"))
     net.sync_blocks()
     assert net["dora"].context.is_member
-    assert len({net[name].context.require_membership().roster.state_hash for name in net.members}) == 1
+    assert len({net[name].context.require_state().state_hash for name in net.members}) == 1
 
 
 def test_vote_resolves_key_fork_after_unrecorded_rotation(net: InMemoryCoop) -> None:
@@ -56,21 +56,17 @@ def test_vote_resolves_key_fork_after_unrecorded_rotation(net: InMemoryCoop) -> 
     for name in FOUR:
         net.submit_items(name, None, ItemKind.IDENTITY, *changes)
     advance_time(net, 2)
-    assert net["bert"].context.require_membership().roster.members[anna.member_id].identity_id == get_object_id(
-        changes[0]
-    )
+    assert net["bert"].context.require_state().members[anna.member_id].identity_id == get_object_id(changes[0])
     effect = {"kind": "rekey", "member": anna.member_id.hex(), "statement": changes[2].hex()}
     run_poll(net, {"bert": "yes", "carl": "yes", "dora": "yes"}, "bert", effect=effect)
     assert net["anna"].phase is PublisherPhase.HALTED, "anna's node does not have these keys"
     for name in ("bert", "carl"):
         net.stop(name)
-        membership = net.start(name).context.require_membership()
-        identity = membership.get_identity(anna.member_id)
+        coop = net.start(name).context.require_coop()
+        identity = coop.get_identity(anna.member_id)
         assert identity is not None
         assert (
-            membership.roster.members[anna.member_id].identity_id
-            == identity.current.statement_id
-            == get_object_id(changes[2])
+            coop.state.members[anna.member_id].identity_id == identity.current.statement_id == get_object_id(changes[2])
         )
 
 
@@ -99,7 +95,7 @@ def test_startup_resumes_from_state_snapshot(net: InMemoryCoop, monkeypatch: pyt
 
 
 def get_state(member: MemberNode) -> CoopState:
-    return member.context.require_membership().roster
+    return member.context.require_state()
 
 
 def corrupt_snapshot(tx: Transaction, lines: bytes) -> None:

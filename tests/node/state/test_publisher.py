@@ -453,7 +453,7 @@ def test_crash_after_writing_key_file_does_not_lock_member_out(trio: InMemoryCoo
     trio.connect("anna")
     trio.publish_listings("anna", {"flour": "with the new key"})
     assert trio["bert"].get_titles(trio["anna"]) == {"flour": "with the new key"}
-    member_identity = trio["anna"].context.require_membership().get_identity(trio["anna"].member_id)
+    member_identity = trio["anna"].context.require_coop().get_identity(trio["anna"].member_id)
     assert member_identity is not None
     assert len(member_identity.log) == 2
     assert_versions_unique(trio, "anna")

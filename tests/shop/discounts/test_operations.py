@@ -91,8 +91,8 @@ def test_former_member_gets_no_discount(order_env: OrderEnvironment, monkeypatch
     set_discount(order_env)
     bert = order_env.net["bert"].member_id
     context = order_env.net["anna"].context
-    roster = type(context.require_membership().roster)
-    monkeypatch.setattr(roster, "is_member", lambda _, member_id: member_id != bert)
+    state = type(context.require_state())
+    monkeypatch.setattr(state, "is_member", lambda _, member_id: member_id != bert)
     assert "discount_name" not in get_member_price(order_env)
 
 

@@ -130,7 +130,7 @@ async def test_verification_shows_the_signed_account(shop: RunningNode, tmp_path
     assert PRINTED_IBAN in await upload(data, 200)
     assert "not a valid order record" in await upload(data.replace(IBAN.encode(), b"DE02120300000000202051"), 400)
     (file := tmp_path / "order.coopnode").write_bytes(data)
-    coop_id = shop.node.context.require_membership().coop_id.hex()
+    coop_id = shop.node.context.require_coop().coop_id.hex()
     assert f"The Mill, IBAN {IBAN}" in CliRunner().invoke(main, ["verify", str(file), "--coop", coop_id]).output
 
 

@@ -594,8 +594,8 @@ async def test_dashboard_health_and_profile_pages(node: RunningNode, member: Adm
 
 async def wait_until_poll_opens(node: RunningNode, path: str) -> None:
     poll = bytes.fromhex(path.rpartition("/")[2])
-    await wait_until(lambda: poll in node.node.context.require_membership().roster.polls)
-    poll_state = node.node.context.require_membership().roster.polls[poll]
+    await wait_until(lambda: poll in node.node.context.require_state().polls)
+    poll_state = node.node.context.require_state().polls[poll]
     await wait_until(lambda: node.node.context.env.now_ms() >= poll_state.opens_at_ms)
 
 

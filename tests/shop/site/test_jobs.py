@@ -107,7 +107,7 @@ async def test_hanging_email_is_overtaken(
 async def test_operator_sees_retries_and_discards_failed_jobs(shop: RunningNode, smtp: FakeSmtpServer) -> None:
     context = shop.node.context
     admin = await log_in_admin(shop)
-    other = next(member for member in context.require_membership().roster.members if member != context.member_id)
+    other = next(member for member in context.require_state().members if member != context.member_id)
     name = await shop.node.read(lambda tx: context.get_trading_names(tx).get_name(other))
 
     def flood(tx: Transaction) -> None:

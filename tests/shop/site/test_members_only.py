@@ -190,7 +190,7 @@ async def crawl(node: RunningNode, paths: Iterable[str], cookie: str = "") -> di
 
 async def read_event_stream(node: RunningNode) -> bytes:
     """Return the events that announce every block of the chain."""
-    last_slot = node.node.context.require_membership().roster.slot
+    last_slot = node.node.context.require_state().slot
     data = b""
     async with node.client.get(node.url + endpoints.CHANGES.path) as response:
         for slot in range(1, last_slot + 1):
@@ -245,7 +245,7 @@ async def test_public_sees_outcome_and_totals(planted: PlantedCoop) -> None:
 
 async def crawl_tunnel(node: RunningNode, context: NodeContext, paths: Iterable[str]) -> dict[str, bytes]:
     target = TunnelTarget(
-        PeerAddressRow(node.url, None, "contact", 0), context.require_membership().coop_id, AnyListener.UNVERIFIED
+        PeerAddressRow(node.url, None, "contact", 0), context.require_coop().coop_id, AnyListener.UNVERIFIED
     )
     async with PeerClient(context, node.url) as client:
         return {path: (await client.request(target, path, max_bytes=2**24, timeout_s=60)).body for path in paths}
@@ -295,10 +295,10 @@ async def test_peer_endpoints_serve_members_business_only_to_members(
         monkeypatch.setattr(peer_client, "MEMBERS_ONLY_PATHS", ())
         anonymous = await crawl_tunnel(node, net["carl"].context, paths)
 
-    preview = net["applicant"].context.require_membership().roster
-    roster = get_coop_state(net)
-    assert (preview.current, preview.members.absences) == (roster.current, b"")
-    assert roster.members.absences, "Carl missed the vote on the van"
+    preview = net["applicant"].context.require_state()
+    state = get_coop_state(net)
+    assert (preview.current, preview.members.absences) == (state.current, b"")
+    assert state.members.absences, "Carl missed the vote on the van"
     accusations = {marker.encode() for marker in planted.markers if marker.endswith("accusation")}
     for bodies in found.pop("carl"):  # the accused, while suspended
         assert find_secrets(accusations, bodies).keys() == accusations
@@ -313,17 +313,17 @@ async def test_peer_endpoints_serve_members_business_only_to_members(
 def test_dialer_proof_is_valid_only_on_its_own_channel(net: InMemoryCoop) -> None:
     net.create_coop("anna")
     keys = net["anna"].context.keys
-    membership = net["anna"].context.require_membership()
+    coop = net["anna"].context.require_coop()
     channel = b"\x01" * 32
     other_channel = b"\x02" * 32
     as_dialer, as_listener = (
-        AUTH_SCHEME + base64.b64encode(sign(keys.identity, keys.signing_seed, membership.coop_id, channel)).decode()
+        AUTH_SCHEME + base64.b64encode(sign(keys.identity, keys.signing_seed, coop.coop_id, channel)).decode()
         for sign in (tunnel.sign_dialer_proof, tunnel.sign_listener_proof)
     )
-    assert identify_dialer(membership, as_dialer, channel) == net["anna"].member_id
-    assert identify_dialer(membership, as_dialer, other_channel) is None
-    assert identify_dialer(membership, as_listener, channel) is None, "every node gives this proof to whoever dials it"
-    assert identify_dialer(membership, "Coopnode ä", channel) is None
+    assert identify_dialer(coop, as_dialer, channel) == net["anna"].member_id
+    assert identify_dialer(coop, as_dialer, other_channel) is None
+    assert identify_dialer(coop, as_listener, channel) is None, "every node gives this proof to whoever dials it"
+    assert identify_dialer(coop, "Coopnode ä", channel) is None
 
 
 def test_publicly_known_hashes_cover_a_salt(net: InMemoryCoop) -> None:

@@ -102,7 +102,7 @@ async def test_pickup_route_is_saved_edited_and_removed(admin: AdminSession) -> 
 async def test_steward_manages_a_brand(admin: AdminSession) -> None:
     context = admin.node.node.context
     assert "Only a steward" in (await admin.post_form("/admin/brands/save", name="Valley")).text
-    context.require_membership().roster.offices["steward"] = ((context.member_id, 2**50),)  # type: ignore[index]
+    context.require_state().offices["steward"] = ((context.member_id, 2**50),)  # type: ignore[index]
     assert "could be mistaken" in (await admin.post_form("/admin/brands/save", name="BERT")).text
     await admin.post_form("/admin/brands/save", name="Valley", description="Baked here")
     await admin.post_form("/admin/brands/grant", brand="valley", member="Bert", skus="rye\r\nspelt", until="2999-01-01")
@@ -146,7 +146,7 @@ async def test_leaving_needs_the_name_of_the_coop(admin: AdminSession) -> None:
     assert (await admin.post_form("/admin/membership/leave", confirmation="north")).status == 303
     context = admin.node.node.context
     pending = context.database.read(lambda tx: tx.gossip_items.list_by_topic(b"leave"))
-    assert pending or context.require_membership().roster.members[context.member_id].status == LEFT
+    assert pending or context.require_state().members[context.member_id].status == LEFT
     for path in ("/admin/membership", "/admin/peers"):
         assert (await admin.get(path)).status == 200
 

@@ -54,7 +54,7 @@ async def member(node: RunningNode) -> AdminSession:
 def treasurer(node: RunningNode) -> None:
     """Make Anna the treasurer without an election."""
     context = node.node.context
-    context.require_membership().roster.offices["treasurer"] = ((context.member_id, 2**50),)  # type: ignore[index]
+    context.require_state().offices["treasurer"] = ((context.member_id, 2**50),)  # type: ignore[index]
 
 
 async def test_treasury_requires_login_and_treasurer_to_write(node: RunningNode, member: AdminSession) -> None:
@@ -205,7 +205,7 @@ async def test_treasurer_divides_a_rebate_and_prints_the_reports(member: AdminSe
 async def test_treasurer_repays_a_former_members_share(
     node: RunningNode, member: AdminSession, treasurer: None
 ) -> None:
-    members = node.node.context.require_membership().roster.members
+    members = node.node.context.require_state().members
     former = b"f" * 20
     members[former] = replace(members[node.node.context.member_id], member_id=former, status="left")
     post = partial(member.post_form, "/admin/treasury", member=former.hex(), amount="200")

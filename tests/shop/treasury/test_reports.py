@@ -75,18 +75,18 @@ def write_accounts(tx: Transaction, context: NodeContext) -> None:
 def appoint_treasurer(net: InMemoryCoop, name: str, until_ms: int = 2**50) -> None:
     """Make a member the treasurer without holding an election."""
     for shop in net.members.values():
-        membership = shop.context.require_membership()
-        membership.roster.offices["treasurer"] = ((net[name].member_id, until_ms),)  # type: ignore[index]
+        coop = shop.context.require_coop()
+        coop.state.offices["treasurer"] = ((net[name].member_id, until_ms),)  # type: ignore[index]
 
 
 def set_policy(net: InMemoryCoop, name: str, value: PolicyValue, since_ms: int = 0) -> None:
     """Set a policy parameter without holding a vote."""
     for shop in net.members.values():
-        roster = shop.context.require_membership().roster
-        roster.policy_entries[name] = PolicyEntry(value, 0, since_ms)  # type: ignore[index]
-        roster.__dict__.pop("policy", None)
-        roster.__dict__.pop("rules_version", None)
-        roster.__dict__.pop("needed_version", None)
+        state = shop.context.require_state()
+        state.policy_entries[name] = PolicyEntry(value, 0, since_ms)  # type: ignore[index]
+        state.__dict__.pop("policy", None)
+        state.__dict__.pop("rules_version", None)
+        state.__dict__.pop("needed_version", None)
 
 
 def get_member_totals(report: Any, name: str) -> dict[str, str]:

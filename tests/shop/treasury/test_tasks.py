@@ -49,11 +49,11 @@ async def test_totals_are_stored_in_background(transport: FakeTransport, monkeyp
     assert waits == [BUSY_INTERVAL_S] * 2 + [periodic_tasks.IDLE_INTERVAL_S] * 2, (
         "one member per step, then the idle interval"
     )
-    membership = host.context.require_membership()
+    coop = host.context.require_coop()
 
     def count_stored(tx: Any) -> tuple[int, int]:
         return len(tx.table(TreasuryTotalsTable).get_roots()), len(
-            LedgerSnapshot(tx, membership).reconcile(AccountingPeriod(0, 999_912)).totals
+            LedgerSnapshot(tx, coop).reconcile(AccountingPeriod(0, 999_912)).totals
         )
 
     assert host.context.database.read(count_stored) == (3, 3)

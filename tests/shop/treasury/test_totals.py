@@ -65,17 +65,17 @@ def write_account(tx: Transaction, member_id: bytes, changes: dict[AccountKey, A
 def fake_membership(*former_members: bytes) -> Any:
     """Return a membership that includes everyone except the given members."""
     return SimpleNamespace(
-        roster=SimpleNamespace(members=MEMBERS, is_member=lambda member_id: member_id not in former_members)
+        state=SimpleNamespace(members=MEMBERS, is_member=lambda member_id: member_id not in former_members)
     )
 
 
-def assert_totals_match(tx: Transaction, membership: Any, expected_accounts: AccountsByMember) -> None:
+def assert_totals_match(tx: Transaction, coop: Any, expected_accounts: AccountsByMember) -> None:
     for period in (YEAR, ALL):
         in_period = {
             item: {p: e for p, e in entries.items() if period.contains(p.month)}
             for item, entries in expected_accounts.items()
         }
-        actual = LedgerSnapshot(tx, membership).reconcile(period)
+        actual = LedgerSnapshot(tx, coop).reconcile(period)
         expected = reconcile_accounts(in_period)
         assert actual.totals == {
             key: item for key, item in sorted(expected.totals.items()) if item != sales_reports.MemberTotals()
@@ -85,7 +85,7 @@ def assert_totals_match(tx: Transaction, membership: Any, expected_accounts: Acc
             k: item for k, item in expected.fees.items() if item
         }
         assert {
-            item: entries for item, entries in LedgerSnapshot(tx, membership).get_accounts(period).items() if entries
+            item: entries for item, entries in LedgerSnapshot(tx, coop).get_accounts(period).items() if entries
         } == {item: entries for item, entries in in_period.items() if entries}
 
 
@@ -97,9 +97,9 @@ def database(tmp_path: Path) -> Iterator[Database]:
 
 def test_stored_totals_match_full_recomputation(database: Database) -> None:
     rng = random.Random(8)
-    membership = fake_membership()
+    coop = fake_membership()
     expected_accounts: AccountsByMember = {member_id: {} for member_id in MEMBERS}
-    context: Any = SimpleNamespace(membership=membership)
+    context: Any = SimpleNamespace(coop=coop)
     for _ in range(60):
         author = rng.choice(MEMBERS)
         account_key = AccountKey(rng.choice(MONTHS), rng.choice(("EUR", "CHF")), rng.choice(MEMBERS))
@@ -110,10 +110,10 @@ def test_stored_totals_match_full_recomputation(database: Database) -> None:
             expected_accounts[author][account_key] = entry
         if rng.random() < 0.4:
             database.write(totals.update_stored_totals, context, rng.randrange(1, 3))
-        database.read(assert_totals_match, membership, expected_accounts)
+        database.read(assert_totals_match, coop, expected_accounts)
     while database.write(totals.update_stored_totals, context, 1):
         pass
-    database.read(assert_totals_match, membership, expected_accounts)
+    database.read(assert_totals_match, coop, expected_accounts)
 
 
 def test_former_members_account_outlasts_their_catalog(database: Database) -> None:
@@ -122,7 +122,7 @@ def test_former_members_account_outlasts_their_catalog(database: Database) -> No
     bought = AccountEntry(SalesTotal(), SalesTotal(1_000, 20, 1, bytes(32)))
     database.write(write_account, anna, {AccountKey(202612, "EUR", bert): sold, AccountKey(202612, "EUR", anna): sold})
     database.write(write_account, bert, {AccountKey(202612, "EUR", anna): bought})
-    database.write(totals.update_stored_totals, SimpleNamespace(membership=fake_membership()), 9)  # type: ignore[arg-type]
+    database.write(totals.update_stored_totals, SimpleNamespace(coop=fake_membership()), 9)  # type: ignore[arg-type]
     database.write(write_account, anna, {AccountKey(202612, "EUR", other): None for other in (anna, bert)})
     actual = database.read(lambda tx: LedgerSnapshot(tx, fake_membership(anna)).reconcile(YEAR))
     assert (actual.totals[anna, "EUR"].fee_minor, actual.discrepancies) == (40, ())
@@ -137,10 +137,10 @@ def test_overflowing_account_is_ignored(database: Database) -> None:
     database.write(
         write_account, bert, {AccountKey(202612, "EUR", anna): AccountEntry(SalesTotal(1_000, 20, 1, bytes(32)))}
     )
-    assert database.write(totals.update_stored_totals, SimpleNamespace(membership=fake_membership()), 9) == 0  # type: ignore[arg-type]
+    assert database.write(totals.update_stored_totals, SimpleNamespace(coop=fake_membership()), 9) == 0  # type: ignore[arg-type]
     actual = database.read(lambda tx: LedgerSnapshot(tx, fake_membership()).reconcile(YEAR)).totals
     assert (actual[anna, "EUR"].sold_minor, actual[bert, "EUR"].sold_minor) == (0, 1_000)
 
 
 def test_node_without_coop_computes_no_totals(database: Database) -> None:
-    assert database.write(totals.update_stored_totals, SimpleNamespace(membership=None), 9) == 0  # type: ignore[arg-type]
+    assert database.write(totals.update_stored_totals, SimpleNamespace(coop=None), 9) == 0  # type: ignore[arg-type]

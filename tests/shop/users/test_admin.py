@@ -439,7 +439,7 @@ async def test_local_names_reach_the_admin_pages(node: RunningNode, host: str, s
 
 async def test_account_pages_work_without_a_coop(owner: AdminSession) -> None:
     context = owner.node.node.context
-    with patch.object(type(context), "membership", None):
+    with patch.object(type(context), "coop", None):
         session = to_session(owner.node, await log_in(owner.node))
         assert await is_logged_in(session)
         assert is_confirmation(await submit(session, "/admin/account/password", new_password=NEW_PASSWORD))

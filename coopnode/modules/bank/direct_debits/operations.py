@@ -73,7 +73,7 @@ def request_mandates(tx: Transaction, context: NodeContext, request: RequestMand
     mailbox = MessageBox(tx, context)
     count = 0
     fields = {"creditor_name": creditor.name, "creditor_id": creditor.creditor_id}
-    for member_id in context.require_membership().roster.members:
+    for member_id in context.require_state().members:
         thread = load_mandate(mailbox, context.member_id, member_id)
         if thread is None:
             mailbox.send(

@@ -158,12 +158,12 @@ def _revoke(mailbox: MessageBox, threads: list[MandateThread]) -> int:
 
 def list_own_threads(mailbox: MessageBox) -> list[MandateThread]:
     """Return the threads that current and former treasurers have with this member. Anyone else's are ignored."""
-    terms = reports.get_treasurer_terms(mailbox.tx, mailbox.context.require_membership())
+    terms = reports.get_treasurer_terms(mailbox.tx, mailbox.context.require_coop())
     return [thread for treasurer in terms if (thread := load_mandate(mailbox, treasurer, mailbox.context.member_id))]
 
 
 def _filter_current(tx: Transaction, context: NodeContext, threads: list[MandateThread]) -> list[MandateThread]:
-    terms = reports.get_treasurer_terms(tx, context.require_membership())
+    terms = reports.get_treasurer_terms(tx, context.require_coop())
     return [thread for thread in threads if is_office_holder(terms, thread.treasurer_id, context.env.now_ms())]
 
 

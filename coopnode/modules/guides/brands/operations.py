@@ -103,7 +103,7 @@ def get_listing_brand(
 def build_brand_views(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[rpc_schemas.BrandView]:
     """Return all brands with the licenses of current members."""
     now_ms = context.env.now_ms()
-    members = {key.hex(): key for key in context.require_membership().roster.current}
+    members = {key.hex(): key for key in context.require_state().current}
 
     def build_license(member: str, fields: Mapping[str, Any]) -> rpc_schemas.BrandLicense:
         holder = asdict(catalog.get_named_member(members[member]))

@@ -88,7 +88,7 @@ def create_app(node: NodeRuntime) -> web.Application:
     @web.middleware
     async def add_cache_headers(request: web.Request, handler: Handler) -> web.StreamResponse:
         """Tell the main process how up to date a cacheable response is."""
-        progress = f"{node.indexer.version}.{node.context.require_membership().roster.slot}"
+        progress = f"{node.indexer.version}.{node.context.require_state().slot}"
         response = await handler(request)
         if CACHEABLE_KEY in response:
             response.headers[ipc.PROGRESS_HEADER] = progress
@@ -112,7 +112,7 @@ async def follow_node(node: NodeRuntime, pipe: asyncio.StreamReader) -> None:
             await asyncio.to_thread(watcher.apply_change, stream, stock, profile_changed=profile_changed)
             continue
         # The node may have just joined a co-op.
-        if context.membership is None or message["block"] != context.membership.roster.slot:
+        if context.coop is None or message["block"] != context.coop.state.slot:
             await node.read(context.reload)
         await asyncio.to_thread(watcher.advance_to, message["searchable_seq"], message["index_version"])
 

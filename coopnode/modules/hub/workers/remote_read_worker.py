@@ -130,8 +130,8 @@ class RemoteWorker:
             raise NodeError(
                 "The database was replaced by an older copy or belongs to another node. Restart this worker."
             )
-        membership = self.node.context.membership
-        has_new_block = bool(tx.blocks.list_after(-1 if membership is None else membership.roster.slot, 1))
+        coop = self.node.context.coop
+        has_new_block = bool(tx.blocks.list_after(-1 if coop is None else coop.state.slot, 1))
         return self._trail.poll(tx), has_new_block
 
 

@@ -189,10 +189,7 @@ class WorkerPool(ModuleService[NodeRuntime]):
         response.headers.update(kept)
         if progress:  # Do not cache what was built from older data.
             index_version, slot = progress.split(".")
-            if (
-                index_version == self.node.indexer.version
-                and int(slot) >= self.node.context.require_membership().roster.slot
-            ):
+            if index_version == self.node.indexer.version and int(slot) >= self.node.context.require_state().slot:
                 response[CACHEABLE_KEY] = True
         return response
 
@@ -253,9 +250,9 @@ class WorkerPool(ModuleService[NodeRuntime]):
         indexer = self.node.indexer
         last_sent = b""
         while True:
-            membership = self.node.context.membership
+            coop = self.node.context.coop
             seq = indexer.searchable_seq
-            slot = -1 if membership is None else membership.roster.slot
+            slot = -1 if coop is None else coop.state.slot
             message = ipc.encode_message(
                 ipc.PROGRESS_MESSAGE, searchable_seq=seq, index_version=indexer.version, block=slot
             )

@@ -140,7 +140,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "location": planned.start,
                 "trip_map": maps.layout_map(_build_markers(selected, planned.options)),
                 "is_round_trip": planned.options.start is not None and planned.options.end is None,
-                "criteria": parameters.get_criteria(catalog_api.require_coop(node).roster.policy),
+                "criteria": parameters.get_criteria(catalog_api.require_coop(node).state.policy),
                 "note": listing_lookup.get_outage_note(node),
             }
 

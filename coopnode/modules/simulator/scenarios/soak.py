@@ -28,7 +28,7 @@ from coopnode.modules.simulator.parameters import SimulationParameters
 from coopnode.modules.simulator.recorder import SimulationRecorder
 from coopnode.modules.simulator.scheduler import MS, SECOND, EventScheduler
 from coopnode.modules.simulator.storage import SharedItems
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.protocol.durations import DAY_MS, WEEK_MS
 from coopnode.protocol.governance.charter import DEFAULT_RULES, ORDINARY
 from coopnode.protocol.governance.polls import PollResult, PollState
@@ -50,7 +50,7 @@ _SHARED_TYPES = (
     SimulationEnvironment,
     SimulatedCoop,
     VerificationCache,
-    CoopMembership,
+    CoopView,
     SharedItems,
     SimulationRecorder,
     EventScheduler,
@@ -97,32 +97,32 @@ class SoakWorkload:
             "effect": {"kind": "resolve"},
         }
         proposal = self.sign(cluster.nodes[week % len(cluster.nodes)], PROPOSAL, proposal_fields)
-        membership = cluster.coop.membership
-        roster = cluster.coop.membership.roster
+        coop = cluster.coop.coop
+        state = cluster.coop.coop.state
         poll = PollState(
             proposal,
             ORDINARY,
             DEFAULT_RULES[ORDINARY],
-            roster.slot,
+            state.slot,
             now_ms,
             now_ms + WEEK_MS,
             0,
-            roster.active,
+            state.active,
             (),
             0,
             0,
         )
         previous_poll = self._poll
-        outcomes = dict(roster.outcomes)
+        outcomes = dict(state.outcomes)
         if previous_poll is not None:
             voters = len(previous_poll.voters)
             outcomes[previous_poll.poll_id] = PollOutcome(
-                previous_poll.poll_id, ORDINARY, PollResult.PASSED, roster.slot, now_ms, voters, voters, ()
+                previous_poll.poll_id, ORDINARY, PollResult.PASSED, state.slot, now_ms, voters, voters, ()
             )
-        new_roster = replace(roster, time_ms=now_ms, polls={poll.poll_id: poll}, outcomes=outcomes)
-        cluster.coop.membership = structs.replace(membership, roster=new_roster)
+        new_roster = replace(state, time_ms=now_ms, polls={poll.poll_id: poll}, outcomes=outcomes)
+        cluster.coop.coop = structs.replace(coop, state=new_roster)
         for node in cluster.nodes:
-            node.ingest.membership = cluster.coop.membership
+            node.ingest.coop = cluster.coop.coop
             for item in node.tx.gossip_items.list_by_topic(b"" if previous_poll is None else previous_poll.poll_id):
                 node.tx.gossip_items.delete(item.item_id)
         self._poll = poll

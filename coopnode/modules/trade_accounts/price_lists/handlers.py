@@ -99,7 +99,7 @@ def send_changes(mailbox: MessageBox, name: str) -> None:
         customers_by_home[home].append(customer_id)
     encode_parts = cache(lambda list_id: price_lists.encode_parts(tx.table(PriceListTable).list_lines(list_id)))
     for home in sorted({*customers_by_home, *tx.table(PriceListTable).list_homes(own_id, name)} - {own_id}):
-        if not mailbox.context.require_membership().roster.is_member(home):
+        if not mailbox.context.require_state().is_member(home):
             continue
         channel = _ListChannel(mailbox, own_id, home, name)
         customers = customers_by_home[home]

@@ -204,7 +204,7 @@ def _save_lines(
     tax_included: bool | None,
     lines: Sequence[PriceLine],
 ) -> PriceListRow:
-    context.require_membership()
+    context.require_coop()
     if not (name := " ".join(name.split())):
         raise InvalidInputError("Enter a name for the price list. Customers see it next to the price.")
     if len(lines) > MAX_PRICE_LINES or max(Counter(line.sku for line in lines).values(), default=0) > MAX_LINES_PER_SKU:

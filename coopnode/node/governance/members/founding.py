@@ -40,9 +40,9 @@ def create_coop(tx: Transaction, context: NodeContext, request: rpc_schemas.Crea
             choices=", ".join(CHARTER_PRESETS),
         )
     context.create_coop(tx, request.name, preset)
-    membership = context.require_membership()
+    coop = context.require_coop()
     tx.post_commit.roster_changed = True
-    return rpc_schemas.CreatedCoop(membership.roster.name, membership.coop_id.hex(), context.member_id.hex())
+    return rpc_schemas.CreatedCoop(coop.state.name, coop.coop_id.hex(), context.member_id.hex())
 
 
 def create_invitation(
@@ -55,7 +55,7 @@ def create_invitation(
         raise InvalidInputError("An invitation must allow 1 to 100 uses.")
     urls = _list_endpoints(tx, context, request.endpoints)
     text = context.create_invitation(tx, request.uses, request.days, urls)
-    admission = parameters.get_choice_parameter(context.require_roster().policy, "admission")
+    admission = parameters.get_choice_parameter(context.require_state().policy, "admission")
     return rpc_schemas.CreatedInvitation(text, request.uses, request.days, urls, admission, _check_urls(urls))
 
 
@@ -63,13 +63,13 @@ def list_invitations(
     tx: Transaction, context: NodeContext, request: rpc_schemas.ListInvitations
 ) -> rpc_schemas.InvitationList:
     """Return this member's invitations that are neither expired nor used up."""
-    membership = context.require_membership()
+    coop = context.require_coop()
     urls = () if request.endpoints == [] else tuple(_list_endpoints(tx, context, request.endpoints))
     secrets = invitation_secrets.load_secrets(tx, context.keys)
 
     def format_code(statement: statements.SignedStatement) -> str:
         secret = secrets.get(statement.fields["nonce"])
-        return format_invitation(InvitationCode(membership.coop_id, statement, urls, secret)) if secret else ""
+        return format_invitation(InvitationCode(coop.coop_id, statement, urls, secret)) if secret else ""
 
     invitations = [
         rpc_schemas.OpenInvitation(
@@ -78,7 +78,7 @@ def list_invitations(
             created_at_ms=statement.revision // 1_000,
             expires_at_ms=statement.fields["until_ms"],
             uses=statement.fields["uses"],
-            used=membership.roster.invitation_uses.get(statement.slot, 0),
+            used=coop.state.invitation_uses.get(statement.slot, 0),
             is_revoked=bool(statement.fields.get("revoked")),
         )
         for statement in _load_own_invitations(tx, context)
@@ -139,14 +139,14 @@ async def join_coop(
         verified = await reconnect.reconnect(context, request.invitation, host)
     else:
         await join.join_coop(context, request.invitation, associate=request.associate)
-    membership = context.require_membership()
+    coop = context.require_coop()
     return rpc_schemas.JoinResult(
-        coop=membership.roster.name,
-        coop_id=membership.coop_id.hex(),
-        member_count=len(membership.roster.members),
-        block=membership.preview_slot or membership.roster.slot,
+        coop=coop.state.name,
+        coop_id=coop.coop_id.hex(),
+        member_count=len(coop.state.members),
+        block=coop.preview_slot or coop.state.slot,
         state="member" if context.is_member else "applied",
-        admission=parameters.get_choice_parameter(membership.roster.policy, "admission"),
+        admission=parameters.get_choice_parameter(coop.state.policy, "admission"),
         reconnected=[address.url for address in verified],
         addresses=context.database.read(list_other_urls, context),
     )
@@ -154,13 +154,13 @@ async def join_coop(
 
 def get_coop(tx: Transaction, context: NodeContext, request: rpc_schemas.GetCoop) -> rpc_schemas.CoopView:
     """Return the co-op's identity, policy and members."""
-    membership = context.require_membership()
+    coop = context.require_coop()
     return rpc_schemas.CoopView(
-        coop=membership.roster.name,
-        coop_id=membership.coop_id.hex(),
-        block=membership.roster.slot,
-        state_hash=membership.roster.state_hash.hex(),
-        policy=dict(membership.roster.policy),
+        coop=coop.state.name,
+        coop_id=coop.coop_id.hex(),
+        block=coop.state.slot,
+        state_hash=coop.state.state_hash.hex(),
+        policy=dict(coop.state.policy),
         members=msgspec.convert(CatalogReader(tx, context).list_members(include_hidden=True), list[MemberSchema]),
     )
 
@@ -181,7 +181,7 @@ def list_own_urls(tx: Transaction, context: NodeContext) -> list[str]:
 
 def list_other_urls(tx: Transaction, context: NodeContext) -> list[str]:
     """Return the addresses of a few other members' nodes, best first."""
-    return [] if context.membership is None else list_shareable_urls(tx, context)[:MAX_OTHER_ADDRESSES]
+    return [] if context.coop is None else list_shareable_urls(tx, context)[:MAX_OTHER_ADDRESSES]
 
 
 def _list_endpoints(tx: Transaction, context: NodeContext, own_urls: Sequence[str] | None) -> list[str]:

@@ -28,7 +28,7 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.Rota
     seed = None if request.recovery_key is None else keystore.parse_recovery_key(request.recovery_key)
     next_seed = None if seed is None else context.env.random_bytes(32)
     passphrase = _check_passphrase(context, request.passphrase)
-    if context.membership is not None and context.publisher.is_awaiting_key_vote(context.membership):
+    if context.coop is not None and context.publisher.is_awaiting_key_vote(context.coop):
         raise NodeError("The members have not approved your new key yet, so it cannot be rotated.")
     was_replaced = get_key(tx, context, rpc_schemas.GetKey()).state in ("replaced", "contested")
     known = _get_replicated_identity(context) or context.keys.identity
@@ -58,9 +58,9 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.Rota
 
 def _check_sheet_is_not_due(tx: Transaction, context: NodeContext) -> None:
     """Raise NodeError if a new sheet may have taken effect unseen. A rotation would then lock this node out."""
-    if context.membership is None or not context.keys.is_sheet_pending or context.publisher.is_confirmed:
+    if context.coop is None or not context.keys.is_sheet_pending or context.publisher.is_confirmed:
         return
-    state = context.require_roster()
+    state = context.require_state()
     proposal = sheet_replacement.find_proposal(tx, state)
     rule = state.charter[ADMISSION]
     if proposal is not None and context.env.now_ms() >= proposal.revision // 1_000 + rule.notice_ms + rule.window_ms:
@@ -87,7 +87,7 @@ def replace_recovery_sheet(
     seed = context.env.random_bytes(32)
     new_keys = keystore.request_sheet(context.keys, seed)
     # A node that has published, and then lost its database, must keep its member ID.
-    is_unknown = context.membership is None and not context.data_dir.high_water.exists()
+    is_unknown = context.coop is None and not context.data_dir.high_water.exists()
     saved_keys = keystore.restart_identity(new_keys) if is_unknown else new_keys
     keystore.save_keys(context.data_dir.keys, saved_keys, passphrase, context.env.random_bytes)
     context.request_sheet(tx, new_keys)
@@ -130,13 +130,13 @@ def get_recovery_sheet(
             "This is not the member's current recovery key. It belongs to another member or has been replaced. "
             "Use the most recent recovery sheet."
         )
-    membership = context.membership
+    coop = context.coop
     return rpc_schemas.RecoverySheet(
         name=context.config.name,
         member=context.member_id.hex(),
         recovery_key=request.recovery_key,
-        coop="" if membership is None else membership.roster.name,
-        coop_id="" if membership is None else membership.coop_id.hex(),
+        coop="" if coop is None else coop.state.name,
+        coop_id="" if coop is None else coop.coop_id.hex(),
         own_addresses=founding.list_own_urls(tx, context),
         addresses=founding.list_other_urls(tx, context),
     )
@@ -180,9 +180,9 @@ def get_key(tx: Transaction, context: NodeContext, request: rpc_schemas.GetKey) 
     current = context.keys.identity.current
     state: rpc_schemas.KeyState = "valid"
     claim = own_statement = None
-    if identity is not None and context.require_roster().members.get(context.member_id) is not None:
+    if identity is not None and context.require_state().members.get(context.member_id) is not None:
         own_statement = _find_successor_statement(context)
-        if context.publisher.is_awaiting_key_vote(context.require_membership()):
+        if context.publisher.is_awaiting_key_vote(context.require_coop()):
             state = "pending" if own_statement is not None else "replaced"
         elif identity.is_frozen:
             state = "contested"
@@ -205,12 +205,12 @@ def _build_claim(statement: bytes) -> rpc_schemas.KeyClaim:
 
 def _get_replicated_identity(context: NodeContext) -> MemberIdentity | None:
     """Return this member's keys and key history as the co-op knows them."""
-    return None if context.membership is None else context.membership.get_identity(context.member_id)
+    return None if context.coop is None else context.coop.get_identity(context.member_id)
 
 
 def _find_successor_statement(context: NodeContext) -> IdentityStatement | None:
     """Return our first key change that the co-op has not recorded yet, so that a vote can approve it."""
-    recorded = context.require_roster().members[context.member_id].identity_id
+    recorded = context.require_state().members[context.member_id].identity_id
     statements = (identity.decode_identity_statement(encoded) for encoded in context.keys.identity_log)
     return next((statement for statement in statements if statement.prev == recorded), None)
 
@@ -224,12 +224,12 @@ def recover_keys(
     members must vote. The directory then belongs to that member and must be reopened. Raises NotFoundError,
     InvalidInputError or NodeError.
     """
-    membership = context.require_membership()
-    members = membership.roster.members
+    coop = context.require_coop()
+    members = coop.state.members
     candidates = [(candidate, member_names.get(candidate, candidate.hex())) for candidate in members]
     member_id = catalog_member_names.resolve_member(request.member, candidates, "coopnode coop roster")
     entry = members[member_id]
-    identity = membership.get_identity(member_id)
+    identity = coop.get_identity(member_id)
     name = member_names.get(member_id, member_id.hex())
     if not entry.is_current:
         raise NotFoundError("{name} is no longer a member of the co-op. Join as a new member.", name=name)
@@ -256,8 +256,8 @@ def recover_keys(
         name=name,
         member=member_id.hex(),
         recovery_key=keystore.format_recovery_key(recovery_seed),
-        coop=membership.roster.name,
-        coop_id=membership.coop_id.hex(),
+        coop=coop.state.name,
+        coop_id=coop.coop_id.hex(),
         addresses=founding.list_other_urls(tx, context),
         claim=_build_claim(keys.identity_log[-1]) if request.recovery_key is None else None,
     )

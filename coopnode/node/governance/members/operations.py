@@ -52,7 +52,7 @@ def get_tellers(tx: Transaction, context: NodeContext, request: GetTellers) -> T
 
 def list_applications(tx: Transaction, context: NodeContext, request: ListApplications) -> ApplicationList:
     """Return the pending membership applications and their unmet criteria."""
-    state = context.require_roster()
+    state = context.require_state()
     names = context.get_trading_names(tx)
     now_ms = context.env.now_ms()
     criteria = parameters.get_criteria(state.policy) if parameters.get_int_parameter(state.policy, "attesters") else {}
@@ -78,7 +78,7 @@ def list_applications(tx: Transaction, context: NodeContext, request: ListApplic
 
 def attest_member(tx: Transaction, context: NodeContext, request: AttestMember) -> AttestationView:
     """Attest that a member or applicant meets a membership criterion. An `until_ms` of 0 revokes that."""
-    criteria = parameters.get_criteria(context.require_roster().policy)
+    criteria = parameters.get_criteria(context.require_state().policy)
     criterion = request.criterion
     if criterion not in criteria:
         raise InvalidInputError(
@@ -104,33 +104,33 @@ def check_name(tx: Transaction, context: NodeContext, request: CheckName) -> Ava
 
 def _apply_change(tx: Transaction, context: NodeContext) -> MembershipChange:
     context.process_pending(tx)
-    return MembershipChange(context.require_roster().name)
+    return MembershipChange(context.require_state().name)
 
 
 def leave_coop(tx: Transaction, context: NodeContext, request: LeaveCoop) -> MembershipChange:
     """Give notice to leave the co-op."""
-    roster = context.require_roster()
-    if roster.active == (context.member_id,):
+    state = context.require_state()
+    if state.active == (context.member_id,):
         raise NodeError(
             Message("You are the only active member, so nobody could record your departure. Stop the node instead.")
         )
-    context.sign_statement(tx, statements.LEAVE, {"slot": roster.slot, "reason": request.reason})
+    context.sign_statement(tx, statements.LEAVE, {"slot": state.slot, "reason": request.reason})
     return _apply_change(tx, context)
 
 
 def reactivate_membership(tx: Transaction, context: NodeContext, request: ReactivateMembership) -> MembershipChange:
     """Restore the voting rights of this member, dormant after a period of inactivity, or cancel its notice to leave."""
-    roster = context.require_roster()
-    entry = roster.members.get(context.member_id)
-    if entry is None or not roster.can_reactivate(entry):
+    state = context.require_state()
+    entry = state.members.get(context.member_id)
+    if entry is None or not state.can_reactivate(entry):
         raise NodeError(Message("This member is not dormant and does not need reactivating."))
-    context.sign_statement(tx, statements.REACTIVATE, {"slot": roster.slot})
+    context.sign_statement(tx, statements.REACTIVATE, {"slot": state.slot})
     return _apply_change(tx, context)
 
 
 def call_to_reconvene(tx: Transaction, context: NodeContext, request: CallToReconvene) -> MembershipChange:
     """Sign a call to replace unresponsive tellers; it takes effect once enough members have signed one."""
-    if context.member_id not in context.require_roster().members.teller_candidates:
+    if context.member_id not in context.require_state().members.teller_candidates:
         raise NodeError(
             Message(
                 "Only a voting member whose node was running before can ask to go on. Ask one of them, and keep this "
@@ -146,7 +146,7 @@ def call_to_reconvene(tx: Transaction, context: NodeContext, request: CallToReco
 def support_member(tx: Transaction, context: NodeContext, request: SupportMember) -> MembershipChange:
     """Support a newcomer on probation. Raises NodeError."""
     newcomer_id = _find_newcomer(tx, context, request.member)
-    if context.require_roster().probations[newcomer_id].supporter_id == context.member_id:
+    if context.require_state().probations[newcomer_id].supporter_id == context.member_id:
         raise InvalidInputError("You already count as a supporter. They need the support of someone else.")
     context.sign_statement(tx, statements.SUPPORT, {"newcomer": newcomer_id})
     return _apply_change(tx, context)
@@ -164,7 +164,7 @@ def object_to_member(tx: Transaction, context: NodeContext, request: ObjectToMem
 def _find_newcomer(tx: Transaction, context: NodeContext, text: str) -> bytes:
     governance_service.require_voting_rights(context)
     member_id = proposal_builder.resolve_member(tx, context, text)
-    if member_id not in context.require_roster().probations:
+    if member_id not in context.require_state().probations:
         raise InvalidInputError(
             "The vote of '{name}' does not depend on support. See `coopnode coop roster`.", name=text
         )
@@ -178,9 +178,9 @@ def rewind_chain(tx: Transaction, context: NodeContext, request: RewindChain) ->
     if clocks.is_outvoted:
         raise NodeError("This computer's clock differs from the other members'. Correct the wrong clocks first.")
     is_confirmed = clocks.has_peers and context.consensus.heartbeats.is_node_running
-    if len(context.require_roster().tellers) > 1 and not is_confirmed:
+    if len(context.require_state().tellers) > 1 and not is_confirmed:
         raise NodeError("Another member's node must be connected, to confirm that this computer's clock is right.")
-    if context.require_membership().genesis.time_ms > now_ms + MAX_BLOCK_AGE_MS:
+    if context.require_coop().genesis.time_ms > now_ms + MAX_BLOCK_AGE_MS:
         raise NodeError(
             "By this computer's clock, the co-op has not been founded yet. If the clock is right, continue with "
             "`coopnode coop continue --successor`."
@@ -193,7 +193,7 @@ def rewind_chain(tx: Transaction, context: NodeContext, request: RewindChain) ->
 
 def follow_other_chain(tx: Transaction, context: NodeContext, request: FollowOtherChain) -> MembershipChange:
     """Replace our side of a fork with the one that prevails. Raises NodeError if no member has shown one."""
-    fork = next(iter(chain_forks.load_forks(tx, context.require_roster())), None)
+    fork = next(iter(chain_forks.load_forks(tx, context.require_state())), None)
     if fork is None or not fork.replacement:
         raise NodeError("No member has minutes that should replace this node's. Nothing was changed.")
     used_statements = chain_forks.discard_branch(tx, fork)
@@ -210,15 +210,15 @@ def follow_other_chain(tx: Transaction, context: NodeContext, request: FollowOth
 
 def _reload_shorter_chain(tx: Transaction, context: NodeContext) -> None:
     context.reload(tx)
-    tx.blocks.delete_terms_after(context.require_roster().teller_epoch)
+    tx.blocks.delete_terms_after(context.require_state().teller_epoch)
     context.consensus.reset_cache()
     tx.post_commit.roster_changed = True
 
 
 def accept_reconvening(tx: Transaction, context: NodeContext, request: AcceptReconvening) -> MembershipChange:
     """Consent to a reconvening with doubtful dates. Raises NodeError if there is none."""
-    block_dates.accept_reconvening(tx, context.require_roster())
-    return MembershipChange(context.require_roster().name)
+    block_dates.accept_reconvening(tx, context.require_state())
+    return MembershipChange(context.require_state().name)
 
 
 OPERATIONS = (

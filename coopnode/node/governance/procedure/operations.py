@@ -54,9 +54,9 @@ def _require_notice(tx: Transaction, context: NodeContext, proposal: str) -> Pol
         raise NodeError("This is possible once the proposal is seconded and recorded, until voting opens.")
     if stage == "withdrawn":
         raise NodeError("This proposal has been withdrawn.")
-    if stage != "notice" or context.require_roster().polls[poll_id].opens_at_ms <= context.env.now_ms():
+    if stage != "notice" or context.require_state().polls[poll_id].opens_at_ms <= context.env.now_ms():
         raise NodeError("This was only possible until voting opened. Submit a new proposal instead.")
-    return context.require_roster().polls[poll_id]
+    return context.require_state().polls[poll_id]
 
 
 def withdraw_proposal(tx: Transaction, context: NodeContext, request: rpc_schemas.WithdrawProposal) -> ProposalView:
@@ -80,9 +80,9 @@ def amend_proposal(tx: Transaction, context: NodeContext, request: rpc_schemas.A
     fields = revisions.revise_proposal(poll.proposal, poll.revisions.amendment).fields
     current = {name: fields[name] for name in revisions.WORDING_FIELDS}
     wording = current | {"effect": _amend_effect(current["effect"], request.values)}
-    proposal_checks.check_effect(context.require_roster(), wording["effect"])
+    proposal_checks.check_effect(context.require_state(), wording["effect"])
     get_name = context.get_trading_names(tx).get_name
-    proposal_checks.check_rules_version(context.require_roster(), wording["effect"], get_name)
+    proposal_checks.check_rules_version(context.require_state(), wording["effect"], get_name)
     if request.options is not None:
         if poll.effect["kind"] == "elect" or not fields["options"]:
             raise InvalidInputError("This proposal has no options to amend. In an election, nominate a candidate.")
@@ -149,7 +149,7 @@ def answer_nomination(tx: Transaction, context: NodeContext, request: rpc_schema
         raise NodeError("You are not a candidate in this vote.")
     if GovernanceView(tx, context).get_state(proposal.statement_id) not in ("proposed", "notice", "open"):
         raise NodeError("Voting has ended. If you were elected, you can resign.")
-    poll = context.require_roster().polls.get(proposal.statement_id)
+    poll = context.require_state().polls.get(proposal.statement_id)
     status = revisions.NOMINATED if poll is None else poll.revisions.get_status(context.member_id)
     if status == revisions.DECLINED:
         raise NodeError("You have declined this nomination, which is final.")
@@ -160,7 +160,7 @@ def answer_nomination(tx: Transaction, context: NodeContext, request: rpc_schema
 
 def list_own_offices(context: NodeContext) -> dict[str, int]:
     """Return office -> end of term in ms for the elected offices that this member holds."""
-    state = context.require_roster()
+    state = context.require_state()
     holders = {office: effects.get_office_holders(state, office) for office in (*state.offices, effects.TELLERS_OFFICE)}
     return {office: terms[context.member_id] for office, terms in holders.items() if context.member_id in terms}
 
@@ -169,7 +169,7 @@ def resign_office(
     tx: Transaction, context: NodeContext, request: rpc_schemas.ResignOffice
 ) -> rpc_schemas.ResignationResult:
     """Resign from an elected office."""
-    state = context.require_roster()
+    state = context.require_state()
     offices = list_own_offices(context)
     if not offices:
         raise NodeError(
@@ -191,7 +191,7 @@ def resign_office(
 def give_proxy(tx: Transaction, context: NodeContext, request: rpc_schemas.GiveProxy) -> rpc_schemas.ProxyOverview:
     """Give a proxy, replacing any earlier one."""
     service.require_voting_rights(context)
-    state = replace(context.require_roster(), time_ms=context.env.now_ms())
+    state = replace(context.require_state(), time_ms=context.env.now_ms())
     holder_id = proposal_builder.resolve_member(tx, context, request.holder)
     name = proposal_builder.get_display_name(tx, context, holder_id)
     others = {giver: holder for giver, holder in proxies.get_valid_proxies(state).items() if giver != context.member_id}
@@ -219,7 +219,7 @@ def give_proxy(tx: Transaction, context: NodeContext, request: rpc_schemas.GiveP
 
 def revoke_proxy(tx: Transaction, context: NodeContext, request: rpc_schemas.RevokeProxy) -> rpc_schemas.ProxyOverview:
     """Revoke this member's proxy, even one that is not recorded yet."""
-    entry = context.require_roster().proxies.get(context.member_id)
+    entry = context.require_state().proxies.get(context.member_id)
     is_pending = any(item.member_id == context.member_id for item in views.list_pending(tx, statements.PROXY))
     if not is_pending and (entry is None or entry.holder_id is None):
         raise NodeError("You have not given a proxy.")

@@ -38,7 +38,7 @@ def serialize_procedure(
     poll_id = proposal.statement_id
     member_id = context.member_id
     stage = governance.get_state(poll_id)
-    poll = context.require_roster().polls.get(poll_id)
+    poll = context.require_state().polls.get(poll_id)
     if poll is None and poll_id in governance.chain.last_tallies:
         poll = governance.chain.last_tallies[poll_id][1].poll
     # A secret poll can still be waiting for its key after the notice period.
@@ -131,7 +131,7 @@ def _iter_adopted_amendments(governance: GovernanceView, poll_id: bytes) -> Iter
 
 def serialize_proxies(tx: Transaction, context: NodeContext) -> ProxyOverview:
     """Return the proxies that this member has given or holds."""
-    state = context.require_roster()
+    state = context.require_state()
     member_id = context.member_id
     get_name = GovernanceView(tx, context).get_member_name
     now_ms = context.env.now_ms()

@@ -209,12 +209,12 @@ class CircuitRelayClient:
         Ties are broken by rendezvous hashing, which spreads members over the relays.
         """
         own_id = self._context.member_id
-        roster = self._context.require_roster()
+        state = self._context.require_state()
         connections = self._get_direct_connections()
         backoffs = {
             member_id: self._backoffs.get(member_id) or DialBackoff()
             for member_id in self._context.database.read(_load_reachable_members)
-            if member_id != own_id and member_id not in self._links and roster.is_member(member_id)
+            if member_id != own_id and member_id not in self._links and state.is_member(member_id)
         }
         unasked = {peer for peer, connection in connections.items() if connection not in self._asked}
         return sorted(

@@ -181,7 +181,7 @@ class CircuitRelayServer:
         status = self.status
         if not status.is_enabled:
             return ReservationStatus.DISABLED
-        is_in_good_standing = self._context.require_roster().can_sell(member_id)
+        is_in_good_standing = self._context.require_state().can_sell(member_id)
         if not is_in_good_standing or member_id in self._peer_bans.get_active_bans():
             return ReservationStatus.NOT_ALLOWED
         is_over_quota = status.is_over_quota or self._is_member_over_budget(member_id)

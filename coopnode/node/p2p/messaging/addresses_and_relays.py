@@ -84,7 +84,7 @@ def list_dialable_addresses(tx: Transaction, context: NodeContext) -> list[PeerA
         return source is not AddressSource.MDNS and classify_url(address.url) in policy.kinds
 
     addresses = [address for address in stored if address.member_id is None]
-    for member_id in context.require_roster().current:
+    for member_id in context.require_state().current:
         if member_id != context.member_id:
             addresses += _get_direct_addresses(tx, member_id)
     return sorted(filter(is_allowed, addresses), key=lambda address: -address.last_seen_ms)
@@ -128,7 +128,7 @@ def select_relays(tx: Transaction, context: NodeContext) -> list[bytes]:
     if host_id := find_host(tx, context):  # first, so that other nodes know where to fetch our images
         selected = list(dict.fromkeys([host_id, *selected]))[:MAX_RELAYS]
     if len(selected) < MAX_RELAYS:
-        members = context.require_roster().active
+        members = context.require_state().active
         for member_id in sorted(members, key=lambda member_id: hashlib.sha256(context.member_id + member_id).digest()):
             if len(selected) == MAX_RELAYS:
                 break
@@ -140,7 +140,7 @@ def select_relays(tx: Transaction, context: NodeContext) -> list[bytes]:
 def find_host(tx: Transaction, context: NodeContext) -> bytes | None:
     """Return the member whose node hosts this one, or None."""
     url = context.config.hosting_url.rstrip("/")
-    for member_id in context.require_roster().current if url else ():
+    for member_id in context.require_state().current if url else ():
         contact = get_contact(tx, member_id)
         if contact and url in contact.fields["endpoints"] and _can_relay(tx, context, member_id):
             return member_id
@@ -149,7 +149,7 @@ def find_host(tx: Transaction, context: NodeContext) -> bytes | None:
 
 def _can_relay(tx: Transaction, context: NodeContext, member_id: bytes) -> bool:
     """Return whether a member's node can store messages for others: it is publicly reachable and supports messaging."""
-    if member_id == context.member_id or not context.require_roster().is_member(member_id):
+    if member_id == context.member_id or not context.require_state().is_member(member_id):
         return False
     contact = get_contact(tx, member_id)
     return contact is not None and bool(contact.fields["endpoints"]) and "encryption_key" in contact.fields

@@ -139,7 +139,7 @@ class MessageDeliveryService:
         """Start a delivery for each member with due messages."""
         context = self._host.context
         connected = frozenset(self._host.get_connections())
-        if context.membership is None:
+        if context.coop is None:
             return
         if reconnected := connected - self._connected_peers:  # retry immediately for peers that have reconnected
             if await self._host.write_without_sync(lambda tx: sum(map(tx.messages.retry_now, reconnected))):
@@ -317,7 +317,7 @@ def _set_envelope_aside(context: NodeContext, data: bytes, error: Exception, tx:
 
 def run_message_maintenance(tx: Transaction, context: NodeContext, *, check_recovery_requests: bool = False) -> None:
     """Run the message handlers' periodic work and, optionally, resend messages to members who restored a backup."""
-    if context.membership is None:
+    if context.coop is None:
         return
     recovery.advance_cursor_for_messages(tx)
     mailbox = send_receive.MessageBox(tx, context)
@@ -351,7 +351,7 @@ def _enable_recovered_modules(tx: Transaction, context: NodeContext) -> None:
 
 def _load_own_relays(tx: Transaction, context: NodeContext) -> tuple[dict[bytes, tuple[PeerAddressRow, ...]], bool]:
     """Return the addresses of the nodes that store messages for us (relays), and whether we lack a public address."""
-    contact = None if context.membership is None else get_contact(tx, context.member_id)
+    contact = None if context.coop is None else get_contact(tx, context.member_id)
     if contact is None or context.publisher.halt_reason is not None:  # leave them to the copy that goes on
         return {}, False
     relays = {relay_id: tuple(get_member_addresses(tx, relay_id)) for relay_id in contact.fields["relays"]}
@@ -364,7 +364,7 @@ def _sign_fetch_request(tx: Transaction, context: NodeContext, relay: bytes, ack
         member_id=context.member_id,
         epoch=context.publisher.get_epoch(tx),
         recipient_id=relay,
-        coop_id=context.require_membership().origin_id,
+        coop_id=context.require_coop().origin_id,
         seed=context.keys.signing_seed,
         acknowledged=acknowledged_ids,
     ).to_bytes()

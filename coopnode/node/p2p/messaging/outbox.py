@@ -126,7 +126,7 @@ def _encrypt_message(
         recipient_id=entry.member_id,
         public_key=contact.fields["encryption_key"],
         epoch=context.publisher.get_epoch(tx),
-        coop_id=context.require_membership().origin_id,
+        coop_id=context.require_coop().origin_id,
         seed=context.keys.signing_seed,
         content_key=context.env.random_bytes(32),
         receipt=receipt,
@@ -150,7 +150,7 @@ def record_delivery_results(
     """Record the recipient's answer to each message of a batch. Raises ProtocolError if the counts differ."""
     if len(results) != len(batch.envelopes):
         raise ProtocolError(RejectionReason.WRONG_SHAPE, "the response must have exactly one result per envelope")
-    membership = context.require_membership()
+    coop = context.require_coop()
     now_ms = context.env.now_ms()
     retries = []
     for envelope, (status, data) in zip(batch.envelopes, results, strict=True):
@@ -161,7 +161,7 @@ def record_delivery_results(
                 raise ProtocolError(RejectionReason.WRONG_RELAY, detail)
             if entry.receipt is None:
                 receipt = receipts.verify_receipt(
-                    membership, data, entry.message_id, sender=entry.member_id, to=context.member_id
+                    coop, data, entry.message_id, sender=entry.member_id, to=context.member_id
                 )
                 if not recovery.record_receipt(tx, receipt):
                     detail = f"{DeliveryFailure.REJECTED}: an earlier copy of their node answered"

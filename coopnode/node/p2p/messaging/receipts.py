@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import envelopes
@@ -17,21 +17,19 @@ def sign_receipt(tx: Transaction, context: NodeContext, message_id: bytes, to: b
         member_id=context.member_id,
         epoch=context.publisher.get_epoch(tx),
         recipient_id=to,
-        coop_id=context.require_membership().origin_id,
+        coop_id=context.require_coop().origin_id,
         seed=context.keys.signing_seed,
         message_id=message_id,
         at_ms=at_ms,
     ).to_bytes()
 
 
-def verify_receipt(
-    membership: CoopMembership, data: bytes, message_id: bytes, *, sender: bytes, to: bytes
-) -> MessagePacket:
+def verify_receipt(coop: CoopView, data: bytes, message_id: bytes, *, sender: bytes, to: bytes) -> MessagePacket:
     """Verify and return *sender*'s receipt for a message. Raises ProtocolError (proof_mismatch)."""
     receipt = envelopes.decode_packet(data)
-    identity = membership.get_identity(sender)
+    identity = coop.get_identity(sender)
     matches = (receipt.kind, receipt.member_id, receipt.recipient_id) == (RECEIPT, sender, to)
     if identity is None or not matches or receipt.fields["message_id"] != message_id:
         raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the receipt does not match the message")
-    envelopes.verify_packet(receipt, membership.origin_id, identity)
+    envelopes.verify_packet(receipt, coop.origin_id, identity)
     return receipt

@@ -32,7 +32,7 @@ class MessageRelay:
         tx = self._tx
         if self._context.member_id not in list_relays(get_contact(tx, envelope.recipient_id)):
             raise ProtocolError(RejectionReason.WRONG_RELAY, "this node is not a relay for that member")
-        if not self._context.require_roster().is_member(envelope.member_id):
+        if not self._context.require_state().is_member(envelope.member_id):
             raise ProtocolError(RejectionReason.NOT_MEMBER, "only messages from members are relayed")
         if tx.relay.has_envelope(envelope.packet_id):
             return

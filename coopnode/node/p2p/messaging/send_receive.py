@@ -25,7 +25,7 @@ from coopnode.node.p2p.messaging.relay import MessageRelay
 from coopnode.node.state import suspect_threads
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.isolation import set_aside
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.state.publisher import RESTORED_AT_KEY, HaltReason, PublisherPhase
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -192,7 +192,7 @@ class MessageBox:
         NodeError if this node may not sign now, and ProtocolError if the message is invalid.
         """
         context = self.context
-        membership = context.require_membership()
+        coop = context.require_coop()
         if not (seat and self.can_send_for_guests):
             require_can_send(context)
         author = messages.make_party_id(context.member_id, seat)
@@ -210,7 +210,7 @@ class MessageBox:
             read_counts={party: len(thread.by_author.get(party, ())) for party in to},
             sent_at_ms=context.env.now_ms(),
             salt=context.env.random_bytes(messages.SALT_BYTES),
-            coop_id=membership.origin_id,
+            coop_id=coop.origin_id,
             seed=context.keys.signing_seed,
             private=private_data,
         )
@@ -296,13 +296,13 @@ class MessageBox:
 
     def _receive_one(self, data: bytes, *, from_relay: bool) -> DeliveryResult:
         envelope = envelopes.decode_packet(data)
-        membership = self.context.membership
-        if membership is None:
+        coop = self.context.coop
+        if coop is None:
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "this node does not belong to a co-op yet")
-        identity = membership.get_identity(envelope.member_id)
+        identity = coop.get_identity(envelope.member_id)
         if identity is None:
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the sender is unknown")
-        envelopes.verify_packet(envelope, membership.origin_id, identity)
+        envelopes.verify_packet(envelope, coop.origin_id, identity)
         if envelope.recipient_id != self.context.member_id:
             self._relay.store(envelope)
             return STORED, b""
@@ -314,7 +314,7 @@ class MessageBox:
         if self.context.publisher.phase is PublisherPhase.HALTED:
             # This copy may be the one that is switched off for good. The sender retries until one has taken over.
             raise ProtocolError(RejectionReason.WRONG_RELAY, "this node has halted until its operator repairs it")
-        self._receive_message(envelope, membership)
+        self._receive_message(envelope, coop)
         message_id = envelope.fields["message_id"]
         now_ms = self.context.env.now_ms()
         self.tx.jobs.delete(kind=INBOX_JOB, key=message_id.hex())
@@ -324,15 +324,15 @@ class MessageBox:
             self.tx.post_commit.has_outgoing_messages = True
         return RECEIVED, receipt
 
-    def _receive_message(self, envelope: MessagePacket, membership: CoopMembership) -> None:
+    def _receive_message(self, envelope: MessagePacket, coop: CoopView) -> None:
         """Decrypt an incoming direct message and store it unless it is a duplicate. Raises ProtocolError."""
         context = self.context
         tx = self.tx
         message, private = envelopes.decrypt_envelope(
-            envelope, membership.origin_id, keys.get_private_key(tx, context, envelope.fields["key"])
+            envelope, coop.origin_id, keys.get_private_key(tx, context, envelope.fields["key"])
         )
         is_own = message.member_id == context.member_id
-        first_received_ms = self._get_first_received_ms(envelope, message, membership)
+        first_received_ms = self._get_first_received_ms(envelope, message, coop)
         existing_id = tx.messages.get_id_at(message.thread_id, message.author, message.number)
         if existing_id == message.message_id or tx.messages.is_thread_deleted(message.thread_id):
             return
@@ -341,10 +341,10 @@ class MessageBox:
         if context.member_id not in map(messages.get_party_member_id, message.parties):
             raise ProtocolError(RejectionReason.NOT_A_PARTY, "this member is not a party to the message")
         handler = load_message_handler(message.kind)
-        identity = membership.get_identity(message.member_id)
+        identity = coop.get_identity(message.member_id)
         if identity is None:
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the author is unknown")
-        messages.verify_direct_message(message, membership.origin_id, identity)
+        messages.verify_direct_message(message, coop.origin_id, identity)
         thread = self.load_thread(message.thread_id)
         first = thread.first_message
         if any(
@@ -356,7 +356,7 @@ class MessageBox:
             # what we are shipping. If we really lost messages, it is accepted once they are recovered.
             context.publisher.report_data_loss(tx, message.member_id)
             raise ProtocolError(RejectionReason.UNSOLICITED, "the message replies to an unknown message")
-        if first is None and not membership.roster.is_member(envelope.member_id):
+        if first is None and not coop.state.is_member(envelope.member_id):
             raise ProtocolError(
                 RejectionReason.NOT_MEMBER, "a former member can continue existing threads but cannot start new ones"
             )
@@ -387,9 +387,7 @@ class MessageBox:
             self.resend_thread(message.thread_id, message.member_id)
         self.dispatch(message.kind, message.thread_id)
 
-    def _get_first_received_ms(
-        self, envelope: MessagePacket, message: DirectMessage, membership: CoopMembership
-    ) -> int | None:
+    def _get_first_received_ms(self, envelope: MessagePacket, message: DirectMessage, coop: CoopView) -> int | None:
         """Return the original send or receive time of a message that we lost by restoring a backup, or None if it is
         new.
 
@@ -403,7 +401,7 @@ class MessageBox:
         if data is None:
             return message.sent_at_ms if is_own else None
         sender, to = (other, own_id) if is_own else (own_id, other)
-        receipt = receipts.verify_receipt(membership, data, message.message_id, sender=sender, to=to)
+        receipt = receipts.verify_receipt(coop, data, message.message_id, sender=sender, to=to)
         if is_own:
             recovery.record_receipt(self.tx, receipt)
         return message.sent_at_ms if is_own else int(receipt.fields["at_ms"])
@@ -472,5 +470,5 @@ def require_can_send(context: NodeContext) -> None:
     """Raise NodeError if this node may not sign messages now, for example while its new key awaits approval."""
     if context.publisher.phase is PublisherPhase.HALTED:
         context.require_member()
-    if context.publisher.is_awaiting_key_vote(context.require_membership()):
+    if context.publisher.is_awaiting_key_vote(context.require_coop()):
         raise NodeError("The members have not approved your new key yet. Run `coopnode key show` for the next steps.")

@@ -133,7 +133,7 @@ class DialBackService:
 
     async def _exchange_proofs(self, url: str, secret: bytes, policy: address_policy.AddressPolicy) -> bool:
         """Dial *url* and return whether the node there knows *secret*."""
-        coop_id = self._context.require_membership().coop_id
+        coop_id = self._context.require_coop().coop_id
         env = self._context.env
         async with address_policy.open_client(policy, self._lookup) as client:
             socket = await dial_channel(client, url, coop_id, ChannelService.DIAL_BACK, env)

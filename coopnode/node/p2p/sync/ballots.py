@@ -15,7 +15,7 @@ from coopnode.node.p2p.peer_client import BALLOTS_PATH
 from coopnode.node.p2p.query_forwarding import QueryForwarder
 from coopnode.node.state.consensus import missed_counts
 from coopnode.node.state.consensus.trustees import verify_counted_ballots
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.encoding import check_value_count, unpack
@@ -41,7 +41,7 @@ async def fetch_ballots(
     async for fetch in forwarder.iter_fetchers():
         ballots = await _fetch_pages(fetch, poll_id, BALLOT)
         is_complete = hashlib.sha256(b"".join(ballot.statement_id for ballot in ballots)).digest() == root
-        if is_complete and await asyncio.to_thread(_can_decrypt, host.context.require_membership(), poll_id, ballots):
+        if is_complete and await asyncio.to_thread(_can_decrypt, host.context.require_coop(), poll_id, ballots):
             if is_last_count:
                 await host.write(_replace_ballots, poll_id, root, ballots)
             else:
@@ -66,16 +66,16 @@ async def fetch_trustee_messages(
             return
 
 
-def _can_decrypt(membership: CoopMembership, poll_id: bytes, ballots: Sequence[SignedStatement]) -> bool:
+def _can_decrypt(coop: CoopView, poll_id: bytes, ballots: Sequence[SignedStatement]) -> bool:
     """Return False if trustees are about to decrypt the sum of these ballots and any of them is forged.
 
     Otherwise tellers could reveal one ballot by counting it together with ballots that they have made up.
     """
-    poll = membership.roster.polls.get(poll_id)
+    poll = coop.state.polls.get(poll_id)
     if poll is None or poll.secret is None:
         return True
     try:
-        verify_counted_ballots(ballots, poll, membership)
+        verify_counted_ballots(ballots, poll, coop)
     except ProtocolError:
         return False
     return True

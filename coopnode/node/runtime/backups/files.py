@@ -64,7 +64,7 @@ def backup_lock(data_dir: DataDirectory) -> Iterator[None]:
 
 def copy_shop(tx: Transaction, context: NodeContext) -> BackupInfo:
     """Write a single copy to a fixed path in the data directory. Call `save_file` next. Raises OSError."""
-    coop = "" if context.membership is None else context.membership.roster.name
+    coop = "" if context.coop is None else context.coop.state.name
     info = BackupInfo(context.config.name, context.member_id.hex(), coop, context.get_confirmed_time_ms())
     write_single_copy(tx, info, context.keys, context.data_dir, context.env)
     return info

@@ -48,7 +48,7 @@ def get_directory(data_dir: DataDirectory, owner_id: bytes) -> LogDirectory:
 
 def list_held(tx: Transaction, context: NodeContext) -> list[HeldBackup]:
     """Return whose backups this node keeps, by name."""
-    names = context.get_trading_names(tx) if context.membership else None
+    names = context.get_trading_names(tx) if context.coop else None
     held = []
     for owner_id in _list_owners(context.data_dir):
         size = sum(get_directory(context.data_dir, owner_id).get_sizes().values())
@@ -73,13 +73,13 @@ def find_held(tx: Transaction, context: NodeContext, request: ExportHeldBackup) 
 
 def build_listing(tx: Transaction, context: NodeContext, owner_id: bytes, before_ms: int) -> HolderListing:
     """Return what this node holds for a member, and who else may."""
-    membership = context.require_membership()
-    ranked = rank_holders(tx, membership.roster, owner_id, MAX_SEARCHED_MEMBERS)
+    coop = context.require_coop()
+    ranked = rank_holders(tx, coop.state, owner_id, MAX_SEARCHED_MEMBERS)
     members = [
         (member_id, [address.url for address in addresses[:MAX_ENDPOINTS]]) for member_id, addresses in ranked.items()
     ]
     logs = get_directory(context.data_dir, owner_id).list_logs(before_ms)
-    owner = membership.identities[owner_id]
+    owner = coop.identities[owner_id]
     key_changes = dict.fromkeys(statement.signed.to_bytes() for statement in (*owner.log, *owner.branches))
     return HolderListing(
         logs,
@@ -93,7 +93,7 @@ def build_listing(tx: Transaction, context: NodeContext, owner_id: bytes, before
 def append(context: NodeContext, owner_id: bytes, name: str, offset: int, data: bytes) -> AppendOutcome:
     """Extend a member's log. Blocks until the data is durable."""
     directory = get_directory(context.data_dir, owner_id)
-    era = context.require_membership().identities[owner_id].current.era
+    era = context.require_coop().identities[owner_id].current.era
     if not data or not re.fullmatch(NAME_PATTERN, name) or get_era(name) != era:
         return AppendOutcome.CONFLICT
 
@@ -142,7 +142,7 @@ def prune(tx: Transaction, context: NodeContext) -> None:
     if context.is_clock_ahead() or not context.publisher.is_confirmed:
         return  # the date or the roster may be wrong
     now_ms = context.env.now_ms()
-    state = context.require_membership().roster
+    state = context.require_state()
     for owner_id in _list_owners(context.data_dir):
         items = tx.gossip_items.list_by_kind(ItemKind.STATEMENT, owner_id)
         # The signing time too, because a restored node receives old statements again.

@@ -130,7 +130,7 @@ def _is_same_shop(source: Transaction, context: NodeContext) -> bool:
     runs = instance_ids.get_recorded_ids(source.meta, instance_ids.RUN_IDS_KEY)
     own_runs = context.database.read(lambda tx: instance_ids.get_recorded_ids(tx.meta, instance_ids.RUN_IDS_KEY))
     is_related = bool(runs & own_runs) or any(head.instance in runs for head in _list_heads(source, context))
-    return is_related and source.meta.get("coop_id") == context.require_membership().coop_id
+    return is_related and source.meta.get("coop_id") == context.require_coop().coop_id
 
 
 def merge_unpacked(tx: Transaction, context: NodeContext, request: MergeOtherCopy) -> MergeResult:

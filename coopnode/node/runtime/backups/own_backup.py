@@ -51,10 +51,10 @@ async def connect_stores(reader: BackupReader, context: NodeContext) -> AsyncIte
         store = own_stores.open_store(location, context.member_id, context.env.now_ms)
         await reader.downloader.add_own_store(store, 0)
     async with join.create_client(context) as client:
-        if context.membership is not None:
+        if context.coop is not None:
             search = HolderSearch(context.keys.identity, 0)
             addresses = context.database.read(restore.list_holder_addresses, context.member_id)
-            await search.ask(client, context.membership, addresses)
+            await search.ask(client, context.coop, addresses)
             search.add_sources(reader.downloader)
             search.report_silent(reader.downloader)
         yield

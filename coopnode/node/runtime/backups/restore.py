@@ -207,9 +207,9 @@ async def add_own_storage(reader: BackupReader, source: str, env: Environment) -
 
 def list_holder_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressRow]:
     """Return the addresses of the members who may hold a member's backup."""
-    if (membership := local_coop_state.load_membership(tx)) is None:
+    if (coop := local_coop_state.load_coop(tx)) is None:
         return []
-    ranked = rank_holders(tx, membership.roster, member_id, MAX_SEARCHED_MEMBERS)
+    ranked = rank_holders(tx, coop.state, member_id, MAX_SEARCHED_MEMBERS)
     return [replace(address, member_id=holder_id) for holder_id in ranked for address in ranked[holder_id]]
 
 
@@ -328,9 +328,9 @@ class _SheetRestore:
         if reader.downloader.list_names():
             self._rendezvous.report_progress(Message("Reading the backup."))
         branches = await reader.find_branches()
-        if branches and (membership := _read_membership(branches[0])):
+        if branches and (coop := _read_coop(branches[0])):
             source_count = len(reader.downloader.sources)
-            await search.ask_holders_in_backup(membership, _read_addresses(branches[0]))
+            await search.ask_holders_in_backup(coop, _read_addresses(branches[0]))
             reader.identity = search.identity
             search.add_sources(reader.downloader)
             if len(reader.downloader.sources) > source_count:
@@ -401,9 +401,9 @@ async def _exclude_impostors(readers: Mapping[HolderSearch, BackupReader]) -> di
     return owners
 
 
-def _read_membership(branch: BackupBranch) -> local_coop_state.CoopMembership | None:
+def _read_coop(branch: BackupBranch) -> local_coop_state.CoopView | None:
     with closing(open_database(branch.data_dir.database)) as database, suppress(ProtocolError):
-        return database.read(local_coop_state.load_membership)
+        return database.read(local_coop_state.load_coop)
     return None  # Damaged minutes must not keep the owner from their orders.
 
 

@@ -39,7 +39,7 @@ from coopnode.node.runtime.backups.stores import (
 from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.keystore import MemberKeys
-from coopnode.node.state.local_coop_state import CoopMembership, get_recorded_identity_id
+from coopnode.node.state.local_coop_state import CoopView, get_recorded_identity_id
 from coopnode.node.state.supervision import cancel_tasks
 from coopnode.node.storage import open_database
 from coopnode.node.storage.tables.peers import PeerAddressRow
@@ -82,18 +82,18 @@ class HolderSearch:
         """The names of the members who may hold a copy, by ID."""
         self._before_ms = before_ms
         self._listings: list[tuple[MemberStore, list[StoredLog], bytes]] = []
-        self._connection: tuple[PeerClient, CoopMembership] | None = None
+        self._connection: tuple[PeerClient, CoopView] | None = None
         self._tried_urls: set[str] = set()
         self._answered_urls: set[str] = set()
         self._failures: dict[bytes, StoreError] = {}
 
-    async def ask(self, client: PeerClient, membership: CoopMembership, addresses: Iterable[PeerAddressRow]) -> None:
+    async def ask(self, client: PeerClient, coop: CoopView, addresses: Iterable[PeerAddressRow]) -> None:
         """Ask at all *addresses* at once, and then everyone whom they name. *client* must stay open for reading."""
-        self._connection = client, membership
-        self.owner_name = _get_name(membership, self.identity.member_id)
+        self._connection = client, coop
+        self.owner_name = _get_name(coop, self.identity.member_id)
         # By the roster, because a member who is asked may leave the others out.
-        for member_id in rank_members(membership.roster, self.identity.member_id)[:MAX_CANDIDATES]:
-            self.awaited[member_id] = _get_name(membership, member_id)
+        for member_id in rank_members(coop.state, self.identity.member_id)[:MAX_CANDIDATES]:
+            self.awaited[member_id] = _get_name(coop, member_id)
         await self._ask_within_deadline(addresses)
 
     async def _ask_within_deadline(self, addresses: Iterable[PeerAddressRow]) -> None:
@@ -106,15 +106,15 @@ class HolderSearch:
         except TimeoutError:
             self._tried_urls &= self._answered_urls  # A member may have named an address just before the deadline.
 
-    async def ask_holders_in_backup(self, membership: CoopMembership, addresses: Sequence[PeerAddressRow]) -> None:
+    async def ask_holders_in_backup(self, coop: CoopView, addresses: Sequence[PeerAddressRow]) -> None:
         """Go on with the backup's own roster and *addresses*. The member who was asked may have shown an old roster."""
-        known = self._connection[1].roster.members if self._connection else {}
-        ranked = rank_members(membership.roster, self.identity.member_id)[:MAX_CANDIDATES]
+        known = self._connection[1].state.members if self._connection else {}
+        ranked = rank_members(coop.state, self.identity.member_id)[:MAX_CANDIDATES]
         newer = [member_id for member_id in ranked if member_id not in known]
         if newer or not self.answered >= self.awaited.keys():
             await self._ask_within_deadline(addresses)
         reached = {address.member_id for address in addresses if address.url in self._answered_urls}
-        self.awaited |= {member_id: _get_name(membership, member_id) for member_id in newer if member_id not in reached}
+        self.awaited |= {member_id: _get_name(coop, member_id) for member_id in newer if member_id not in reached}
 
     def add_sources(self, downloader: LogDownloader) -> None:
         """Give the downloader the members who have answered since the last call."""
@@ -127,35 +127,31 @@ class HolderSearch:
             if member_id not in self.answered:
                 downloader.report(name, self._failures.get(member_id, "it does not answer"))
 
-    def add_key_changes(self, membership: CoopMembership, statements: Iterable[IdentityStatement]) -> None:
+    def add_key_changes(self, coop: CoopView, statements: Iterable[IdentityStatement]) -> None:
         """Extend `identity`, since the member who supplied the roster may be behind, or may hide the later keys."""
         member_id = self.identity.member_id
         known = (*self.identity.log, *self.identity.branches, *statements)
-        self.identity = resolve_identity(known, member_id, get_recorded_identity_id(membership.roster, member_id))
+        self.identity = resolve_identity(known, member_id, get_recorded_identity_id(coop.state, member_id))
 
     async def _ask_all(
-        self, client: PeerClient, membership: CoopMembership, addresses: Iterable[PeerAddressRow], depth: int
+        self, client: PeerClient, coop: CoopView, addresses: Iterable[PeerAddressRow], depth: int
     ) -> None:
         requests = []
         for address in addresses:
             if address.url not in self._tried_urls and address.member_id not in self.answered - {b""}:
                 self._tried_urls.add(address.url)
-                requests.append(self._ask_one(client, membership, address, depth))
+                requests.append(self._ask_one(client, coop, address, depth))
         await asyncio.gather(*requests)
 
-    async def _ask_one(
-        self, client: PeerClient, membership: CoopMembership, address: PeerAddressRow, depth: int
-    ) -> None:
+    async def _ask_one(self, client: PeerClient, coop: CoopView, address: PeerAddressRow, depth: int) -> None:
         try:  # The source of the address may have lied about whose it is.
             holder_id = (await client.identify(address)).member_id
         except ForeignListenerError:  # A member whom our copy of the roster does not know yet may have a backup too.
             holder_id = b""
         except PeerRequestError:
             return
-        name = _get_name(membership, holder_id) if holder_id else address.url
-        store = MemberStore(
-            client, [TunnelTarget(address, membership.coop_id, holder_id or AnyListener.UNVERIFIED)], name
-        )
+        name = _get_name(coop, holder_id) if holder_id else address.url
+        store = MemberStore(client, [TunnelTarget(address, coop.coop_id, holder_id or AnyListener.UNVERIFIED)], name)
         if holder_id and holder_id != self.identity.member_id:
             self.awaited[holder_id] = name
         try:
@@ -169,7 +165,7 @@ class HolderSearch:
         self._answered_urls.add(address.url)
         if holder_id:
             with suppress(ProtocolError):
-                self.add_key_changes(membership, map(decode_identity_statement, listing.identity_log))
+                self.add_key_changes(coop, map(decode_identity_statement, listing.identity_log))
         self._listings.append((store, listing.logs, holder_id))
         if depth:
             named = (
@@ -177,7 +173,7 @@ class HolderSearch:
                 for member_id, urls in listing.members
                 for url in urls[:MAX_ENDPOINTS]
             )
-            await self._ask_all(client, membership, named, depth - 1)
+            await self._ask_all(client, coop, named, depth - 1)
 
     async def _fetch_listing(self, client: PeerClient, store: MemberStore, holder_id: bytes) -> HolderListing:
         try:
@@ -211,7 +207,7 @@ class SheetClient(PeerClient):
         It accepts only a key change, with which any holder could shut out a shop that is still running. A holder can
         pretend to be old, so the co-op's rules decide. See protocol/spec/backups.md section 5.
         """
-        if self._is_trial or not holder_id or self._context.require_roster().rules_version > 1:
+        if self._is_trial or not holder_id or self._context.require_state().rules_version > 1:
             return False
         self._old_holders.add(holder_id)
         return True
@@ -289,10 +285,10 @@ class SheetSearch:
         self, visitor: NodeContext, identity: MemberIdentity, addresses: Sequence[PeerAddressRow], own_url: str
     ) -> HolderSearch:
         search = HolderSearch(identity, self._before_ms)
-        is_trial = visitor.require_roster().rules_version == 1 and not self._confirm(_IS_FINAL_QUESTION)
+        is_trial = visitor.require_state().rules_version == 1 and not self._confirm(_IS_FINAL_QUESTION)
         client = SheetClient(visitor, own_url, identity, self._seed, is_trial=is_trial)
         await self._resources.enter_async_context(client)
-        await search.ask(client, visitor.require_membership(), addresses)
+        await search.ask(client, visitor.require_coop(), addresses)
         return search
 
     async def _wait_for_holders(self, own_urls: Sequence[str], rendezvous: HolderRendezvous) -> list[HolderSearch]:
@@ -336,22 +332,22 @@ class SheetSearch:
             except (PeerRequestError, ProtocolError, NodeError) as error:
                 log.debug("Ignoring a node that dialed us: %s", error)
                 return
-            membership = context.require_membership()
+            coop = context.require_coop()
             for identity in identities:
-                search = self._get_search(membership, identity)
+                search = self._get_search(coop, identity)
                 client = await resources.enter_async_context(SheetClient(context, own_url, identity, self._seed))
-                rendezvous.report_progress(Message("{name} has connected.", name=_get_name(membership, holder_id)))
-                await search.ask(client, membership, [offer.address])
+                rendezvous.report_progress(Message("{name} has connected.", name=_get_name(coop, holder_id)))
+                await search.ask(client, coop, [offer.address])
             await asyncio.Future()
 
-    def _get_search(self, membership: CoopMembership, identity: MemberIdentity) -> HolderSearch:
-        key = membership.coop_id, identity.member_id
+    def _get_search(self, coop: CoopView, identity: MemberIdentity) -> HolderSearch:
+        key = coop.coop_id, identity.member_id
         if key not in self._searches:
             self._searches[key] = HolderSearch(identity, self._before_ms)
         search = self._searches[key]
-        search.add_key_changes(membership, identity.branches)
-        for member_id in set(membership.roster.current) - {identity.member_id}:
-            search.awaited[member_id] = _get_name(membership, member_id)
+        search.add_key_changes(coop, identity.branches)
+        for member_id in set(coop.state.current) - {identity.member_id}:
+            search.awaited[member_id] = _get_name(coop, member_id)
         return search
 
 
@@ -376,8 +372,8 @@ async def _import_first_roster(context: NodeContext, coop_id: bytes, addresses: 
     return False
 
 
-def _get_name(membership: CoopMembership, member_id: bytes) -> str:
-    names = membership.roster.names.get(member_id)
+def _get_name(coop: CoopView, member_id: bytes) -> str:
+    names = coop.state.names.get(member_id)
     return names[-1].name if names else member_id.hex()[:8]
 
 
@@ -393,15 +389,15 @@ def _open_visitor(scratch: Path, env: Environment, own_url: str = "") -> Iterato
 
 def _find_identities(context: NodeContext, recovery_seed: bytes) -> list[MemberIdentity]:
     """Return the members who announce this recovery key. There are several only if one has copied its hash."""
-    membership = context.require_membership()
+    coop = context.require_coop()
     key_hash = keystore.hash_recovery_key(recovery_seed)
-    identities = (membership.identities[member_id] for member_id in membership.roster.current)
+    identities = (coop.identities[member_id] for member_id in coop.state.current)
     if matches := [identity for identity in identities if identity.current.next_hash == key_hash]:
         return matches
     raise InvalidInputError(
         Message(
             "This recovery key belongs to no member of '{coop}'. Use your most recent recovery sheet. One that "
             "replaces a lost sheet works once the members' vote has ended. Nothing was changed.",
-            coop=membership.roster.name,
+            coop=coop.state.name,
         )
     ).for_field("recovery_key")

@@ -324,12 +324,12 @@ class ContinuousBackup:
                 replica.copy = replace(replica.copy, is_on_same_disk=is_on_same_disk)
         if not (context.is_member and context.config.backup_holders):
             return candidates
-        membership = context.require_membership()
+        coop = context.require_coop()
         host_id = find_host(tx, context)
-        for member_id, addresses in rank_holders(tx, membership.roster, context.member_id, MAX_CANDIDATES).items():
+        for member_id, addresses in rank_holders(tx, coop.state, context.member_id, MAX_CANDIDATES).items():
             if member_id != host_id:
                 routes = [*self._list_local_circuits(member_id), *addresses]
-                targets = [TunnelTarget(address, membership.coop_id, member_id) for address in routes]
+                targets = [TunnelTarget(address, coop.coop_id, member_id) for address in routes]
                 name = context.get_trading_names(tx).get_name(member_id)
                 store = MemberStore(self._node.peer_client, targets, name, partial(self._find_connection, member_id))
                 candidates.append(replica := self._get_replica(member_id, store))

@@ -175,9 +175,9 @@ def _get_address_change(tx: Transaction, context: NodeContext, connected: list[b
     address = load_own_address(tx, context)
     if address is None or not context.is_member:
         return None
-    roster = context.require_roster()
+    state = context.require_state()
     uninformed = [
-        member_id for member_id in address.uninformed if roster.is_member(member_id) and member_id not in connected
+        member_id for member_id in address.uninformed if state.is_member(member_id) and member_id not in connected
     ]
     if not uninformed:
         return None
@@ -245,11 +245,11 @@ def _check_departures(tx: Transaction, context: NodeContext, reachable: list[byt
     """Return a warning if all `reachable` members have given notice, and several others will remain."""
     if not reachable or not context.is_member:
         return []
-    roster = context.require_roster()
-    remaining = set(roster.current).difference(roster.departures)
-    if len(remaining) < 2 or any(member_id not in roster.departures for member_id in reachable):
+    state = context.require_state()
+    remaining = set(state.current).difference(state.departures)
+    if len(remaining) < 2 or any(member_id not in state.departures for member_id in reachable):
         return []
-    leaves_at_ms = max(roster.departures[member_id] for member_id in reachable)
+    leaves_at_ms = max(state.departures[member_id] for member_id in reachable)
     return [findings.describe_departure(map(CatalogReader(tx, context).get_named_member, reachable), leaves_at_ms)]
 
 
@@ -258,13 +258,13 @@ def _list_reachable_members(tx: Transaction, context: NodeContext, own_access: P
 
     `own_access` is None for a stopped node, which goes by what it last advertised.
     """
-    if context.membership is None:
+    if context.coop is None:
         return []
     contacts = tx.gossip_items.list_statements(statements.CONTACT.encode())
     urls_by_member: dict[bytes, list[str]] = {
         contact.member_id: contact.fields["endpoints"]
         for contact in contacts
-        if context.membership.roster.is_member(contact.member_id) and not contact.fields.get("circuit_relays")
+        if context.coop.state.is_member(contact.member_id) and not contact.fields.get("circuit_relays")
     }
     if own_access is not None:
         is_direct = own_access.state in ("direct", "local", "unknown")

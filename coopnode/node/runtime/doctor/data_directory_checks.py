@@ -34,7 +34,7 @@ from coopnode.node.state import fork_report, high_water_mark, keystore
 from coopnode.node.state.consensus import block_dates
 from coopnode.node.state.destinations import StoppedShop
 from coopnode.node.state.keystore import MemberKeys, WrongPassphraseError
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.state.publisher import HaltReason
 from coopnode.node.state.trading_names import TradingNames
 from coopnode.node.storage import StorageError, Transaction, integrity
@@ -117,8 +117,8 @@ def run_checks(
         try:
             with open_read_only(data_dir.database, database_url) as tx:
                 integrity.check_version(tx)
-                membership, last_valid_slot = integrity_checks.verify_chain(tx)
-                results += _check_database(tx, keys, membership, last_valid_slot, is_timed_out)
+                coop, last_valid_slot = integrity_checks.verify_chain(tx)
+                results += _check_database(tx, keys, coop, last_valid_slot, is_timed_out)
                 results += _check_high_water_mark(data_dir, tx, keys)
                 results += _check_clock(tx, env)
                 if keys is not None:
@@ -126,12 +126,12 @@ def run_checks(
                 urls = get_peer_urls(tx, None if keys is None else keys.identity.member_id)
                 with suppress(*integrity.CORRUPTION_ERRORS):  # reported by the checks above
                     cut_off_since_ms = get_cut_off_since_ms(tx)
-                    has_other_members = membership is not None and len(membership.roster.current) > 1
-                    results += _check_jobs(tx, membership)
+                    has_other_members = coop is not None and len(coop.state.current) > 1
+                    results += _check_jobs(tx, coop)
                     backup = build_backup_report(tx, data_dir, env.now_ms())
                     results += (finding_result("backup", finding) for finding in backup.findings)
                     results += _check_destinations(tx, data_dir)
-                    alerts += _list_stored_alerts(tx, membership, env)
+                    alerts += _list_stored_alerts(tx, coop, env)
         except StorageError as error:
             is_repairable = not (isinstance(error, IncompatibleSchemaError) or database_url)
             message = f"The database {data_dir.database} is unreadable." if is_repairable else str(error)
@@ -155,12 +155,12 @@ def _check_destinations(tx: Transaction, data_dir: DataDirectory) -> list[CheckR
     return [] if paused is None else [note_result("destinations", str(paused.text), str(REVIEW_ADVICE))]
 
 
-def _check_jobs(tx: Transaction, membership: CoopMembership | None) -> Iterator[CheckResult]:
+def _check_jobs(tx: Transaction, coop: CoopView | None) -> Iterator[CheckResult]:
     for kind, count in tx.jobs.count_failing().items():
         for job in tx.jobs.list_failing(1, kind=kind):
             origin = job.origin or "this node"
-            if job.member_id and membership is not None:
-                names = TradingNames(membership.roster, tx.predecessors.get_member_names(), membership.genesis.time_ms)
+            if job.member_id and coop is not None:
+                names = TradingNames(coop.state, tx.predecessors.get_member_names(), coop.genesis.time_ms)
                 origin = names.get_name(job.member_id)
             message = f"Failed '{kind}' jobs: {count:,}. The latest is from {origin}: {job.cause}"
             yield error_result("jobs", message, "See `coopnode job list`, then retry or discard them.")
@@ -227,7 +227,7 @@ def _is_key_file_exposed(data_dir: DataDirectory) -> bool:
 def _check_database(
     tx: Transaction,
     keys: MemberKeys | None,
-    membership: CoopMembership | None,
+    coop: CoopView | None,
     last_valid_slot: int | None,
     is_timed_out: integrity.DeadlineCheck,
 ) -> Iterator[CheckResult]:
@@ -239,10 +239,10 @@ def _check_database(
     if last_valid_slot is not None:
         problem = "cannot be read" if last_valid_slot < 0 else f"is corrupt after block {last_valid_slot}"
         yield error_result("chain", f"The chain {problem}.", REPAIR_ADVICE, is_repairable=True)
-    elif membership is None:
+    elif coop is None:
         advice = "Create one with `coopnode coop create NAME`, or join one with `coopnode coop join INVITATION`."
         yield note_result("chain", "This node does not belong to a co-op yet.", advice)
-    corrupt_counts = Counter(table for table, _ in integrity_checks.iter_corrupt_rows(tx, membership, is_timed_out))
+    corrupt_counts = Counter(table for table, _ in integrity_checks.iter_corrupt_rows(tx, coop, is_timed_out))
     if corrupt_counts:
         message = f"{corrupt_counts.total():,} signed items failed verification: {_describe_tables(corrupt_counts)}."
         yield error_result("signed_items", message, REPAIR_ADVICE, is_repairable=True)
@@ -298,13 +298,13 @@ def _check_high_water_mark(data_dir: DataDirectory, tx: Transaction, keys: Membe
         yield note_result("high_water_mark", message, advice)
 
 
-def _list_stored_alerts(tx: Transaction, membership: CoopMembership | None, env: Environment) -> Iterator[CheckResult]:
+def _list_stored_alerts(tx: Transaction, coop: CoopView | None, env: Environment) -> Iterator[CheckResult]:
     if tx.meta.get("halted") == HaltReason.KEY_MISMATCH.value.encode():
         yield error_result("node", str(HaltReason.KEY_MISMATCH.description), "")
     if fork_report.load_report(tx).has_other_copy:
         yield error_result("node", str(fork_report.OTHER_COPY_ALERT), "")
-    if membership is not None and membership.roster.time_ms > env.now_ms() + MAX_CLOCK_SKEW_MS:
-        yield error_result("clock", str(block_dates.describe_future_chain(membership.roster.time_ms, env.now_ms())), "")
+    if coop is not None and coop.state.time_ms > env.now_ms() + MAX_CLOCK_SKEW_MS:
+        yield error_result("clock", str(block_dates.describe_future_chain(coop.state.time_ms, env.now_ms())), "")
 
 
 def _check_clock(tx: Transaction, env: Environment) -> Iterator[CheckResult]:

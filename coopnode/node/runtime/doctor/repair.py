@@ -149,11 +149,11 @@ def _clean_salvaged_data(tx: Transaction, own_id: bytes, env: Environment) -> No
     bundle = tx.blocks.get_genesis()
     if bundle is not None and tx.meta.get("coop_id") is None:
         tx.meta.set("coop_id", blocks.compute_coop_id(bundle))
-    membership, last_valid_slot = integrity_checks.verify_chain(tx)
+    coop, last_valid_slot = integrity_checks.verify_chain(tx)
     if last_valid_slot is not None:
         tx.blocks.truncate_after(last_valid_slot)
     corrupt_rowids: dict[str, list[int]] = {}
-    for table, row in integrity_checks.iter_corrupt_rows(tx, membership, _never_timed_out):
+    for table, row in integrity_checks.iter_corrupt_rows(tx, coop, _never_timed_out):
         corrupt_rowids.setdefault(table, []).append(row.rowid)
     for table, rowids in corrupt_rowids.items():
         salvage.delete_signed_rows(tx, table, rowids)

@@ -61,8 +61,8 @@ async def get_report(node: NodeRuntime) -> models.LivenessReport:
 def list_connected_members(node: NodeRuntime) -> list[bytes] | None:
     """Return the connected members, or None while the node makes its first connections. Call on the event loop."""
     connected = node.cut_off_monitor.list_connected_members()
-    membership = node.context.membership
-    has_peers = node.context.is_member and membership is not None and len(membership.roster.current) > 1
+    coop = node.context.coop
+    has_peers = node.context.is_member and coop is not None and len(coop.state.current) > 1
     return None if has_peers and not connected and node.cut_off_monitor.check() is None else connected
 
 
@@ -72,11 +72,11 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
     *connected* holds the IDs of the connected members. It is None for a node that is stopped or starting, which may
     have missed blocks and therefore never reports a stall.
     """
-    if context.membership is None or versions.is_left_behind(context.membership.roster):  # An alert says so.
+    if context.coop is None or versions.is_left_behind(context.coop.state):  # An alert says so.
         return models.LivenessReport()
-    ctx = ValidationContext(tx, context.membership, context.env.now_ms())
+    ctx = ValidationContext(tx, context.coop, context.env.now_ms())
     if not context.is_member:
-        is_applicant = context.member_id not in ctx.roster.members
+        is_applicant = context.member_id not in ctx.state.members
         return (
             _build_applicant_report(ctx, is_running=connected is not None) if is_applicant else models.LivenessReport()
         )
@@ -88,7 +88,7 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
     clocks = peer_clocks.get_comparison(tx)
     if connected is not None and not (is_key_refused(tx, context) or clocks.is_outvoted):
         since_ms, missing = _find_stall(ctx, context.member_id, connected, due_ms, calls)
-    state = ctx.roster
+    state = ctx.state
     stall = None
     candidates = state.members.teller_candidates
     reconvene = describe_calls(tx, context, calls, missing)
@@ -130,9 +130,9 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
 
 def _is_waiting_sole_teller(ctx: ValidationContext, context: NodeContext) -> bool:
     """Return whether this node records no decision until it has met another member."""
-    if ctx.roster.tellers != (context.member_id,) or len(ctx.roster.current) == 1:
+    if ctx.state.tellers != (context.member_id,) or len(ctx.state.current) == 1:
         return False
-    return ctx.tx.meta.get(RECOVERY_NONCE_KEY) is not None or context.consensus.catch_up.is_waiting_alone(ctx.roster)
+    return ctx.tx.meta.get(RECOVERY_NONCE_KEY) is not None or context.consensus.catch_up.is_waiting_alone(ctx.state)
 
 
 def _plan_continuation(
@@ -148,9 +148,9 @@ def _plan_continuation(
     postponed = block_dates.get_postponed(ctx.tx)
     if postponed is not None and postponed.needs_consent:
         return continuation.plan_following(_name_members(ctx.tx, context, postponed.signers), postponed.time_ms)
-    if not is_waiting or ctx.roster.tellers == (context.member_id,):
+    if not is_waiting or ctx.state.tellers == (context.member_id,):
         return _plan_without_absentees(ctx, context)
-    rule = get_rule(ctx.roster)
+    rule = get_rule(ctx.state)
     missing_members = _name_members(ctx.tx, context, missing)
     remaining = rule.electorate - missing
     if rule.is_majority(remaining):
@@ -162,7 +162,7 @@ def _plan_continuation(
 
 def _plan_without_absentees(ctx: ValidationContext, context: NodeContext) -> models.Continuation:
     """Return the plan for a co-op in which nobody is missing, but the members' minutes may differ."""
-    forks = chain_forks.load_forks(ctx.tx, ctx.roster)
+    forks = chain_forks.load_forks(ctx.tx, ctx.state)
     if not forks:
         return continuation.plan_nothing()
     name = context.get_trading_names(ctx.tx).get_name(forks[0].member_id)
@@ -173,7 +173,7 @@ def describe_calls(
     tx: Transaction, context: NodeContext, calls: ReconveneCalls | None, missing: Collection[bytes] = ()
 ) -> models.ReconveneProgress:
     """Return how far the members' calls to reconvene have come. `missing` are the members that seem to be offline."""
-    rule = get_rule(context.require_roster())
+    rule = get_rule(context.require_state())
     callers = {} if calls is None else calls.calls
     start_ms = None if calls is None else calls.start_ms
     own_call = callers.get(context.member_id)
@@ -202,7 +202,7 @@ def _find_stall(
     calls: ReconveneCalls | None,
 ) -> tuple[int | None, set[bytes]]:
     """Return since when decisions have been stalled (None if they are not), and the members that seem to be offline."""
-    state = ctx.roster
+    state = ctx.state
     if is_full_mesh(len(state.current)):
         missing = find_disconnected_members(ctx, own_id, connected)
         if len(set(state.tellers) - missing) < quorum_size(len(state.tellers)):
@@ -231,7 +231,7 @@ def _find_restored_tellers(ctx: ValidationContext) -> set[bytes]:
 
 def _is_overdue(ctx: ValidationContext, due_ms: int) -> bool:
     # Working tellers may first have to wait out f offline leaders in a row, with a timeout that doubles each time.
-    return ctx.now_ms - due_ms >= max(MIN_STALL_MS, SLOT_TIMEOUT_MS << (max_faulty(len(ctx.roster.tellers)) + 1))
+    return ctx.now_ms - due_ms >= max(MIN_STALL_MS, SLOT_TIMEOUT_MS << (max_faulty(len(ctx.state.tellers)) + 1))
 
 
 def _choose_remedy(
@@ -257,20 +257,20 @@ def _build_applicant_report(ctx: ValidationContext, *, is_running: bool) -> mode
     obstacle = _find_obstacle(ctx, invitation.parse_invitation(text).statement.signed.to_bytes(), application)
     due_ms = get_due_since_ms(ctx, None)
     if obstacle == "tellers":
-        due_ms = due_ms or max(statements.decode_statement(application).revision // 1_000, ctx.roster.time_ms)
+        due_ms = due_ms or max(statements.decode_statement(application).revision // 1_000, ctx.state.time_ms)
     if is_running and obstacle != "invitation" and due_ms is not None and _is_overdue(ctx, due_ms):
-        total = len(ctx.roster.tellers)
+        total = len(ctx.state.tellers)
         return models.LivenessReport([findings.describe_stalled_admission(due_ms, quorum_size(total), total)])
     return models.LivenessReport([findings.describe_admission(obstacle, is_running=is_running)])
 
 
 def _find_obstacle(ctx: ValidationContext, signed_invitation: bytes, application: bytes) -> models.AdmissionObstacle:
     """Return why the tellers would not admit an applicant now, by running the action that they would run."""
-    if parameters.get_choice_parameter(ctx.roster.policy, "admission") == "vote":
+    if parameters.get_choice_parameter(ctx.state.policy, "admission") == "vote":
         return "vote"
     action = {"kind": "admit", "invitation": signed_invitation, "application": application}
     try:
-        actions.apply_actions([action], build_next_state(ctx), ctx.membership.build_block_context())
+        actions.apply_actions([action], build_next_state(ctx), ctx.coop.build_block_context())
     except ProtocolError as error:
         return "attestations" if error.reason is RejectionReason.CRITERIA_UNMET else "invitation"
     return "tellers"
@@ -280,7 +280,7 @@ def find_reconvene_calls(ctx: ValidationContext) -> ReconveneCalls | None:
     """Return the largest group of calls that name the same block, which need not be final, or None without calls."""
     stored = ctx.iter_statements(statements.RECONVENE.encode(), statements.RECONVENE)
     # The roster after a block that is not final is known only to the engine, and rarely differs.
-    states = {call.fields["parent"]: replace(ctx.roster, block_id=call.fields["parent"]) for call in stored}
+    states = {call.fields["parent"]: replace(ctx.state, block_id=call.fields["parent"]) for call in stored}
     groups = (group for group in load_calls(ctx.tx, states).values() if group.calls)
     return max(groups, key=lambda group: len(group.calls), default=None)
 
@@ -290,7 +290,7 @@ def get_due_since_ms(ctx: ValidationContext, calls: ReconveneCalls | None) -> in
 
     Something that waits for members, such as a proposal without enough seconders, is not due.
     """
-    state = ctx.roster
+    state = ctx.state
     times = [
         scheduled_effects.next_due_ms(state),
         None if calls is None or calls.start_ms is None else max(calls.received_ms.values()),
@@ -303,14 +303,14 @@ def get_due_since_ms(ctx: ValidationContext, calls: ReconveneCalls | None) -> in
 
 def build_next_state(ctx: ValidationContext) -> CoopState:
     """Return the state on which the actions of a block that is proposed now would run."""
-    state = ctx.roster
+    state = ctx.state
     return scheduled_effects.begin_block(replace(state, slot=state.slot + 1, time_ms=max(ctx.now_ms, state.time_ms)))
 
 
 def _iter_action_times_ms(ctx: ValidationContext) -> Iterator[int]:
     """Yield, for each action that the next block could include, when the last of its statements arrived."""
     candidates = mempool.iter_candidate_actions(ctx, evidence=(), get_count_actions=tuple)
-    for action in mempool.select_actions(build_next_state(ctx), candidates, ctx.membership.build_block_context()):
+    for action in mempool.select_actions(build_next_state(ctx), candidates, ctx.coop.build_block_context()):
         signed = (*iter_included_statements(action), *action.get("log", ()))
         items = (ctx.tx.gossip_items.get_by_id(get_object_id(data)) for data in signed)
         yield max((item.received_ms for item in items if item is not None), default=ctx.now_ms)
@@ -321,7 +321,7 @@ def find_silent_tellers(ctx: ValidationContext) -> set[bytes]:
 
     Meaningful only once a block is overdue: by then, every working teller has done so.
     """
-    state = ctx.roster
+    state = ctx.state
     silent = set[bytes]()
     latest_slots = dict.fromkeys(state.tellers, state.slot)
     for item in ctx.tx.gossip_items.list_by_topic(CONSENSUS_TOPIC):
@@ -341,7 +341,7 @@ def find_silent_tellers(ctx: ValidationContext) -> set[bytes]:
 
 def find_skipped_tellers(ctx: ValidationContext) -> set[bytes]:
     """Return the tellers that missed their latest turn to propose a block and have signed no certificate since."""
-    state = ctx.roster
+    state = ctx.state
     skipped = set[bytes]()
     slot_count = 2 * len(state.tellers)
     previous_slot = None
@@ -368,4 +368,4 @@ def find_disconnected_members(ctx: ValidationContext, own_id: bytes, connected: 
         if not contact.fields["endpoints"] or contact.fields.get("circuit_relays")
     }
     exempt = indirect if connected and own_id in indirect else set()
-    return set(ctx.roster.members.teller_candidates) - {own_id, *connected, *exempt}
+    return set(ctx.state.members.teller_candidates) - {own_id, *connected, *exempt}

@@ -53,7 +53,7 @@ def diagnose_files(data_dir: DataDirectory, report: DoctorReport) -> NodeAcciden
 
 def diagnose_node(tx: Transaction, context: NodeContext, request: DiagnoseNode) -> NodeDiagnosis:
     """Return the accidents of a node whose files can be read."""
-    if context.membership is None:
+    if context.coop is None:
         return NodeDiagnosis([NO_SHOP])
     paused = [*filter(None, [diagnose_destinations(tx, context)])]
     # Other members refuse a node with the wrong key, so it would also seem to be cut off or alone.
@@ -100,7 +100,7 @@ def _diagnose_copies(context: NodeContext) -> Iterator[NodeAccident]:
 
 
 def _diagnose_minutes(tx: Transaction, context: NodeContext) -> Iterator[NodeAccident]:
-    for fork in chain_forks.load_forks(tx, context.require_roster())[:1]:
+    for fork in chain_forks.load_forks(tx, context.require_state())[:1]:
         if fork.replacement:
             name = context.get_trading_names(tx).get_name(fork.member_id)
             yield NodeAccident(

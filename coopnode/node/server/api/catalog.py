@@ -29,7 +29,7 @@ from coopnode.node.server.monitoring import peer_status
 from coopnode.node.server.services import listing_lookup
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.server.services.proofs import ProofService
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import proved_records
@@ -91,13 +91,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def list_members(request: web.Request) -> web.Response:
         """Return the members and how much of each catalog is replicated here."""
-        membership = require_coop(node)
+        coop = require_coop(node)
         paging = parse_query(request, schemas.PaginationRequest)
 
         def build(_: Transaction, catalog: CatalogReader) -> schemas.Json:
             return {
-                "coop": membership.roster.name,
-                "coop_id": membership.coop_id.hex(),
+                "coop": coop.state.name,
+                "coop_id": coop.coop_id.hex(),
                 "total": len(catalog.list_member_ids()),
                 "limit": paging.limit,
                 "offset": paging.offset,
@@ -110,7 +110,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def get_member(request: web.Request) -> web.Response:
         """Return one member."""
         member_id = parse_member_id(request.match_info["member"])
-        membership = require_coop(node)
+        coop = require_coop(node)
 
         def build(tx: Transaction, catalog: CatalogReader) -> schemas.Json:
             from coopnode.node.catalog import testimonials
@@ -124,7 +124,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         return await respond(
             request,
             build,
-            to_json_ld=lambda value: json_ld.build_organization(value, get_site_url(node), coop=membership.roster.name),
+            to_json_ld=lambda value: json_ld.build_organization(value, get_site_url(node), coop=coop.state.name),
         )
 
     async def get_status(request: web.Request) -> web.Response:
@@ -265,25 +265,25 @@ def get_site_url(node: NodeRuntime) -> str:
     return node.context.config.public_url.rstrip("/") or node.url
 
 
-def require_coop(node: NodeRuntime) -> CoopMembership:
+def require_coop(node: NodeRuntime) -> CoopView:
     """Return the node's co-op membership. Raises NodeError if it has not joined a co-op."""
-    membership = node.context.membership
-    if membership is None:
+    coop = node.context.coop
+    if coop is None:
         raise NodeError("This site is not part of a co-op yet.", code="no_coop")
-    return membership
+    return coop
 
 
 def get_node_status(node: NodeRuntime, tx: Transaction, catalog: CatalogReader) -> schemas.Json:
     """Return the node's public status."""
-    membership = node.context.membership
+    coop = node.context.coop
     return {
         "version": coopnode.__version__,
         "name": node.context.config.name,
         "member": node.context.member_id.hex(),
         "is_member": node.context.is_member,
-        "coop": None if membership is None else membership.roster.name,
-        "coop_id": None if membership is None else membership.coop_id.hex(),
-        "block": None if membership is None else membership.roster.slot,
+        "coop": None if coop is None else coop.state.name,
+        "coop_id": None if coop is None else coop.coop_id.hex(),
+        "block": None if coop is None else coop.state.slot,
         "frontier": tx.gossip_items.get_frontier().hex(),
         "replica": node.context.scope.replica.value,
         "coverage": catalog.get_coverage(),

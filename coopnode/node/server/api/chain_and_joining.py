@@ -23,7 +23,7 @@ from coopnode.node.server.api.endpoints import MSGPACK, BallotListRequest, Block
 from coopnode.node.server.api.routing import bind_operation, parse_query
 from coopnode.node.state.consensus.state_proofs import build_roster_proof
 from coopnode.node.state.ingest.pipeline import IngestStatus
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.encoding import decode, encode
@@ -60,18 +60,18 @@ def _read_ballots(tx: Transaction, poll_id: bytes, kind: str, after: bytes) -> l
 
 def require_roster_entry(node: NodeRuntime, request: web.Request, *, is_current: bool) -> MemberEntry:
     """Return the roster entry of the member who sent a tunnel request. Raises NodeError (403) for anyone else."""
-    membership = require_coop(node)
+    coop = require_coop(node)
     handshake_hash = request.get_extra_info(HANDSHAKE_HASH_INFO, b"")
-    member_id = identify_dialer(membership, request.headers.get(hdrs.AUTHORIZATION, ""), handshake_hash)
-    entry = membership.roster.members.get(member_id or b"")
-    if entry is None or (is_current and not membership.roster.is_member(entry.member_id)):
+    member_id = identify_dialer(coop, request.headers.get(hdrs.AUTHORIZATION, ""), handshake_hash)
+    entry = coop.state.members.get(member_id or b"")
+    if entry is None or (is_current and not coop.state.is_member(entry.member_id)):
         raise NodeError("Only members of the co-op may read this.", status=403, code=RejectionReason.NOT_MEMBER.value)
     return entry
 
 
 def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
     """Return the public routes from which other nodes and verifiers learn who the co-op is."""
-    cached_proof: tuple[CoopMembership | None, bytes] = None, b""
+    cached_proof: tuple[CoopView | None, bytes] = None, b""
 
     async def get_genesis(request: web.Request) -> web.Response:
         """Return the co-op's signed founding data (the genesis), from which its ID is derived."""
@@ -85,11 +85,11 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         nonlocal cached_proof
         after = parse_query(request, BlockListRequest).after
         require_coop(node)
-        membership = await node.write(lambda _: node.context.require_membership())  # without uncommitted blocks
-        if membership.roster.slot <= after:
+        coop = await node.write(lambda _: node.context.require_coop())  # without uncommitted blocks
+        if coop.state.slot <= after:
             return web.Response(body=b"", content_type=MSGPACK)
-        if cached_proof[0] is not membership:
-            cached_proof = membership, await node.read(build_roster_proof, membership)
+        if cached_proof[0] is not coop:
+            cached_proof = coop, await node.read(build_roster_proof, coop)
         return web.Response(body=cached_proof[1], content_type=MSGPACK)
 
     return [*bind_operation(endpoints.GENESIS, get_genesis), *bind_operation(endpoints.ROSTER_PROOF, get_roster_proof)]

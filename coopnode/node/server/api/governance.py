@@ -61,12 +61,12 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def get_calendar(_: web.Request) -> web.Response:
         """Return an iCalendar feed of the dates on which polls open, close and are due for review."""
-        membership = require_coop(node)
+        coop = require_coop(node)
 
         def build(tx: Transaction) -> str:
             views = PublicGovernanceView(tx, node.context, node.open_catalog(tx))
             polls = map(views.redact, views.governance.list_polls())
-            return calendar.render_feed(membership.roster.name, polls, node.context.env.now_ms())
+            return calendar.render_feed(coop.state.name, polls, node.context.env.now_ms())
 
         body = (await node.read(build)).encode()
         headers = {"Content-Type": calendar.MEDIA_TYPE, "Cache-Control": "no-cache"}
@@ -76,12 +76,12 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Return one entry of the co-op state with a proof that can be verified from the co-op ID alone."""
         key = build_state_key(request.match_info["kind"], request.match_info["name"])
         require_coop(node)
-        membership = await proofs.get_committed_membership()
-        etag = ETag(f"{membership.coop_id.hex()[:16]}.{membership.roster.slot}", is_weak=True)
+        coop = await proofs.get_committed_coop()
+        etag = ETag(f"{coop.coop_id.hex()[:16]}.{coop.state.slot}", is_weak=True)
         response = (
             web.Response(status=304)
             if matches_etag(request, etag.value)
-            else msgpack_response(await proofs.get_state_proof(membership, key))
+            else msgpack_response(await proofs.get_state_proof(coop, key))
         )
         response.etag = etag
         response.headers["Cache-Control"] = "no-cache"

@@ -25,13 +25,13 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
     context = node.context
 
     def identify_owner(request: web.Request) -> bytes:
-        membership = context.require_membership()
+        coop = context.require_coop()
         handshake_hash = request.get_extra_info(HANDSHAKE_HASH_INFO, b"")
         proof = request.headers.get(hdrs.AUTHORIZATION, "")
-        member_id = identify_dialer(membership, proof, handshake_hash)
+        member_id = identify_dialer(coop, proof, handshake_hash)
         if member_id is None and request.method == hdrs.METH_GET:
-            member_id = identify_sheet_owner(membership, proof, handshake_hash)
-        if member_id is None or not membership.roster.is_member(member_id):
+            member_id = identify_sheet_owner(coop, proof, handshake_hash)
+        if member_id is None or not coop.state.is_member(member_id):
             raise NodeError(
                 "Only members of the co-op may read this.", status=403, code=RejectionReason.NOT_MEMBER.value
             )

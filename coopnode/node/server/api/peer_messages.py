@@ -106,11 +106,11 @@ async def _read_body(request: web.Request) -> bytes:
 
 def _answer_poll(node: NodeRuntime, tx: Transaction, envelope: MessagePacket) -> list[bytes]:
     """Authenticate a member's fetch request and return the encrypted messages held for them. Raises ProtocolError."""
-    membership = require_coop(node)
-    identity = membership.get_identity(envelope.member_id)
+    coop = require_coop(node)
+    identity = coop.get_identity(envelope.member_id)
     if envelope.kind != FETCH or envelope.recipient_id != node.context.member_id:
         raise ProtocolError(RejectionReason.WRONG_RELAY, "not a poll addressed to this node")
     if identity is None:
         raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "unknown sender")
-    messaging_envelopes.verify_packet(envelope, membership.coop_id, identity)
+    messaging_envelopes.verify_packet(envelope, coop.coop_id, identity)
     return relay.handle_fetch_request(tx, node.context, envelope)

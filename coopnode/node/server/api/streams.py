@@ -142,7 +142,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
 def _get_remaining_members(node: NodeRuntime, only: str, last_member: str) -> list[bytes]:
     """Return the members whose listings have not been exported yet."""
-    ids = sorted(require_coop(node).roster.current)
+    ids = sorted(require_coop(node).state.current)
     if only:
         ids = [member_id for member_id in ids if member_id == parse_member_id(only)]
     return [member_id for member_id in ids if member_id.hex() >= last_member]

@@ -152,8 +152,8 @@ def is_cacheable_request(request: web.Request) -> bool:
 
 def get_data_version(node: NodeRuntime) -> Hashable:
     """Return a value that changes whenever the data behind responses changes."""
-    membership = node.context.membership
-    block_id = None if membership is None else membership.roster.block_id
+    coop = node.context.coop
+    block_id = None if coop is None else coop.state.block_id
     return node.context.database.version, node.indexer.version, block_id
 
 

@@ -90,15 +90,15 @@ METRICS_KEY = web.AppKey("metrics", MetricsCollector)
 def _read_database_metrics(tx: Transaction, context: NodeContext) -> metric_definitions.DatabaseMetrics:
     from coopnode.node.governance import views
 
-    membership = context.membership
+    coop = context.coop
     (message_count, since_ms) = tx.messages.get_backlog()
-    governance = None if membership is None else views.GovernanceView(tx, context, CatalogReader(tx, context))
+    governance = None if coop is None else views.GovernanceView(tx, context, CatalogReader(tx, context))
     return metric_definitions.DatabaseMetrics(
-        members=0 if membership is None else len(membership.roster.current),
-        finalized_slot=-1 if membership is None else membership.roster.slot,
+        members=0 if coop is None else len(coop.state.current),
+        finalized_slot=-1 if coop is None else coop.state.slot,
         open_polls=0
-        if membership is None or governance is None
-        else sum(governance.get_state(poll_id) == "open" for poll_id in membership.roster.polls),
+        if coop is None or governance is None
+        else sum(governance.get_state(poll_id) == "open" for poll_id in coop.state.polls),
         polls_awaiting_ballot=0 if governance is None else len(governance.list_awaiting_ballot()),
         listings=tx.catalogs.count_records(LISTING),
         unpublished_records=tx.pending_edits.count(),

@@ -92,7 +92,7 @@ async def list_peers(node: NodeRuntime) -> rpc_schemas.PeerList:
             bytes_out=connection.bytes_out,
             queued_items=node.gossiper.broadcaster.get_queue_length(connection),
             software="" if contact is None else contact.fields.get("software", ""),
-            supported_rules=node.context.require_roster().get_supported_version(member_id),
+            supported_rules=node.context.require_state().get_supported_version(member_id),
         )
         for (member_id, connection), name, contact in zip(connections, names, contacts, strict=True)
     ]
@@ -102,7 +102,7 @@ async def list_peers(node: NodeRuntime) -> rpc_schemas.PeerList:
         )
         for address in await node.read(lambda tx: tx.peers.list_addresses())
     ]
-    active = None if node.context.membership is None else node.context.membership.roster.needed_version
+    active = None if node.context.coop is None else node.context.coop.state.needed_version
     restrictions = await get_restrictions(node)
     return rpc_schemas.PeerList(peers, addresses, restrictions, __version__, versions.SUPPORTED_VERSION, active)
 

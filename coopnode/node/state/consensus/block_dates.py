@@ -47,11 +47,11 @@ def postpone_if_doubtful(ctx: ValidationContext, certificate: FinalityCertificat
     """Return whether a verified certificate must not be applied now, and record that for the operator."""
     meta = ctx.tx.meta
     time_ms = certificate.blocks[-1].time_ms
-    block_id = ctx.roster.block_id
+    block_id = ctx.state.block_id
     callers = {call.member_id for call in certificate.calls}
     needs_consent = (
         bool(callers)
-        and own_id in ctx.roster.members.teller_candidates - callers
+        and own_id in ctx.state.members.teller_candidates - callers
         and meta.get(_ACCEPTED_KEY) != block_id
         and (
             meta.get(_DISTRUSTED_KEY) == block_id
@@ -81,7 +81,7 @@ def _is_backdated(ctx: ValidationContext, call: SignedStatement) -> bool:
     return (
         heartbeat is not None
         and heartbeat.received_ms > call.fields["updated_at_ms"] + MAX_BLOCK_AGE_MS
-        and waited_ms < get_rule(ctx.roster).wait_ms // 2
+        and waited_ms < get_rule(ctx.state).wait_ms // 2
     )
 
 

@@ -45,12 +45,12 @@ class TellerCatchUp:
         self._synced_peers = frozenset()
         self.is_complete = self.has_given_up = False
 
-    def update(self, tx: Transaction, roster: CoopState) -> None:
+    def update(self, tx: Transaction, state: CoopState) -> None:
         """Set `is_complete` if that is due, and end `has_given_up` once it is no longer needed."""
         if self._synced_peers and not self._is_clock_ahead():
             self.has_given_up = False
         if not self.is_complete:
-            others = self._get_reachable(tx, roster.members.teller_candidates)
+            others = self._get_reachable(tx, state.members.teller_candidates)
             self.is_complete = len(self._synced_peers & others) >= min(ENOUGH_PEERS, len(others))
 
     def can_vote_in(self, tx: Transaction, state: CoopState) -> bool:
@@ -93,9 +93,9 @@ class TellerCatchUp:
         self._awaited_tellers = frozenset() if is_done else others
         return is_done
 
-    def list_awaited(self, roster: CoopState) -> frozenset[bytes]:
+    def list_awaited(self, state: CoopState) -> frozenset[bytes]:
         """Return the members with whom a sync would bring this node closer to voting."""
-        awaited = self._awaited_tellers if self.is_complete else roster.members.teller_candidates
+        awaited = self._awaited_tellers if self.is_complete else state.members.teller_candidates
         return awaited.difference(self._synced_peers, [self._member_id])
 
     def _get_reachable(self, tx: Transaction, members: Collection[bytes]) -> set[bytes]:

@@ -19,7 +19,7 @@ from coopnode.node.state.consensus import missed_counts
 from coopnode.node.state.consensus.statement_pruning import ARCHIVED_KINDS, iter_included_statements
 from coopnode.node.state.consensus.teller_replacement import CONFIRMED_CALLS_KEY, STOPPED_AT_KEY
 from coopnode.node.state.ingest.consensus_message_limits import CONSENSUS_TOPIC
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import blocks, statements
@@ -52,7 +52,7 @@ def has_block(tx: Transaction, slot: int, block_id: bytes) -> bool:
 
 
 def find_fork(
-    tx: Transaction, membership: CoopMembership, member_id: bytes, chain: Sequence[bytes], now_ms: int
+    tx: Transaction, coop: CoopView, member_id: bytes, chain: Sequence[bytes], now_ms: int
 ) -> ChainFork | None:
     """Compare a member's whole *chain* of certificates with ours. Return None unless it is valid and has forked.
 
@@ -63,14 +63,14 @@ def find_fork(
         ours = [*map(blocks.decode_certificate, tx.blocks.list_after(0, _ALL_BLOCKS))]
         our_ids = _get_block_ids(ours)
         their_ids = _get_block_ids(theirs)
-        if not ours or membership.roster.block_id in their_ids:
+        if not ours or coop.state.block_id in their_ids:
             return None
-        tip = _replay(membership, theirs)
+        tip = _replay(coop, theirs)
         if not theirs or tip.block_id in our_ids or tip.time_ms > now_ms + MAX_CLOCK_SKEW_MS:
             return None
         shared_slot = max((slot for slot, block_id in tx.blocks.list_ids() if block_id in their_ids), default=0)
-        our_rank = _rank(ours, their_ids, shared_slot, membership.roster)
-        their_rank = _rank(theirs, our_ids, shared_slot, membership.roster)
+        our_rank = _rank(ours, their_ids, shared_slot, coop.state)
+        their_rank = _rank(theirs, our_ids, shared_slot, coop.state)
         later = [data for data, item in zip(chain, theirs, strict=True) if item.blocks[-1].slot > shared_slot]
         since_ms = min(our_rank.first_block_ms, their_rank.first_block_ms)
         return ChainFork(member_id, shared_slot, since_ms, later if their_rank.prevails_over(our_rank) else [])
@@ -89,9 +89,9 @@ class _BranchRank(Struct, frozen=True):
 
 
 def _rank(
-    chain: Sequence[FinalityCertificate], other_ids: set[bytes], shared_slot: int, roster: CoopState
+    chain: Sequence[FinalityCertificate], other_ids: set[bytes], shared_slot: int, state: CoopState
 ) -> _BranchRank:
-    """Rank what only *chain* has. Signers count only if our *roster* gave them a vote, since a forger can add some."""
+    """Rank what only *chain* has. Signers count only if our *state* gave them a vote, since a forger can add some."""
     branch = [
         certificate
         for certificate in chain
@@ -99,7 +99,7 @@ def _rank(
     ]
     signers = {vote.member_id for certificate in branch for vote in (*certificate.finals, *certificate.calls)}
     first = next(block for certificate in branch for block in certificate.blocks if block.block_id not in other_ids)
-    entries = (roster.members[signer] for signer in signers if signer in roster.members)
+    entries = (state.members[signer] for signer in signers if signer in state.members)
     signer_count = sum(entry.status not in (ASSOCIATE, NEWCOMER) for entry in entries)
     return _BranchRank(signer_count, first.time_ms, first.block_id)
 
@@ -108,18 +108,18 @@ def _get_block_ids(chain: Sequence[FinalityCertificate]) -> set[bytes]:
     return {block.block_id for certificate in chain for block in certificate.blocks}
 
 
-def _replay(membership: CoopMembership, chain: Sequence[FinalityCertificate]) -> CoopState:
-    replayed = local_coop_state.membership_from_genesis(membership.genesis).with_identities(membership.identities)
+def _replay(coop: CoopView, chain: Sequence[FinalityCertificate]) -> CoopState:
+    replayed = local_coop_state.coop_from_genesis(coop.genesis).with_identities(coop.identities)
     for certificate in chain:
         replayed = replayed.apply_certificate(certificate)
-    return replayed.roster
+    return replayed.state
 
 
-def load_forks(tx: Transaction, roster: CoopState) -> list[ChainFork]:
+def load_forks(tx: Transaction, state: CoopState) -> list[ChainFork]:
     """Return the known forks with current members, those that this node should follow first."""
     data = tx.meta.get(_FORKS_KEY)
     forks = [] if data is None else msgspec.msgpack.decode(data, type=list[ChainFork])
-    return sorted((fork for fork in forks if roster.is_member(fork.member_id)), key=lambda fork: not fork.replacement)
+    return sorted((fork for fork in forks if state.is_member(fork.member_id)), key=lambda fork: not fork.replacement)
 
 
 def describe_fork(fork: ChainFork, name: str) -> Message:
@@ -129,9 +129,9 @@ def describe_fork(fork: ChainFork, name: str) -> Message:
     return Message("{name} has other minutes: ask them to run `coopnode recover`.", name=name)
 
 
-def save_fork(tx: Transaction, roster: CoopState, member_id: bytes, fork: ChainFork | None) -> None:
+def save_fork(tx: Transaction, state: CoopState, member_id: bytes, fork: ChainFork | None) -> None:
     """Record how a member's chain differs from ours, or with None that it does not."""
-    forks = [other for other in load_forks(tx, roster) if other.member_id != member_id] + ([fork] if fork else [])
+    forks = [other for other in load_forks(tx, state) if other.member_id != member_id] + ([fork] if fork else [])
     tx.meta.set(_FORKS_KEY, msgspec.msgpack.encode(forks) if forks else None)
 
 

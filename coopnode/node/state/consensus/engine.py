@@ -45,7 +45,7 @@ from coopnode.node.state.consensus.trustees import TrusteeService, list_waiting_
 from coopnode.node.state.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.node.state.ingest.pipeline import IngestPipeline, get_object_id
 from coopnode.node.state.ingest.statement_rules import CONSENSUS_KINDS, ValidationContext
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.state.publisher import CatalogPublisher, PublisherPhase
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
@@ -143,7 +143,7 @@ class ConsensusEngine:
     def advance(self, tx: Transaction) -> ConsensusOutput:
         """Propose, vote and finalize as far as possible. Call after gossip arrives and at `next_deadline_ms`."""
         output = ConsensusOutput()
-        membership = self._ingest.membership
+        coop = self._ingest.coop
         with isolation.isolate(tx) as outcome:
             self._retry_blocks(tx, output)
             try:
@@ -152,7 +152,7 @@ class ConsensusEngine:
                 self._report_stall(tx, error)
                 return output
         if outcome.error is not None:
-            self._restore(membership)
+            self._restore(coop)
             self._report_stall(tx, outcome.error)
             return ConsensusOutput()
         if output.certificate_error is not None:
@@ -177,8 +177,8 @@ class ConsensusEngine:
         self._may_have_failed = True
         isolation.set_aside(tx, isolation.CONSENSUS_JOB, _STEP_JOB_KEY, error, self._env.now_ms())
 
-    def _restore(self, membership: CoopMembership | None) -> None:
-        self._ingest.restore((membership, self._ingest.snapshot()[1]))
+    def _restore(self, coop: CoopView | None) -> None:
+        self._ingest.restore((coop, self._ingest.snapshot()[1]))
         self.reset_cache()
 
     def _retry_blocks(self, tx: Transaction, output: ConsensusOutput) -> None:
@@ -192,19 +192,19 @@ class ConsensusEngine:
 
     def _apply_or_keep(self, tx: Transaction, data: bytes) -> bool:
         """Apply a certificate, or keep it for retries and return False. Raises ProtocolError if it is invalid."""
-        membership = self._get_membership()
+        coop = self._get_coop()
         with isolation.isolate(tx) as outcome:
             is_applied = self._finalize(tx, data)
         if outcome.error is None:
             return is_applied
-        if self._ingest.membership is not membership:
-            self._restore(membership)
+        if self._ingest.coop is not coop:
+            self._restore(coop)
         if isinstance(outcome.error, ProtocolError):
             raise outcome.error
         block = blocks.decode_certificate(data).blocks[0]
         key = f"{block.slot} {block.block_id.hex()}"
         leader = block.leader
-        leader = leader if leader in membership.roster.members else self._member_id
+        leader = leader if leader in coop.state.members else self._member_id
         isolation.set_aside(
             tx, isolation.BLOCK_JOB, key, outcome.error, self._env.now_ms(), member_id=leader, payload=data
         )
@@ -227,7 +227,7 @@ class ConsensusEngine:
 
     def get_tip_block_id(self, tx: Transaction) -> bytes:
         """Return the ID of the latest block that a quorum has accepted, or else of the latest finalized block."""
-        return self._sync_rounds(ValidationContext(tx, self._get_membership(), self._env.now_ms())).parent.block_id
+        return self._sync_rounds(ValidationContext(tx, self._get_coop(), self._env.now_ms())).parent.block_id
 
     def has_standing_call(self, tx: Transaction) -> bool:
         """Return whether this member has called to reconvene since the latest block, key change and restore."""
@@ -244,10 +244,10 @@ class ConsensusEngine:
 
         Certificates that were already applied are ignored. Raises ProtocolError if the certificate is invalid.
         """
-        if versions.is_left_behind(self._get_membership().roster):
+        if versions.is_left_behind(self._get_coop().state):
             return False
         certificate = blocks.decode_certificate(data)
-        new_part = block_validation.trim_certificate(certificate, self._get_membership().roster)
+        new_part = block_validation.trim_certificate(certificate, self._get_coop().state)
         if new_part is None:
             return False
         return self._apply_or_keep(
@@ -272,7 +272,7 @@ class ConsensusEngine:
             member_id=identity.member_id,
             epoch=self._publisher.get_epoch(tx),
             revision=revision,
-            coop_id=self._get_membership().coop_id,
+            coop_id=self._get_coop().coop_id,
             seed=self._publisher.keys.signing_seed,
             fields=fields,
         )
@@ -298,13 +298,13 @@ class ConsensusEngine:
 
     def _step(self, tx: Transaction, output: ConsensusOutput) -> bool:
         """Perform one consensus step and return whether another may be possible."""
-        membership = self._ingest.membership
-        if membership is None or membership.preview_slot or not membership.roster.is_member(self._member_id):
+        coop = self._ingest.coop
+        if coop is None or coop.preview_slot or not coop.state.is_member(self._member_id):
             return False
-        if versions.is_left_behind(membership.roster):
+        if versions.is_left_behind(coop.state):
             self._rounds = None
             return False
-        ctx = ValidationContext(tx, membership, self._env.now_ms())
+        ctx = ValidationContext(tx, coop, self._env.now_ms())
         self.heartbeats.load_heartbeats(tx)
         old_rounds = self._sync_rounds(ctx)
         calls = self._get_calls(ctx, old_rounds).get(old_rounds.parent.block_id)
@@ -322,12 +322,12 @@ class ConsensusEngine:
                 output.finalized_count += is_applied
                 return is_applied
         is_stopped = self._publisher.phase in (PublisherPhase.MERGING, PublisherPhase.HALTED)
-        if not self._publisher.can_sign(tx, membership) or is_stopped:
+        if not self._publisher.can_sign(tx, coop) or is_stopped:
             return False
-        self.catch_up.update(tx, ctx.roster)
+        self.catch_up.update(tx, ctx.state)
         if calls is not None and self._member_id in calls.calls:
             self.catch_up.has_given_up = True
-        is_caught_up = self.catch_up.can_vote_in(tx, ctx.roster)
+        is_caught_up = self.catch_up.can_vote_in(tx, ctx.state)
         if not is_caught_up and self._awaits_lost_statements(tx):
             output.statements.extend(self.heartbeats.publish_heartbeat(ctx, b""))
             return False
@@ -346,7 +346,7 @@ class ConsensusEngine:
         """Sign again what a change of our key voids."""
         yield from resubmit_after_key_change.resubmit_statements(ctx.tx, self.publish_statement)
         key_epoch = self._publisher.keys.identity.current.epoch
-        if key_epoch and ctx.roster.members[self._member_id].epoch < key_epoch:
+        if key_epoch and ctx.state.members[self._member_id].epoch < key_epoch:
             yield from resubmit_after_key_change.recast_ballots(ctx, key_epoch, self.publish_statement)
 
     def _act_as_teller(self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
@@ -361,7 +361,7 @@ class ConsensusEngine:
             witnesses = self._announce_return(ctx, rounds, output)
             return witnesses is not None and self._vote_or_propose(ctx, rounds, output, witnesses)
         # Lists count by the final state, so a replacement teller first helps to finalize its own seat.
-        if self._member_id in ctx.roster.tellers and (
+        if self._member_id in ctx.state.tellers and (
             items := self.ballot_counter.publish_ballot_lists(ctx, self._member_id)
         ):
             output.statements.extend(items)
@@ -378,7 +378,7 @@ class ConsensusEngine:
             is_late = outdated.must_stop(own_id, ctx.now_ms) or (outdated.start_ms or NEVER_MS) <= ctx.now_ms
             if own_id in outdated.calls and is_late:
                 return True
-        if not self.heartbeats.is_node_running or not ctx.roster.is_active(own_id):
+        if not self.heartbeats.is_node_running or not ctx.state.is_active(own_id):
             return False
         is_unanswered = calls is not None and (calls.join_ms or NEVER_MS) <= ctx.now_ms
         is_due = is_unanswered or can_call_unprompted(tip, partial(self.heartbeats.is_silent, tip, now_ms=ctx.now_ms))
@@ -392,14 +392,12 @@ class ConsensusEngine:
         output: ConsensusOutput,
     ) -> bool:
         """Sign a heartbeat, an offer to be a teller or a confirmation if one is due, and return whether one was."""
-        is_caught_up = self.catch_up.can_vote_in(ctx.tx, ctx.roster)
+        is_caught_up = self.catch_up.can_vote_in(ctx.tx, ctx.state)
         is_called_absent = False
         if calls is None or self._member_id not in calls.calls:
             # A heartbeat never waits for other members: without it, their sites would say that this shop is away.
             items = self.heartbeats.publish_heartbeat(ctx, b"")
-            is_called_absent = (
-                calls is not None and calls.start_ms is not None and self._member_id in ctx.roster.tellers
-            )
+            is_called_absent = calls is not None and calls.start_ms is not None and self._member_id in ctx.state.tellers
         else:  # A caller cannot wait to catch up with tellers that are gone.
             items = self._negotiate_group(ctx, calls, group if self._member_id in (group or ()) else None)
         if is_caught_up:
@@ -451,7 +449,7 @@ class ConsensusEngine:
         if current is None or (current.base_state.block_id, current.callers) != (rounds.parent.block_id, callers):
             try:
                 base_state = reconvene.apply_calls(
-                    rounds.parent, proof, ctx.now_ms, self._make_block_context(ctx).get_identity, ctx.roster
+                    rounds.parent, proof, ctx.now_ms, self._make_block_context(ctx).get_identity, ctx.state
                 )
             except ProtocolError as error:
                 log.info("Members cannot reconvene yet: %s", error)
@@ -508,20 +506,20 @@ class ConsensusEngine:
         )
         # Select again: an action that was valid a moment ago may have expired.
         actions = [] if must_be_empty else self._select_actions(ctx, rounds)
-        block_context = ctx.membership.build_block_context(self.ballot_counter.make_ballot_lookup(ctx))
+        block_context = ctx.coop.build_block_context(self.ballot_counter.make_ballot_lookup(ctx))
         fields = block_validation.build_block(parent, rounds.base_state, slot, actions, ctx.now_ms, block_context)
         output.statements.append(self.publish_statement(ctx.tx, statements.BLOCK, fields))
         return True
 
     def _sync_rounds(self, ctx: ValidationContext) -> ConsensusRounds:
         """Return the consensus state after the latest finalized block, updated with new proposals and votes."""
-        identities = ctx.membership.identities  # A block that seemed invalid may rest on a key that has just arrived.
+        identities = ctx.coop.identities  # A block that seemed invalid may rest on a key that has just arrived.
         if (
             self._rounds is None
-            or self._rounds.base_state is not ctx.roster
+            or self._rounds.base_state is not ctx.state
             or self._rounds_identities is not identities
         ):
-            base_state = ctx.roster
+            base_state = ctx.state
             self._rounds_identities = identities
             self._rounds = ConsensusRounds(base_state, self._make_block_context(ctx), self._member_id)
             self._recovery_rounds = None
@@ -539,7 +537,7 @@ class ConsensusEngine:
     def _make_block_context(self, ctx: ValidationContext) -> BlockContext:
         """Return the functions that look up member keys and ballots while a proposed block is validated."""
         return BlockContext(
-            lambda member_id: self._get_membership().get_identity(member_id),
+            lambda member_id: self._get_coop().get_identity(member_id),
             self.ballot_counter.make_ballot_lookup(ctx),
         ).for_finalized_blocks()
 
@@ -551,7 +549,7 @@ class ConsensusEngine:
         silent = self._get_silent_actions(ctx, rounds)
         early_counts = self._get_early_counts(ctx)
         evidence_count = len(rounds.simplex.evidence)
-        block_ids = parent.block_id, ctx.roster.block_id
+        block_ids = parent.block_id, ctx.state.block_id
         cache_key = (block_ids, self._ingest.change_count, is_due, evidence_count, silent, early_counts)
         if self._mempool_cache[0] != cache_key:
             self._mempool_cache = cache_key, bool(self._select_actions(ctx, rounds))
@@ -559,15 +557,15 @@ class ConsensusEngine:
 
     def _get_early_counts(self, ctx: ValidationContext) -> list[Action]:
         """Return the counts of the polls whose voters all agree. Cached until a ballot or a final block arrives."""
-        roster, ballot_count, counts = self._early_counts_cache
-        if roster is not ctx.roster or ballot_count != self._ingest.ballot_count:
+        state, ballot_count, counts = self._early_counts_cache
+        if state is not ctx.state or ballot_count != self._ingest.ballot_count:
             counts = list(self.ballot_counter.iter_early_counts(ctx))
-            self._early_counts_cache = ctx.roster, self._ingest.ballot_count, counts
+            self._early_counts_cache = ctx.state, self._ingest.ballot_count, counts
         return counts
 
     def _select_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> list[Action]:
         """Return the actions (such as admissions and vote counts) to include in the next block."""
-        block_context = ctx.membership.build_block_context(self.ballot_counter.make_ballot_lookup(ctx))
+        block_context = ctx.coop.build_block_context(self.ballot_counter.make_ballot_lookup(ctx))
         now_ms = max(ctx.now_ms, rounds.parent.time_ms)
         state = scheduled_effects.begin_block(replace(rounds.parent, slot=rounds.simplex.slot, time_ms=now_ms))
         evidence = chain(
@@ -609,7 +607,7 @@ class ConsensusEngine:
         try:
             block_validation.check_block_time(block, ctx.now_ms)
             if self._has_unrecorded_keys(ctx):  # It was validated with every key, including overridden ones.
-                block_validation.validate_block(block, parent, rounds.base_state, ctx.membership.build_block_context())
+                block_validation.validate_block(block, parent, rounds.base_state, ctx.coop.build_block_context())
         except ProtocolError:
             return False
         for action in block.actions:
@@ -630,23 +628,23 @@ class ConsensusEngine:
         invitation = statements.decode_statement(action["invitation"])
         application = statements.decode_statement(action["application"])
         try:
-            admission.check_proof(invitation, application, ctx.roster)
+            admission.check_proof(invitation, application, ctx.state)
         except ProtocolError:
             return False
         return True
 
     def _has_unrecorded_keys(self, ctx: ValidationContext) -> bool:
-        members = ctx.roster.members
+        members = ctx.state.members
         return any(
             statement.epoch >= members[member_id].epoch and statement.statement_id != members[member_id].identity_id
-            for member_id, identity in ctx.membership.identities.items()
+            for member_id, identity in ctx.coop.identities.items()
             if member_id in members
             for statement in identity.branches
         )
 
     def _is_key_change_contested(self, ctx: ValidationContext, action: Action) -> bool:
         """Return whether the key change in `action` conflicts with another one, so that a vote must decide."""
-        identity = ctx.membership.get_identity(action["member"])
+        identity = ctx.coop.get_identity(action["member"])
         last_id = get_object_id(action["log"][-1])
         return (
             identity is not None
@@ -696,14 +694,14 @@ class ConsensusEngine:
         announcements = ctx.iter_statements(statements.RETURN.encode(), statements.RETURN)
         nonces = {statement.member_id: statement.fields["nonce"] for statement in announcements}
         if nonces.get(self._member_id) != nonce:
-            fields = {"slot": ctx.roster.slot, "nonce": nonce}
+            fields = {"slot": ctx.state.slot, "nonce": nonce}
             output.statements.append(self.publish_statement(ctx.tx, statements.RETURN, fields))
         witnesses = select_witnesses(tellers, [self._member_id, *nonces])
         return witnesses if witnesses is not None and self.catch_up.await_tellers(ctx.tx, tellers) else None
 
     def _finalize(self, tx: Transaction, data: bytes) -> bool:
         """Verify a certificate and apply it, unless its date is doubtful. Return whether it was applied."""
-        before = self._get_membership()
+        before = self._get_coop()
         certificate = blocks.decode_certificate(data)
         ctx = ValidationContext(tx, before, self._env.now_ms())
         get_ballots = self.ballot_counter.make_ballot_lookup(ctx)
@@ -711,36 +709,36 @@ class ConsensusEngine:
         if block_dates.postpone_if_doubtful(ctx, certificate, self._member_id):
             return False
         self.trustee_service.check_certificate(ctx, certificate)
-        tx.blocks.append(after.roster.slot, after.roster.block_id, data)
-        for member_id, statement in after.roster.new_identity_statements:
+        tx.blocks.append(after.state.slot, after.state.block_id, data)
+        for member_id, statement in after.state.new_identity_statements:
             self._ingest.store_identity(tx, member_id, statement)
-        changed_ids = {member_id for member_id, _ in after.roster.new_identity_statements}
+        changed_ids = {member_id for member_id, _ in after.state.new_identity_statements}
         for member_id in changed_ids:  # A key that a vote has approved may have successors which are already stored.
             after = after.with_identities(
                 {**after.identities, **local_coop_state.load_identities(tx, after, member_id)}
             )
-        self._ingest.membership = after
+        self._ingest.coop = after
         self._ingest.reconvened_state = None
         for member_id in changed_ids:
             if after.get_identity(member_id) != before.get_identity(member_id):
                 self._ingest.reverify_member(tx, member_id)
         try:
-            state_proofs.update_epoch_path(tx, before.roster, after)
+            state_proofs.update_epoch_path(tx, before.state, after)
         except InternalError:  # Only state proofs need this, so a failure must not halt the chain.
-            log.exception("Cannot build the teller proof for block %d", after.roster.slot)
+            log.exception("Cannot build the teller proof for block %d", after.state.slot)
         local_coop_state.save_snapshot_if_due(tx, after)
         if self._confirms_return(tx, certificate):
             tx.meta.set(RECOVERY_NONCE_KEY, None)
-        ctx = structs.replace(ctx, membership=after)
-        old_entry = before.roster.members.get(self._member_id)
-        new_entry = after.roster.members.get(self._member_id)
+        ctx = structs.replace(ctx, coop=after)
+        old_entry = before.state.members.get(self._member_id)
+        new_entry = after.state.members.get(self._member_id)
         if old_entry is not None and new_entry is not None and old_entry.epoch < new_entry.epoch:
             resubmit_after_key_change.queue_voided_statements(tx, new_entry.epoch)
         statement_pruning.archive_polls(ctx, certificate, get_ballots, self._member_id)
-        self.trustee_service.on_finalized(ctx, certificate, before.roster, self._member_id)
-        self.ballot_counter.prune_finished_counts(after.roster)
-        double_votes.update_pairs(tx, before.roster, after.roster)
-        statement_pruning.prune_statements(ctx, certificate, before.roster, self._member_id)
+        self.trustee_service.on_finalized(ctx, certificate, before.state, self._member_id)
+        self.ballot_counter.prune_finished_counts(after.state)
+        double_votes.update_pairs(tx, before.state, after.state)
+        statement_pruning.prune_statements(ctx, certificate, before.state, self._member_id)
 
         return True
 
@@ -760,9 +758,9 @@ class ConsensusEngine:
     def _member_id(self) -> bytes:
         return self._publisher.stream.member_id
 
-    def _get_membership(self) -> CoopMembership:
-        assert self._ingest.membership is not None
-        return self._ingest.membership
+    def _get_coop(self) -> CoopView:
+        assert self._ingest.coop is not None
+        return self._ingest.coop
 
     def next_revision(self, tx: Transaction) -> int:
         """Return a timestamp-based version number for a signed statement, which supersedes all earlier ones."""

@@ -40,7 +40,7 @@ class MemberHeartbeat(Struct, frozen=True):
 
 def find_silent_members(ctx: ValidationContext, member_ids: Iterable[bytes]) -> set[bytes]:
     """Return those of these members who are silent for `teller_silence_ms`. Unlike the monitor, it only reads."""
-    state = ctx.roster
+    state = ctx.state
     if ctx.now_ms < ctx.tx.meta.get_int(LISTENING_SINCE_KEY) + presence.get_heartbeat_interval_ms(state):
         return set()
     latest_ms = ctx.now_ms - presence.get_silence_ms(state, is_dormant=False)
@@ -49,11 +49,11 @@ def find_silent_members(ctx: ValidationContext, member_ids: Iterable[bytes]) -> 
 
 def was_off(ctx: ValidationContext, own_id: bytes, duration_ms: int) -> bool:
     """Return whether this member's heartbeat shows that the node was off that long. Call before signing another."""
-    return ctx.now_ms > _load_heard_ms(ctx, own_id) + presence.get_heartbeat_interval_ms(ctx.roster) + duration_ms
+    return ctx.now_ms > _load_heard_ms(ctx, own_id) + presence.get_heartbeat_interval_ms(ctx.state) + duration_ms
 
 
 def _load_heard_ms(ctx: ValidationContext, member_id: bytes) -> int:
-    heard_ms = presence.get_recorded_presence_ms(ctx.roster.members[member_id])
+    heard_ms = presence.get_recorded_presence_ms(ctx.state.members[member_id])
     data = ctx.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(HEARTBEAT, member_id))
     return heard_ms if data is None else max(heard_ms, statements.decode_statement(data).fields["updated_at_ms"])
 
@@ -99,14 +99,14 @@ class HeartbeatMonitor:
 
     def publish_heartbeat(self, ctx: ValidationContext, group: bytes) -> list[GossipItem]:
         """Sign a heartbeat if one is due, or if the `group` with which this node would reconvene has changed."""
-        entry = ctx.roster.members[self._own_id]
-        interval_ms = presence.get_heartbeat_interval_ms(ctx.roster)
+        entry = ctx.state.members[self._own_id]
+        interval_ms = presence.get_heartbeat_interval_ms(ctx.state)
         # Commands on a stopped node keep the member's vote, but must not keep their seat.
         if not self.is_node_running and entry.ready_ms is not None:
             return []
         own = self._heartbeats.get(self._own_id)
         was_clock_ahead = own is not None and own.time_ms > ctx.now_ms + interval_ms + MAX_CLOCK_SKEW_MS
-        age_ms = NEVER_MS if was_clock_ahead else ctx.now_ms - self._get_heard_ms(ctx.roster, self._own_id)
+        age_ms = NEVER_MS if was_clock_ahead else ctx.now_ms - self._get_heard_ms(ctx.state, self._own_id)
         if age_ms < interval_ms and group == self.get_group(self._own_id):
             return []
         if age_ms >= 2 * interval_ms:
@@ -117,7 +117,7 @@ class HeartbeatMonitor:
 
     def publish_version(self, ctx: ValidationContext) -> list[GossipItem]:
         """Announce the supported rules version after an upgrade or rollback, once an earlier one is recorded."""
-        if not self.is_node_running or ctx.roster.get_supported_version(self._own_id) == versions.SUPPORTED_VERSION:
+        if not self.is_node_running or ctx.state.get_supported_version(self._own_id) == versions.SUPPORTED_VERSION:
             return []
         if self._get_pending(ctx.tx, VERSION) is None:
             with suppress(ProtocolError):  # A copy of this node signed a later one. That must not stop our votes.
@@ -130,7 +130,7 @@ class HeartbeatMonitor:
         `is_called_absent` says that a majority is about to go on without this member. A brief return would void their
         calls and make them start over, so a node that really was away goes on standby instead.
         """
-        state = ctx.roster
+        state = ctx.state
         if not self.is_node_running or state.rules_version < seats.SINCE_VERSION:
             return []
         recorded = state.get_seat(self._own_id)
@@ -146,7 +146,7 @@ class HeartbeatMonitor:
 
     def publish_readiness(self, ctx: ValidationContext) -> list[GossipItem]:
         """Offer to serve as a teller, unless that is recorded or offered already. The node must have caught up."""
-        state = ctx.roster
+        state = ctx.state
         if not self.is_node_running or not presence.can_become_ready(state.members[self._own_id], state):
             return []
         if self._must_stay_unready(ctx):
@@ -161,7 +161,7 @@ class HeartbeatMonitor:
 
     def _must_stay_unready(self, ctx: ValidationContext) -> bool:
         """Return whether a `ready` statement would get this member a seat that they should not have."""
-        state = ctx.roster
+        state = ctx.state
         if state.rules_version >= seats.SINCE_VERSION:
             return not self._wants_seat() and not state.get_seat(self._own_id).is_declined
         # These rules seat whoever is ready. A returner whom every decision would need first runs for a while.
@@ -177,12 +177,12 @@ class HeartbeatMonitor:
 
     def _reactivate(self, ctx: ValidationContext) -> list[GossipItem]:
         """Get a dormant member's vote back without making them ready."""
-        if ctx.roster.members[self._own_id].status != DORMANT or self._get_pending(ctx.tx, REACTIVATE) is not None:
+        if ctx.state.members[self._own_id].status != DORMANT or self._get_pending(ctx.tx, REACTIVATE) is not None:
             return []
-        if self._own_id in ctx.roster.departures:
+        if self._own_id in ctx.state.departures:
             return []  # The statement would also cancel the notice to leave.
         ctx.tx.meta.set_int(RETURNED_KEY, ctx.now_ms)
-        return [self._publish(ctx.tx, REACTIVATE, {"slot": ctx.roster.slot})]
+        return [self._publish(ctx.tx, REACTIVATE, {"slot": ctx.state.slot})]
 
     def _get_pending(self, tx: Transaction, kind: str) -> SignedStatement | None:
         """Return this member's statement of a kind if it waits for a block."""

@@ -116,8 +116,8 @@ def _iter_key_actions(ctx: ValidationContext) -> Iterator[Action]:
 
     Conflicting key changes by one member are left out, because a vote must decide between them.
     """
-    for entry in ctx.roster.members.values():
-        identity = ctx.membership.get_identity(entry.member_id)
+    for entry in ctx.state.members.values():
+        identity = ctx.coop.get_identity(entry.member_id)
         if identity is None or identity.current.statement_id == entry.identity_id:
             continue
         log = [statement for statement in identity.log if statement.epoch > entry.epoch][:8]
@@ -131,14 +131,14 @@ def _awaits_count(ctx: ValidationContext, member_id: bytes, key_change_id: bytes
     Recording the key would void a ballot that they can no longer cast again, only because the count is late. But a key
     change that voids a `rekey` never waits, or a thief could hold it back with a ballot until that poll has passed.
     """
-    open_effects = (poll.effect for poll in ctx.roster.polls.values())
+    open_effects = (poll.effect for poll in ctx.state.polls.values())
     if any(effect["kind"] == "rekey" and effect["member"] == member_id for effect in open_effects):
         return False
     key_change = ctx.tx.gossip_items.get_by_id(key_change_id)
     changed_ms = 0 if key_change is None else key_change.received_ms
     return any(
         ballot.member_id == member_id
-        for poll in ctx.roster.polls.values()
+        for poll in ctx.state.polls.values()
         if poll.due_ms is not None and poll.closes_at_ms <= changed_ms
         for ballot in ctx.iter_statements(poll.poll_id, statements.BALLOT)
     )
@@ -151,8 +151,6 @@ def _get_valid_seconds(proposal: SignedStatement, ctx: ValidationContext) -> lis
     """
     seconds = ctx.iter_statements(proposal.statement_id, statements.SECOND)
     valid_seconds = [
-        second
-        for second in seconds
-        if second.member_id != proposal.member_id and ctx.roster.is_active(second.member_id)
+        second for second in seconds if second.member_id != proposal.member_id and ctx.state.is_active(second.member_id)
     ]
     return [second.signed.to_bytes() for second in valid_seconds][:20]

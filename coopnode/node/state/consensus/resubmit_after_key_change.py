@@ -68,7 +68,7 @@ def recast_ballots(ctx: ValidationContext, epoch: int, publish: PublishStatement
 
     `epoch` is the first major version number of the new key.
     """
-    open_ids = {poll.poll_id for poll in ctx.roster.polls.values() if ctx.now_ms < poll.closes_at_ms}
+    open_ids = {poll.poll_id for poll in ctx.state.polls.values() if ctx.now_ms < poll.closes_at_ms}
     ballots = [own for own in _load_own_statements(ctx.tx) if own.kind == BALLOT and own.epoch < epoch]
     return _sign_again(ctx.tx, [ballot for ballot in ballots if ballot.fields["proposal"] in open_ids], publish)
 

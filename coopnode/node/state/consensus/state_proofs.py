@@ -13,7 +13,7 @@ from itertools import pairwise
 
 from msgspec import structs
 
-from coopnode.node.state.local_coop_state import CoopMembership, membership_from_genesis
+from coopnode.node.state.local_coop_state import CoopView, coop_from_genesis
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.blocks import TellerTermRow
 from coopnode.protocol.crypto import identity
@@ -30,89 +30,87 @@ from coopnode.protocol.limits import MAX_MESSAGE_BYTES
 EpochPaths = Mapping[int, TellerTermRow]
 
 
-def build_state_proof(tx: Transaction, membership: CoopMembership, keys: Sequence[bytes]) -> bytes:
+def build_state_proof(tx: Transaction, coop: CoopView, keys: Sequence[bytes]) -> bytes:
     """Return a proof of the presence or absence of `keys` in the co-op state after the latest block.
 
     Raises InternalError for the key of a members-only entry.
     """
     if not all(map(visibility.is_public_key, keys)):
         raise InternalError("a state proof must not disclose a members-only entry")
-    if membership.preview_slot:
-        membership = membership_from_genesis(membership.genesis)
-    paths = _load_epoch_paths(tx, membership)
-    state = membership.roster
+    if coop.preview_slot:
+        coop = coop_from_genesis(coop.genesis)
+    paths = _load_epoch_paths(tx, coop)
+    state = coop.state
     if state.teller_epoch not in paths:
         raise InternalError("the current tellers cannot be derived from earlier blocks")
     steps = _collect_steps(paths, paths[state.teller_epoch])
     if steps and steps[-1].certificate.blocks[0].block_id == state.block_id:
         steps[-1] = structs.replace(steps[-1], entries=(*steps[-1].entries, *state_proofs.prove_entries(state, keys)))
     elif state.slot:
-        anchor, final_steps = _find_shortest_path(membership, paths, state, _load_certificate(tx, state), keys)
+        anchor, final_steps = _find_shortest_path(coop, paths, state, _load_certificate(tx, state), keys)
         steps = [*_collect_steps(paths, anchor), *final_steps]
     signers = {item.member_id for step in steps for item in (*step.certificate.finals, *step.certificate.calls)}
     # The verifier may also need to check objects signed by the members being proved.
-    signers.update(membership.identities.keys() & {key.removeprefix(MEMBER_PREFIX) for key in keys})
-    genesis_ids = {statement.statement_id for founder in membership.genesis.founders for statement in founder.log}
+    signers.update(coop.identities.keys() & {key.removeprefix(MEMBER_PREFIX) for key in keys})
+    genesis_ids = {statement.statement_id for founder in coop.genesis.founders for statement in founder.log}
     log = {
         statement.statement_id: statement
         for member_id in sorted(signers)
-        for statement in _get_identity_statements(membership, member_id)
+        for statement in _get_identity_statements(coop, member_id)
     }
     extra_statements = [
         statement.signed.to_bytes() for statement_id, statement in log.items() if statement_id not in genesis_ids
     ]
-    return state_proofs.encode_state_proof(membership.genesis.bundle, extra_statements, steps)
+    return state_proofs.encode_state_proof(coop.genesis.bundle, extra_statements, steps)
 
 
-def build_roster_proof(tx: Transaction, membership: CoopMembership) -> bytes:
+def build_roster_proof(tx: Transaction, coop: CoopView) -> bytes:
     """Return a proof of the entire public state after the latest block, for a node that is not a member."""
     log = {
         statement.statement_id: statement.signed.to_bytes()
-        for member_id in membership.roster.members
-        for statement in _get_identity_statements(membership, member_id)
+        for member_id in coop.state.members
+        for statement in _get_identity_statements(coop, member_id)
     }
-    return state_proofs.encode_roster_proof(build_state_proof(tx, membership, ()), membership.roster, log.values())
+    return state_proofs.encode_roster_proof(build_state_proof(tx, coop, ()), coop.state, log.values())
 
 
-def update_epoch_path(tx: Transaction, before: CoopState, membership: CoopMembership) -> None:
+def update_epoch_path(tx: Transaction, before: CoopState, coop: CoopView) -> None:
     """Store the proof of who the current tellers are, if none is stored yet or this one is shorter.
 
     Call after appending the latest block. `before` is the co-op state that preceded it.
     """
-    state = membership.roster
-    data = tx.blocks.get_by_slot(membership.roster.slot)
+    state = coop.state
+    data = tx.blocks.get_by_slot(coop.state.slot)
     assert data is not None
     full_certificate = blocks.decode_certificate(data)
     if full_certificate.calls:
-        _store_reconvened_path(tx, before, membership, full_certificate)
+        _store_reconvened_path(tx, before, coop, full_certificate)
         return
     certificate = _load_certificate(tx, state)
     if before.slot and before.teller_epoch != state.teller_epoch:
         # These finalize votes also prove the parent block, which may give a shorter path to the parent's tellers.
         parent = _load_certificate(tx, before).blocks[0]
         _store_if_shorter(
-            tx, membership, before, FinalityCertificate((parent, *full_certificate.blocks), full_certificate.finals)
+            tx, coop, before, FinalityCertificate((parent, *full_certificate.blocks), full_certificate.finals)
         )
-    paths = _load_epoch_paths(tx, membership)
+    paths = _load_epoch_paths(tx, coop)
     stored = paths.get(state.teller_epoch)
-    if stored is not None and _has_key_replaced_by_vote(before, membership):
+    if stored is not None and _has_key_replaced_by_vote(before, coop):
         # The stored path ends before this key change, without which later signatures would not verify.
-        step = _build_step(certificate, state, _replay_path(membership, paths, stored), ())
+        step = _build_step(certificate, state, _replay_path(coop, paths, stored), ())
         _store_path(tx, state, paths[stored.base_epoch], [*_decode_steps(stored.proof_steps), step])
     else:
-        _store_if_shorter(tx, membership, state, certificate)
+        _store_if_shorter(tx, coop, state, certificate)
 
 
 def _store_reconvened_path(
-    tx: Transaction, before: CoopState, membership: CoopMembership, certificate: FinalityCertificate
+    tx: Transaction, before: CoopState, coop: CoopView, certificate: FinalityCertificate
 ) -> None:
     """Store the proof of the tellers that the members' calls in `certificate` appointed. Raises InternalError."""
-    state = membership.roster
-    paths = _load_epoch_paths(tx, membership)
+    state = coop.state
+    paths = _load_epoch_paths(tx, coop)
     anchor, steps = (
-        _find_shortest_path(membership, paths, before, _load_certificate(tx, before), ())
-        if before.slot
-        else (paths[0], [])
+        _find_shortest_path(coop, paths, before, _load_certificate(tx, before), ()) if before.slot else (paths[0], [])
     )
     steps.append(
         StateProofStep(
@@ -122,7 +120,7 @@ def _store_reconvened_path(
             certificate.blocks[: block_validation.find_reconvene_index(certificate)],
         )
     )
-    verifier = _replay_path(membership, paths, anchor)
+    verifier = _replay_path(coop, paths, anchor)
     try:
         for step in steps:
             verifier.apply_step(step)
@@ -131,24 +129,22 @@ def _store_reconvened_path(
     _store_path(tx, state, anchor, steps)
 
 
-def _store_if_shorter(
-    tx: Transaction, membership: CoopMembership, state: CoopState, certificate: FinalityCertificate
-) -> None:
+def _store_if_shorter(tx: Transaction, coop: CoopView, state: CoopState, certificate: FinalityCertificate) -> None:
     """Store a proof of who the tellers in `state` are, unless the stored proof is already as short."""
-    paths = _load_epoch_paths(tx, membership)
+    paths = _load_epoch_paths(tx, coop)
     stored = paths.get(state.teller_epoch)
     min_size = len(_encode_steps([StateProofStep(certificate)]))
     if stored is not None and all(
         path.proof_size + min_size >= stored.proof_size for path in _find_anchors(paths, certificate, state)
     ):
         return
-    anchor, steps = _find_shortest_path(membership, paths, state, certificate, ())
+    anchor, steps = _find_shortest_path(coop, paths, state, certificate, ())
     if stored is None or anchor.proof_size + len(_encode_steps(steps)) < stored.proof_size:
         _store_path(tx, state, anchor, steps)
 
 
 def _find_shortest_path(
-    membership: CoopMembership,
+    coop: CoopView,
     paths: EpochPaths,
     state: CoopState,
     certificate: FinalityCertificate,
@@ -159,7 +155,7 @@ def _find_shortest_path(
     Returns the already proven set of tellers that the proof builds on, and the one step to add to it.
     """
     for anchor in _find_anchors(paths, certificate, state):
-        verifier = _replay_path(membership, paths, anchor)
+        verifier = _replay_path(coop, paths, anchor)
         step = _build_step(certificate, state, verifier, keys)
         try:
             verifier.apply_step(step)
@@ -204,13 +200,13 @@ def _load_certificate(tx: Transaction, state: CoopState) -> FinalityCertificate:
     return FinalityCertificate(certificate.blocks[index:], certificate.finals)
 
 
-def _has_key_replaced_by_vote(before: CoopState, membership: CoopMembership) -> bool:
+def _has_key_replaced_by_vote(before: CoopState, coop: CoopView) -> bool:
     """Return whether the latest block replaced a teller's key by vote rather than by a signed key rotation."""
-    for member_id in membership.roster.tellers:
-        identity_id = membership.roster.members[member_id].identity_id
+    for member_id in coop.state.tellers:
+        identity_id = coop.state.members[member_id].identity_id
         if member_id not in before.members or before.members[member_id].identity_id == identity_id:
             continue
-        for earlier, later in pairwise(membership.identities[member_id].log):
+        for earlier, later in pairwise(coop.identities[member_id].log):
             if later.statement_id == identity_id and not _is_authorized_successor(later, earlier):
                 return True
     return False
@@ -224,9 +220,9 @@ def _is_authorized_successor(later: IdentityStatement, earlier: IdentityStatemen
     return True
 
 
-def _load_epoch_paths(tx: Transaction, membership: CoopMembership) -> dict[int, TellerTermRow]:
+def _load_epoch_paths(tx: Transaction, coop: CoopView) -> dict[int, TellerTermRow]:
     """Return the stored proof of each set of tellers that the co-op has had, by number (0 is the founding set)."""
-    tellers = state.create_genesis_state(membership.genesis).tellers
+    tellers = state.create_genesis_state(coop.genesis).tellers
     return {0: TellerTermRow(0, 0, 0, b"".join(tellers), _encode_steps([]))} | tx.blocks.get_terms()
 
 
@@ -239,20 +235,20 @@ def _collect_steps(paths: EpochPaths, anchor: TellerTermRow) -> list[StateProofS
     return steps
 
 
-def _replay_path(membership: CoopMembership, paths: EpochPaths, anchor: TellerTermRow) -> StateProofVerifier:
+def _replay_path(coop: CoopView, paths: EpochPaths, anchor: TellerTermRow) -> StateProofVerifier:
     """Return a verifier that has checked all proof steps up to the set of tellers in `anchor`."""
     verifier = StateProofVerifier(
-        membership.genesis,
-        {member_id: _get_identity_statements(membership, member_id) for member_id in membership.identities},
+        coop.genesis,
+        {member_id: _get_identity_statements(coop, member_id) for member_id in coop.identities},
     )
     for step in _collect_steps(paths, anchor):
         verifier.apply_step(step)
     return verifier
 
 
-def _get_identity_statements(membership: CoopMembership, member_id: bytes) -> list[IdentityStatement]:
+def _get_identity_statements(coop: CoopView, member_id: bytes) -> list[IdentityStatement]:
     """Return a member's signed key changes, even overruled ones, since those keys may have signed blocks."""
-    return [*membership.identities[member_id].log, *membership.identities[member_id].branches]
+    return [*coop.identities[member_id].log, *coop.identities[member_id].branches]
 
 
 def _store_path(tx: Transaction, state: CoopState, anchor: TellerTermRow, steps: Sequence[StateProofStep]) -> None:

@@ -65,7 +65,7 @@ def archive_polls(
                 revision = statements.decode_statement(action["statement"])
                 ctx.tx.poll_archive.add_statements(revision.fields["proposal"], [revision])
             elif action["kind"] == "count":
-                poll = ctx.roster.polls.get(action["poll"])
+                poll = ctx.state.polls.get(action["poll"])
                 if poll is None or poll.due_ms is None:
                     _archive_count(ctx, action, get_ballots(action), own_id)
 
@@ -77,7 +77,7 @@ def _archive_count(
     if ballots is not None:
         ctx.tx.poll_archive.add_statements(action["poll"], ballots)
         missed_counts.forget_missed_count(ctx.tx, action["poll"])
-    elif any(action["voted"]) and ctx.roster.is_member(own_id):
+    elif any(action["voted"]) and ctx.state.is_member(own_id):
         missed_counts.record_missed_count(ctx.tx, action["poll"], action["ballots"])
 
 
@@ -89,7 +89,7 @@ def prune_statements(
     `ctx` holds the new co-op state and `before` the old one.
     """
     items = ctx.tx.gossip_items
-    after = ctx.roster
+    after = ctx.state
     topics = [CONSENSUS_TOPIC, *(kind.encode() for kind in PENDING_KINDS)]
     if after.tellers != before.tellers:  # Only ballot lists from current tellers count.
         topics.extend(poll.poll_id for poll in after.polls.values() if poll.due_ms and poll.due_ms <= after.time_ms)
@@ -149,11 +149,11 @@ def iter_included_statements(action: dict[str, object]) -> Iterator[bytes]:
 def _is_obsolete(statement: SignedStatement, ctx: ValidationContext) -> bool:
     if statement.kind in (statements.BLOCK, statements.ACCEPT, statements.SKIP, statements.FINAL):
         return (statement.fields["teller_epoch"], statement.fields["slot"]) <= (
-            ctx.roster.teller_epoch,
-            ctx.roster.slot,
+            ctx.state.teller_epoch,
+            ctx.state.slot,
         )
     try:
-        check_author(statement, ctx.roster)
+        check_author(statement, ctx.state)
         validate_statement(statement, ctx)
     except ProtocolError as error:
         return error.reason not in TRANSIENT_REASONS or statement.kind in PROPOSAL_DEPENDENT_KINDS

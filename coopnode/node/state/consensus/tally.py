@@ -128,10 +128,10 @@ class BallotCounter:
 
     def iter_early_counts(self, ctx: ValidationContext) -> Iterator[Action]:
         """Yield the result to put in a block for each poll whose voters all agree."""
-        return for_each_poll(ctx, ctx.roster.polls.values(), partial(self._count_early, ctx))
+        return for_each_poll(ctx, ctx.state.polls.values(), partial(self._count_early, ctx))
 
     def _count_early(self, ctx: ValidationContext, poll: PollState) -> Iterator[Action]:
-        if not early_closing.can_close_early(poll, ctx.roster):
+        if not early_closing.can_close_early(poll, ctx.state):
             return
         ballot_box = self._load_ballot_box(ctx, poll)
         if len(ballot_box.ballots) < len(poll.voters):
@@ -144,7 +144,7 @@ class BallotCounter:
             yield build_count_action(poll, [], ballots)
 
     def _count_poll(self, ctx: ValidationContext, poll: PollState) -> Iterator[Action]:
-        needed = quorum_size(len(ctx.roster.tellers))
+        needed = quorum_size(len(ctx.state.tellers))
         ballot_box = self._load_ballot_box(ctx, poll)
         lists = {
             teller: ballot_list
@@ -164,14 +164,14 @@ class BallotCounter:
 
         An early count must instead follow from the latest ballots here, so that no leader can use a replaced one.
         """
-        poll = ctx.roster.polls.get(action["poll"])
+        poll = ctx.state.polls.get(action["poll"])
         if poll is None or poll.count_index != action["count_index"]:
             return False
         ballot_box = self._load_ballot_box(ctx, poll)
         if not action["lists"]:
             return build_count_action(poll, [], _select_latest_ballots(ballot_box)) == action
         lists = self._get_named_lists(ballot_box, action)
-        if lists is None or len(lists) < quorum_size(len(ctx.roster.tellers)):
+        if lists is None or len(lists) < quorum_size(len(ctx.state.tellers)):
             return False
         return self._build_count_action(ctx, poll, ballot_box, lists) == action
 
@@ -179,13 +179,13 @@ class BallotCounter:
         """Return a function that finds the ballots behind a block's poll result, or None if some are missing."""
 
         def find_ballots(action: Action) -> list[SignedStatement] | None:
-            poll = ctx.roster.polls.get(action["poll"])
+            poll = ctx.state.polls.get(action["poll"])
             if poll is None or poll.due_ms is None:
                 return None
             ballot_box = self._load_ballot_box(ctx, poll)
             lists = self._get_named_lists(ballot_box, action)
             if lists:
-                ballots = _select_counted_ballots(ballot_box, lists.values(), len(ctx.roster.tellers))
+                ballots = _select_counted_ballots(ballot_box, lists.values(), len(ctx.state.tellers))
             else:  # An early count has no lists, and a node that missed them often still has the right ballots.
                 ballots = _select_latest_ballots(ballot_box)
             return (
@@ -201,9 +201,9 @@ class BallotCounter:
         key = (poll.poll_id, poll.count_index)
         ballot_box = self._ballot_boxes.setdefault(key, BallotBox())
         previous_lists = len(ballot_box.list_statements), ballot_box.tellers
-        ballot_box.tellers = ctx.roster.tellers
-        if ballot_box.members is not ctx.roster.members or ballot_box.poll is not poll:
-            ballot_box.members = ctx.roster.members
+        ballot_box.tellers = ctx.state.tellers
+        if ballot_box.members is not ctx.state.members or ballot_box.poll is not poll:
+            ballot_box.members = ctx.state.members
             ballot_box.poll = poll
             ballot_box.count_actions.clear()
             for ballot in ballot_box.ballots.values():
@@ -219,7 +219,7 @@ class BallotCounter:
             elif statement.kind == EXHIBIT and statement.fields["count_index"] == poll.count_index:
                 self._add_exhibit(ctx, poll, ballot_box, statement)
         if (len(ballot_box.list_statements), ballot_box.tellers) != previous_lists:
-            ballot_box.lists = ballot_timeliness.assemble_ballot_lists(ballot_box.list_statements, ctx.roster.tellers)
+            ballot_box.lists = ballot_timeliness.assemble_ballot_lists(ballot_box.list_statements, ctx.state.tellers)
         return ballot_box
 
     def _add_ballot(
@@ -227,7 +227,7 @@ class BallotCounter:
     ) -> None:
         ballot_box.ballots[ballot.statement_id] = ballot
         ballot_box.ballot_refs[ballot.statement_id] = (
-            ballot_timeliness.make_ballot_ref(ballot) if is_countable(ballot, poll, ctx.roster) else None
+            ballot_timeliness.make_ballot_ref(ballot) if is_countable(ballot, poll, ctx.state) else None
         )
 
     def _add_exhibit(
@@ -236,9 +236,9 @@ class BallotCounter:
         for data in statement.fields["ballots"]:
             try:
                 ballot = statements.decode_statement_as(data, BALLOT)
-                statements.verify_author(ballot, ctx.roster.coop_id, ctx.membership.get_identity)
+                statements.verify_author(ballot, ctx.state.coop_id, ctx.coop.get_identity)
                 if ballot.statement_id not in ballot_box.ballots:
-                    elections.verify_ballot(ballot, poll, ctx.roster.coop_id)
+                    elections.verify_ballot(ballot, poll, ctx.state.coop_id)
             except ProtocolError:
                 continue
             if ballot.fields["proposal"] == poll.poll_id:
@@ -295,15 +295,15 @@ class BallotCounter:
         if cache_key not in ballot_box.count_actions:
             if len(ballot_box.count_actions) == MAX_CACHED_COUNTS:
                 ballot_box.count_actions.clear()
-            ballots = _select_counted_ballots(ballot_box, lists.values(), len(ctx.roster.tellers))
+            ballots = _select_counted_ballots(ballot_box, lists.values(), len(ctx.state.tellers))
             ballot_box.count_actions[cache_key] = build_count_action(poll, sorted(cache_key), ballots)
         return ballot_box.count_actions[cache_key]
 
 
 def list_polls_to_count(ctx: ValidationContext) -> list[PollState]:
     """Return the polls whose ballots the tellers should have listed by now."""
-    polls = (poll for poll in ctx.roster.polls.values() if poll.due_ms is not None)
-    return [poll for poll in polls if get_ballot_list_time_ms(poll, ctx.roster) <= ctx.now_ms]
+    polls = (poll for poll in ctx.state.polls.values() if poll.due_ms is not None)
+    return [poll for poll in polls if get_ballot_list_time_ms(poll, ctx.state) <= ctx.now_ms]
 
 
 def _select_latest_ballots(ballot_box: BallotBox) -> list[SignedStatement]:

@@ -172,11 +172,11 @@ def has_stopped(ctx: ValidationContext, all_calls: Iterable[ReconveneCalls], own
 
     That lasts until the next finalized block: members who replace their calls may already have been counted in a group.
     """
-    if ctx.tx.meta.get(STOPPED_AT_KEY) == ctx.roster.block_id:
+    if ctx.tx.meta.get(STOPPED_AT_KEY) == ctx.state.block_id:
         return True
     must_stop = any(calls.must_stop(own_id, ctx.now_ms) for calls in all_calls)
     if must_stop:
-        ctx.tx.meta.set(STOPPED_AT_KEY, ctx.roster.block_id)
+        ctx.tx.meta.set(STOPPED_AT_KEY, ctx.state.block_id)
     return must_stop
 
 

@@ -16,7 +16,7 @@ from coopnode.node.state.consensus.mempool import for_each_poll
 from coopnode.node.state.consensus.tally import PublishStatement
 from coopnode.node.state.consensus.trustee_secrets import TrusteeSecret
 from coopnode.node.state.ingest.statement_rules import ValidationContext
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.belenios.group import SEED_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -47,12 +47,12 @@ def load_counted_ballots(tx: Transaction, poll: PollState) -> list[SignedStateme
     return ballots if ballots_hash == poll.require_secret().ballots_hash else None
 
 
-def verify_counted_ballots(ballots: Sequence[SignedStatement], poll: PollState, membership: CoopMembership) -> None:
+def verify_counted_ballots(ballots: Sequence[SignedStatement], poll: PollState, coop: CoopView) -> None:
     """Verify the signatures of a poll's ballots and, on all cores, their proofs. Raises ProtocolError."""
     for ballot in ballots:
-        statements.verify_author(ballot, membership.coop_id, membership.get_identity)
+        statements.verify_author(ballot, coop.coop_id, coop.get_identity)
     if poll.secret is not None:
-        check_in_parallel(lambda ballot: elections.verify_ballot(ballot, poll, membership.coop_id), ballots)
+        check_in_parallel(lambda ballot: elections.verify_ballot(ballot, poll, coop.coop_id), ballots)
 
 
 class TrusteeBoard:
@@ -135,15 +135,15 @@ class TrusteeService:
 
     def publish_messages(self, ctx: ValidationContext, own_id: bytes) -> Iterator[GossipItem]:
         """Publish the message that each waiting poll needs from this member, as far as it can be made yet."""
-        return for_each_poll(ctx, list_waiting_polls(ctx.roster), partial(self._publish_for_poll, ctx, own_id))
+        return for_each_poll(ctx, list_waiting_polls(ctx.state), partial(self._publish_for_poll, ctx, own_id))
 
     def _publish_for_poll(self, ctx: ValidationContext, own_id: bytes, poll: PollState) -> Iterator[GossipItem]:
         secret = poll.require_secret()
-        if own_id not in list_participants(secret, ctx.roster) or own_id in self._board.get_messages(ctx.tx, poll):
+        if own_id not in list_participants(secret, ctx.state) or own_id in self._board.get_messages(ctx.tx, poll):
             return
         if secret.step is SecretStep.DECRYPT and secret.deadline_ms <= ctx.now_ms:
             return  # A block that this node lacks may have voided the vote, whose totals must stay secret.
-        step = self._board.load_step(ctx.tx, poll, ctx.roster)
+        step = self._board.load_step(ctx.tx, poll, ctx.state)
         data = None if step is None else self.make_message(ctx.tx, step, own_id)
         if data is not None:
             fields = {"poll": poll.poll_id, "attempt": secret.attempt, "step": secret.step.value, "data": data}
@@ -167,10 +167,10 @@ class TrusteeService:
 
     def iter_step_actions(self, ctx: ValidationContext) -> Iterator[Action]:
         """Yield an action for each step that the next block can end."""
-        return for_each_poll(ctx, list_waiting_polls(ctx.roster), partial(self._end_step, ctx))
+        return for_each_poll(ctx, list_waiting_polls(ctx.state), partial(self._end_step, ctx))
 
     def _end_step(self, ctx: ValidationContext, poll: PollState) -> Iterator[Action]:
-        step = self._board.load_step(ctx.tx, poll, ctx.roster)
+        step = self._board.load_step(ctx.tx, poll, ctx.state)
         if step is None:
             return
         messages = self._board.get_messages(ctx.tx, poll)
@@ -184,10 +184,10 @@ class TrusteeService:
 
     def can_accept(self, ctx: ValidationContext, action: Action) -> bool:
         """Return whether a proposed action is right, and gives up on no trustee whose message this node holds."""
-        if not self._board.check_action(ctx.tx, ctx.roster, action):
+        if not self._board.check_action(ctx.tx, ctx.state, action):
             return False
-        poll = ctx.roster.polls[action["poll"]]
-        step = self._board.load_step(ctx.tx, poll, ctx.roster)
+        poll = ctx.state.polls[action["poll"]]
+        step = self._board.load_step(ctx.tx, poll, ctx.state)
         assert step is not None, "the action was checked against it"
         found = (self._board.find_message(ctx.tx, poll.poll_id, message_id) for _, message_id in action["messages"])
         named = {message.member_id: message for message in filter(None, found)}
@@ -199,7 +199,7 @@ class TrusteeService:
         """Raise ProtocolError (wrong_count) if a signed key or totals contradict the trustee messages held here."""
         for action in _iter_step_actions(certificate):
             has_result = "keys" in action or "totals" in action
-            if has_result and self._board.check_action(ctx.tx, ctx.roster, action) is False:
+            if has_result and self._board.check_action(ctx.tx, ctx.state, action) is False:
                 raise ProtocolError(RejectionReason.WRONG_COUNT, "the trustees' messages produce a different result")
 
     def on_finalized(
@@ -217,7 +217,7 @@ class TrusteeService:
             if item.item_id in named_ids:
                 message = statements.decode_statement(item.data)
                 ctx.tx.poll_archive.add_statements(message.fields["poll"], [message])
-        trustee_secrets.erase_unused_secrets(ctx.tx, ctx.roster, own_id)
+        trustee_secrets.erase_unused_secrets(ctx.tx, ctx.state, own_id)
         self.reset_cache()
 
 

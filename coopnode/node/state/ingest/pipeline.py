@@ -22,7 +22,7 @@ from coopnode.node.state.ingest import statement_rules
 from coopnode.node.state.ingest.consensus_message_limits import ConsensusVoteLimiter
 from coopnode.node.state.ingest.stats import IngestStats
 from coopnode.node.state.isolation import GOSSIP_JOB, isolate, set_aside
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.gossip_items import StoredItem
 from coopnode.protocol.catalog import head as catalog_head
@@ -106,7 +106,7 @@ class IngestPipeline:
         self._head_functions = HeadFunctions() if head_functions is None else head_functions
         self._now_ms = now_ms
         self._deferred: OrderedDict[tuple[ItemKind, bytes], bytes] = OrderedDict()
-        self.membership: CoopMembership | None = None
+        self.coop: CoopView | None = None
         self.reconvened_state: CoopState | None = None
         """The co-op state with replacement tellers, while unresponsive ones are replaced. Set by `ConsensusEngine`."""
         self.ballot_count = 0
@@ -119,7 +119,7 @@ class IngestPipeline:
         self.stats = IngestStats()
         self._vote_limiter: ConsensusVoteLimiter | None = None
         self._last_retry_ms = 0
-        self._last_retry_membership: CoopMembership | None = None
+        self._last_retry_membership: CoopView | None = None
         self._has_new_dependency = False
         """Whether a proposal or invitation has arrived that deferred items may depend on."""
 
@@ -131,11 +131,11 @@ class IngestPipeline:
 
     def ingest_received(self, tx: Transaction, kind: ItemKind, data: bytes, *, is_retry: bool = False) -> IngestResult:
         """Like `ingest`, but set an item aside if it raises. It is then rejected without a reason, blaming no peer."""
-        membership = self.membership
+        coop = self.coop
         with isolate(tx) as outcome:
             result = self.ingest_uncounted(tx, kind, data)
         if outcome.error is not None:
-            self.membership = membership
+            self.coop = coop
             self._vote_limiter = None
             key = f"{kind.value} {get_object_id(data).hex()}"
             author = self._find_author(tx, kind, data)
@@ -155,7 +155,7 @@ class IngestPipeline:
                 author = statements.decode_statement(data).member_id
             else:
                 author = self._get_member_id(tx, identity.decode_identity_statement(data)) or b""
-            if author in self._require_membership().roster.members:
+            if author in self._require_coop().state.members:
                 return author
         return b""
 
@@ -190,23 +190,23 @@ class IngestPipeline:
         now_ms = self._now_ms()
         interval_elapsed = abs(now_ms - self._last_retry_ms) >= DEFERRED_RETRY_INTERVAL_MS
         if not self._deferred or not (
-            interval_elapsed or self._has_new_dependency or self.membership is not self._last_retry_membership
+            interval_elapsed or self._has_new_dependency or self.coop is not self._last_retry_membership
         ):
             return []
-        self._last_retry_membership = self.membership
+        self._last_retry_membership = self.coop
         self._last_retry_ms = now_ms
         self._has_new_dependency = False
         deferred = list(self._deferred.items())
         self._deferred.clear()
         return [self.ingest_received(tx, kind, data, is_retry=True) for (kind, _), data in deferred]
 
-    def snapshot(self) -> tuple[CoopMembership | None, OrderedDict[tuple[ItemKind, bytes], bytes]]:
+    def snapshot(self) -> tuple[CoopView | None, OrderedDict[tuple[ItemKind, bytes], bytes]]:
         """Return a copy of the in-memory state, for `restore` if the transaction fails."""
-        return self.membership, self._deferred.copy()
+        return self.coop, self._deferred.copy()
 
-    def restore(self, saved_state: tuple[CoopMembership | None, OrderedDict[tuple[ItemKind, bytes], bytes]]) -> None:
+    def restore(self, saved_state: tuple[CoopView | None, OrderedDict[tuple[ItemKind, bytes], bytes]]) -> None:
         """Roll back the in-memory state after a failed transaction."""
-        self.membership, self._deferred = saved_state
+        self.coop, self._deferred = saved_state
         self.reconvened_state = self._vote_limiter = None
         self._has_new_dependency = True  # items retried in the failed transaction must be retried again
 
@@ -220,8 +220,8 @@ class IngestPipeline:
 
         A catalog whose signature is now invalid is no longer served.
         """
-        membership = self._require_membership()
-        identity = membership.get_identity(member_id)
+        coop = self._require_coop()
+        identity = coop.get_identity(member_id)
         for kind in (ItemKind.HEAD, ItemKind.STATEMENT):
             for item in tx.gossip_items.list_by_kind(kind, member_id):
                 try:
@@ -229,10 +229,10 @@ class IngestPipeline:
                         raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the identity is no longer known")
                     if kind is ItemKind.HEAD:
                         self._head_functions.verify_head(
-                            self._head_functions.decode_head(item.data), membership.coop_id, identity
+                            self._head_functions.decode_head(item.data), coop.coop_id, identity
                         )
                     else:
-                        statement_rules.verify_author(statements.decode_statement(item.data), membership)
+                        statement_rules.verify_author(statements.decode_statement(item.data), coop)
                 except ProtocolError:
                     for removed in (
                         item,
@@ -250,12 +250,12 @@ class IngestPipeline:
 
     def verify_head(self, head: SignedHead) -> None:
         """Raise ProtocolError unless a current member has signed a head, and its time has come."""
-        membership = self._require_membership()
-        identity = membership.get_identity(head.stream.member_id)
+        coop = self._require_coop()
+        identity = coop.get_identity(head.stream.member_id)
         if identity is None:
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the author of the head is not known yet")
-        self._head_functions.verify_head(head, membership.coop_id, identity)
-        if not membership.roster.is_member(head.stream.member_id):
+        self._head_functions.verify_head(head, coop.coop_id, identity)
+        if not coop.state.is_member(head.stream.member_id):
             raise ProtocolError(RejectionReason.NOT_MEMBER, "the author of the head is not a member of the co-op")
         catalog_head.check_not_future(head, self._now_ms())
 
@@ -302,25 +302,23 @@ class IngestPipeline:
         statement = statements.decode_statement(data)
         if tx.gossip_items.contains(statement.statement_id):
             return IngestResult(IngestStatus.KNOWN, statement=statement)
-        membership = self._require_membership()
+        coop = self._require_coop()
         if statement.kind != statements.CONTACT:
-            versions.check_supported(membership.roster.needed_version)
+            versions.check_supported(coop.state.needed_version)
         if statement.kind != statements.APPLICATION:  # an application carries its author's identity
-            statement_rules.verify_author(statement, membership)
+            statement_rules.verify_author(statement, coop)
             statement_rules.check_signing_time(statement, self._now_ms())
-        statement_rules.check_author(statement, membership.roster)
-        if self._vote_limiter is None or self._vote_limiter.finalized_state is not membership.roster:
-            self._vote_limiter = ConsensusVoteLimiter(membership.roster)
+        statement_rules.check_author(statement, coop.state)
+        if self._vote_limiter is None or self._vote_limiter.finalized_state is not coop.state:
+            self._vote_limiter = ConsensusVoteLimiter(coop.state)
         topic = statement_rules.validate_statement(
             statement,
-            statement_rules.ValidationContext(
-                tx, membership, self._now_ms(), self.reconvened_state, self._vote_limiter
-            ),
+            statement_rules.ValidationContext(tx, coop, self._now_ms(), self.reconvened_state, self._vote_limiter),
         )
         current_data = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statement.slot)
         current = None if current_data is None else statements.decode_statement(current_data)
         if current is None or statement.order >= current.order:  # Anyone can replay an old ballot, which is rejected.
-            statement_rules.verify_proofs(statement, membership.roster)
+            statement_rules.verify_proofs(statement, coop.state)
         try:
             statements.check_statement_supersedes(statement, current)
         except ProtocolError as rejection:
@@ -351,9 +349,9 @@ class IngestPipeline:
         statement = identity.decode_identity_statement(data)
         if tx.gossip_items.contains(statement.statement_id):
             return IngestResult(IngestStatus.KNOWN)
-        membership = self._require_membership()
+        coop = self._require_coop()
         member_id = self._get_member_id(tx, statement)
-        if member_id is None or membership.get_identity(member_id) is None:
+        if member_id is None or coop.get_identity(member_id) is None:
             raise ProtocolError(
                 RejectionReason.UNKNOWN_AUTHOR, "the member of this identity statement is not known yet"
             )
@@ -364,10 +362,8 @@ class IngestPipeline:
         _check_identity_quota(statement, tx.gossip_items.list_by_kind(ItemKind.IDENTITY, member_id))
         self._store_item(tx, ItemKind.IDENTITY, statement.statement_id, statement.statement_id, member_id, data)
         self.change_count += 1
-        self.membership = membership.with_identities(
-            {**membership.identities, **core_membership.load_identities(tx, membership, member_id)}
-        )
-        if self.membership.get_identity(member_id) != membership.get_identity(member_id):
+        self.coop = coop.with_identities({**coop.identities, **core_membership.load_identities(tx, coop, member_id)})
+        if self.coop.get_identity(member_id) != coop.get_identity(member_id):
             self.reverify_member(tx, member_id)
         item = GossipItem(ItemKind.IDENTITY, statement.statement_id, data, member_id)
         return IngestResult(IngestStatus.ACCEPTED, item, identity_changed=member_id)
@@ -380,10 +376,10 @@ class IngestPipeline:
         member_id: bytes | None = tx.gossip_items.get_member_id(statement.prev)
         return member_id
 
-    def _require_membership(self) -> CoopMembership:
-        if self.membership is None:
+    def _require_coop(self) -> CoopView:
+        if self.coop is None:
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "this node does not belong to a co-op yet")
-        return self.membership
+        return self.coop
 
     def _store_item(
         self,

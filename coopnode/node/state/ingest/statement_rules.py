@@ -13,7 +13,7 @@ from dataclasses import replace
 from msgspec import Struct
 
 from coopnode.node.state.ingest.consensus_message_limits import CONSENSUS_TOPIC, ConsensusVoteLimiter
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import admission, blocks, effects, parameters, polls, presence, statements
@@ -52,7 +52,7 @@ class ValidationContext(Struct, frozen=True):
     """The transaction, co-op state and time that a signed statement is validated against."""
 
     tx: Transaction
-    membership: CoopMembership
+    coop: CoopView
     now_ms: int
     reconvened_state: CoopState | None = None
     """The co-op state with replacement tellers, while unresponsive ones are being replaced."""
@@ -60,9 +60,9 @@ class ValidationContext(Struct, frozen=True):
     """Limits on tellers' votes, if they are enforced."""
 
     @property
-    def roster(self) -> CoopState:
+    def state(self) -> CoopState:
         """The co-op state after the latest finalized block."""
-        return self.membership.roster
+        return self.coop.state
 
     def iter_statements(self, topic: bytes, kind: str) -> Iterable[SignedStatement]:
         """Yield the stored signed statements of one *kind* that are indexed under *topic*, such as a poll ID."""
@@ -77,7 +77,7 @@ def validate_statement(statement: SignedStatement, validation: ValidationContext
     `unknown_proposal` if the caller should retry later. Other reasons depend on the kind.
     """
     if statement.kind not in OFF_CHAIN_KINDS and statement.kind != statements.TRUSTEE:  # see its validator
-        validation.roster.check_key_epoch(statement)
+        validation.state.check_key_epoch(statement)
     validator = _VALIDATORS.get(statement.kind)
     return statement.kind.encode() if validator is None else validator(statement, validation)
 
@@ -91,17 +91,17 @@ def verify_proofs(statement: SignedStatement, state: CoopState) -> None:
         elections.verify_ballot(statement, state.polls[statement.fields["proposal"]], state.coop_id)
 
 
-def verify_author(statement: SignedStatement, membership: CoopMembership) -> None:
+def verify_author(statement: SignedStatement, coop: CoopView) -> None:
     """Verify a statement's signature. Raises ProtocolError.
 
     Consensus messages are verified as in a certificate. Tellers may have bound themselves to a block because of a
     message whose key was overridden afterwards, and could never end that round without it.
     """
     if statement.kind in CONSENSUS_KINDS or statement.kind == statements.RECONVENE:
-        lookup = membership.build_block_context().for_finalized_blocks().get_identity
-        membership.roster.verify_statement(statement, lookup)
+        lookup = coop.build_block_context().for_finalized_blocks().get_identity
+        coop.state.verify_statement(statement, lookup)
     else:
-        statements.verify_author(statement, membership.coop_id, membership.get_identity)
+        statements.verify_author(statement, coop.coop_id, coop.get_identity)
 
 
 def check_signing_time(statement: SignedStatement, now_ms: int) -> None:
@@ -124,22 +124,22 @@ def check_author(statement: SignedStatement, state: CoopState) -> None:
 
 
 def _validate_invitation(invitation: SignedStatement, validation: ValidationContext) -> bytes:
-    used = validation.roster.invitation_uses.get(invitation.slot, 0)
-    if validation.roster.time_ms > invitation.fields["until_ms"] or used >= invitation.fields["uses"]:
+    used = validation.state.invitation_uses.get(invitation.slot, 0)
+    if validation.state.time_ms > invitation.fields["until_ms"] or used >= invitation.fields["uses"]:
         raise ProtocolError(RejectionReason.SUPERSEDED, "the invitation has expired or has been used up")
     return invitation.kind.encode()
 
 
 def _validate_application(application: SignedStatement, validation: ValidationContext) -> bytes:
-    if application.member_id in validation.roster.members:
+    if application.member_id in validation.state.members:
         raise ProtocolError(RejectionReason.SUPERSEDED, "the applicant is already on the roster")
-    admission.verify_application(application.signed.to_bytes(), validation.roster)
+    admission.verify_application(application.signed.to_bytes(), validation.state)
     invitation_data = validation.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, application.fields["invitation"])
     if invitation_data is None:  # not received yet, or used up and dropped; `_validate_invitation` tells which
         raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the invitation for this application is not known yet")
-    roster = validation.roster
-    invitation = admission.check_invitation(invitation_data, application, roster, validation.membership.get_identity)
-    admission.check_proof(invitation, application, roster)
+    state = validation.state
+    invitation = admission.check_invitation(invitation_data, application, state, validation.coop.get_identity)
+    admission.check_proof(invitation, application, state)
     return application.kind.encode()
 
 
@@ -147,7 +147,7 @@ def _validate_application(application: SignedStatement, validation: ValidationCo
 
 
 def _validate_proposal(proposal: SignedStatement, validation: ValidationContext) -> bytes:
-    if proposal.statement_id in validation.roster.polls or proposal.statement_id in validation.roster.outcomes:
+    if proposal.statement_id in validation.state.polls or proposal.statement_id in validation.state.outcomes:
         raise ProtocolError(RejectionReason.SUPERSEDED, "the proposal is already in the chain")
     effects.get_effect_definition(proposal)
     return proposal.kind.encode()
@@ -155,7 +155,7 @@ def _validate_proposal(proposal: SignedStatement, validation: ValidationContext)
 
 def _validate_second(second: SignedStatement, validation: ValidationContext) -> bytes:
     proposal_id = bytes(second.fields["proposal"])
-    if proposal_id in validation.roster.polls or proposal_id in validation.roster.outcomes:
+    if proposal_id in validation.state.polls or proposal_id in validation.state.outcomes:
         raise ProtocolError(RejectionReason.SUPERSEDED, "the proposal has already been put to a vote")
     _require_proposal(proposal_id, validation)
     return proposal_id
@@ -169,12 +169,12 @@ def _validate_comment(statement: SignedStatement, validation: ValidationContext)
 
 
 def _require_proposal(proposal_id: bytes, validation: ValidationContext) -> None:
-    outcome = validation.roster.outcomes.get(proposal_id)
-    if outcome is not None and outcome.time_ms + COMMENT_WINDOW_MS <= validation.roster.time_ms:
+    outcome = validation.state.outcomes.get(proposal_id)
+    if outcome is not None and outcome.time_ms + COMMENT_WINDOW_MS <= validation.state.time_ms:
         raise ProtocolError(RejectionReason.POLL_CLOSED, "the poll closed too long ago")
     if (
         outcome is None
-        and proposal_id not in validation.roster.polls
+        and proposal_id not in validation.state.polls
         and not validation.tx.gossip_items.contains(proposal_id)
     ):
         raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the proposal is not known yet")
@@ -182,7 +182,7 @@ def _require_proposal(proposal_id: bytes, validation: ValidationContext) -> None
 
 def _validate_procedure(statement: SignedStatement, validation: ValidationContext) -> bytes:
     """Validate a statement such as an amendment or a proxy by trying it on the next block's state."""
-    state = validation.roster
+    state = validation.state
     proposal_id = statement.fields.get("proposal")
     if proposal_id is not None and proposal_id not in state.polls and proposal_id not in state.outcomes:
         _require_proposal(proposal_id, validation)  # It waits for the poll to open.
@@ -206,11 +206,11 @@ def list_withdrawals(tx: Transaction) -> set[tuple[bytes, bytes]]:
 
 
 def _validate_ballot(ballot: SignedStatement, validation: ValidationContext) -> bytes:
-    poll = validation.roster.require_open_poll(ballot.fields["proposal"])
+    poll = validation.state.require_open_poll(ballot.fields["proposal"])
     polls.check_ballot(ballot, poll)
-    poll_lifecycle.check_countable(ballot, poll, validation.roster)
+    poll_lifecycle.check_countable(ballot, poll, validation.state)
     # Use the closing time, not the next tally time: there may be an earlier tally whose block is late.
-    deadline_ms = poll.closes_at_ms + parameters.get_int_parameter(validation.roster.policy, "ballot_grace_ms")
+    deadline_ms = poll.closes_at_ms + parameters.get_int_parameter(validation.state.policy, "ballot_grace_ms")
     if validation.now_ms > deadline_ms and not _is_awaited_by_sole_teller(ballot, poll, deadline_ms, validation):
         raise ProtocolError(
             RejectionReason.COUNT_IN_PROGRESS, "the poll is being tallied; the ballot is deferred in case it continues"
@@ -225,7 +225,7 @@ def _is_awaited_by_sole_teller(
 
     That teller may have lost it in a rollback, and no other list would bring it back.
     """
-    if len(validation.roster.tellers) > 1 or ballot.revision // 1_000 > deadline_ms:
+    if len(validation.state.tellers) > 1 or ballot.revision // 1_000 > deadline_ms:
         return False
     lists = validation.iter_statements(poll.poll_id, statements.BALLOT_LIST)
     return all(ballot_list.fields["count_index"] != poll.count_index for ballot_list in lists)
@@ -239,17 +239,17 @@ def get_ballot_list_time_ms(poll: PollState, state: CoopState) -> int:
 
 def _validate_ballot_list(statement: SignedStatement, validation: ValidationContext) -> bytes:
     """Validate a teller's list of the ballots it received in time, or its republished copies of them."""
-    poll = validation.roster.require_open_poll(statement.fields["poll"])
+    poll = validation.state.require_open_poll(statement.fields["poll"])
     if statement.fields["count_index"] < poll.count_index:
         raise ProtocolError(RejectionReason.SUPERSEDED, "this tally is already in the chain")
     if statement.fields["count_index"] > poll.count_index:
         raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the previous tally is not known yet")
-    _require_teller(statement, validation.reconvened_state or validation.roster)
+    _require_teller(statement, validation.reconvened_state or validation.state)
     return poll.poll_id
 
 
 def _validate_trustee_message(message: SignedStatement, validation: ValidationContext) -> bytes:
-    trustees.check_message(message, validation.roster)
+    trustees.check_message(message, validation.state)
     return message.kind.encode()
 
 
@@ -258,7 +258,7 @@ def _validate_trustee_message(message: SignedStatement, validation: ValidationCo
 
 def _validate_consensus_message(statement: SignedStatement, validation: ValidationContext) -> bytes:
     """Validate a block proposal or a teller's vote."""
-    state = validation.roster
+    state = validation.state
     if (
         validation.reconvened_state is not None
         and statement.fields["teller_epoch"] == validation.reconvened_state.teller_epoch
@@ -282,11 +282,11 @@ def _require_teller(statement: SignedStatement, state: CoopState) -> None:
 def _validate_reconvene(statement: SignedStatement, validation: ValidationContext) -> bytes:
     parent = bytes(statement.fields["parent"])
     proposals = map(blocks.parse_block, validation.iter_statements(CONSENSUS_TOPIC, statements.BLOCK))
-    if parent != validation.roster.block_id and all(block.block_id != parent for block in proposals):
+    if parent != validation.state.block_id and all(block.block_id != parent for block in proposals):
         raise ProtocolError(
             RejectionReason.WRONG_PARENT, "the parent is neither the latest block nor a known block proposal"
         )
-    if not validation.roster.is_active(statement.member_id):
+    if not validation.state.is_active(statement.member_id):
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only active members can reconvene the co-op")
     return statement.kind.encode()
 
@@ -295,16 +295,16 @@ def _validate_reconvene(statement: SignedStatement, validation: ValidationContex
 
 
 def _validate_status_change(statement: SignedStatement, validation: ValidationContext) -> bytes:
-    entry = validation.roster.members[statement.member_id]
+    entry = validation.state.members[statement.member_id]
     if statement.fields["slot"] < entry.since_slot or (
-        statement.kind == statements.REACTIVATE and not validation.roster.can_reactivate(entry)
+        statement.kind == statements.REACTIVATE and not validation.state.can_reactivate(entry)
     ):
         raise ProtocolError(RejectionReason.SUPERSEDED, "the chain already has this or a newer statement")
     return statement.kind.encode()
 
 
 def _validate_ready(statement: SignedStatement, validation: ValidationContext) -> bytes:
-    state = validation.roster
+    state = validation.state
     if statement.fields["slot"] > state.slot:
         raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the block that the statement names is not known yet")
     entry = state.members[statement.member_id]
@@ -314,21 +314,21 @@ def _validate_ready(statement: SignedStatement, validation: ValidationContext) -
 
 
 def _validate_rename(statement: SignedStatement, validation: ValidationContext) -> bytes:
-    if statement.fields["slot"] > validation.roster.slot:
+    if statement.fields["slot"] > validation.state.slot:
         raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the block that the statement names is not known yet")
-    if membership_changes.is_rename_obsolete(statement, validation.roster):
+    if membership_changes.is_rename_obsolete(statement, validation.state):
         raise ProtocolError(RejectionReason.SUPERSEDED, "the chain already has this or a newer name")
     return statement.kind.encode()
 
 
 def _validate_attestation(statement: SignedStatement, validation: ValidationContext) -> bytes:
     fields = statement.fields
-    existing = validation.roster.attested.get((fields["about"], fields["criterion"]), ())
+    existing = validation.state.attested.get((fields["about"], fields["criterion"]), ())
     if AttestationEntry(statement.member_id, fields["until_ms"]) in existing or (
         not fields["until_ms"] and all(attestation.attester_id != statement.member_id for attestation in existing)
     ):
         raise ProtocolError(RejectionReason.SUPERSEDED, "the chain already has this attestation")
-    admission.check_attestation(statement, validation.roster)
+    admission.check_attestation(statement, validation.state)
     return statement.kind.encode()
 
 

@@ -98,7 +98,7 @@ def _find_buyer(tx: Transaction, context: NodeContext, text: str) -> BlockedBuye
     companies = {key: name for list_names in _BUSINESS_NAMES.load_all() for key, name in list_names(tx).items()}
     companies |= customer_accounts.get_accounts(tx).list_names(context.member_id)
     known |= {key.hex(): BlockedBuyer(key.hex(), "company", name) for key, name in companies.items()}
-    for member_id in context.require_membership().roster.members:
+    for member_id in context.require_state().members:
         known[member_id.hex()] = BlockedBuyer(member_id.hex(), "member", catalog.get_member_name(member_id))
     # A company chooses its own name, which therefore must not stand in for an ID or an address.
     if text in known:

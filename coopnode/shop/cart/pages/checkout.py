@@ -332,7 +332,7 @@ def _load_partner(tx: Transaction, context: NodeContext, catalog: CatalogReader,
 
 def _get_defaults(tx: Transaction, context: NodeContext, cart: ShoppingCart, is_member: bool) -> dict[str, str]:
     """Return the form's initial values: the cart's destination, or else the country that all its sellers are in."""
-    if context.membership is None:
+    if context.coop is None:
         return {}
     catalog = CatalogReader(tx, context)
     countries = {catalog.get_member(item.seller)["profile"].get("country", "") for item in cart.items} - {""}

@@ -27,8 +27,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     uploader = ImageUploader(admin.node)
 
     def get_current() -> CoopBranding:
-        membership = node.context.membership
-        return read_branding(membership and membership.roster.policy.get(BRANDING_PARAMETER))
+        coop = node.context.coop
+        return read_branding(coop and coop.state.policy.get(BRANDING_PARAMETER))
 
     async def load(_request: web.Request, form: Form) -> PageValues:
         """Show the co-op's logo and colors, and the form for proposing new ones."""

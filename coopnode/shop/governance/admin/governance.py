@@ -311,7 +311,7 @@ def _create_member_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         proxies = await admin.execute(request, procedure_schemas.GetProxies())
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            state = context.require_roster()
+            state = context.require_state()
             offices = operations.list_own_offices(context)
             return {
                 "proxies": proxies,

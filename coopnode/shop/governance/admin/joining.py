@@ -32,8 +32,8 @@ PATH = "/admin/coop"
 
 def is_waiting(context: NodeContext) -> bool:
     """Return whether the node has no co-op yet, or has not been admitted to it."""
-    membership = context.membership
-    return membership is None or bool(membership.preview_slot) or context.member_id not in membership.roster.members
+    coop = context.coop
+    return coop is None or bool(coop.preview_slot) or context.member_id not in coop.state.members
 
 
 def parse_name(form: Form, field: str) -> str:
@@ -83,23 +83,23 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
         context = node.context
-        membership = node.context.membership
+        coop = node.context.coop
         page = {
             "form": form,
             "errors": errors,
             "form_token": admin_sessions.get_csrf_token(admin.get_session_token(request)),
         }
         status = 400 if errors else 200
-        if membership is None:
+        if coop is None:
             return rendering.render_standalone_page(request, "setup/coop.html", page | {"step": ""}, status=status)
         text, _ = await node.read(join.load_application)
-        is_applicant = text is not None and context.member_id not in membership.roster.members
+        is_applicant = text is not None and context.member_id not in coop.state.members
         waiting = {
-            "coop_name": membership.roster.name,
+            "coop_name": coop.state.name,
             "is_applicant": is_applicant,
-            "awaits_key_vote": context.publisher.is_awaiting_key_vote(membership),
-            "is_by_vote": parameters.get_choice_parameter(membership.roster.policy, "admission") == "vote",
-            "problem": join.find_invitation_problem(context, parse_invitation(text), membership.roster)
+            "awaits_key_vote": context.publisher.is_awaiting_key_vote(coop),
+            "is_by_vote": parameters.get_choice_parameter(coop.state.policy, "admission") == "vote",
+            "problem": join.find_invitation_problem(context, parse_invitation(text), coop.state)
             if text and is_applicant
             else None,
             "is_changing": bool(errors) or "change" in request.query,

@@ -38,9 +38,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load(request: web.Request, form: Form) -> PageValues:
         """Show the member's status, with forms to attest for others and to leave."""
-        if node.context.membership is None:
+        if node.context.coop is None:
             return see_other("/admin")
-        state = node.context.membership.roster
+        state = node.context.coop.state
         own_id = node.context.member_id.hex()
         roster = {entry.member: entry for entry in (await admin.execute(request, rpc_schemas.GetRoster())).members}
         applications = (await admin.execute(request, rpc_schemas.ListApplications())).applications
@@ -90,7 +90,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     def parse_leaving(form: Form) -> rpc_schemas.LeaveCoop:
         """Leave the co-op, whose name must be typed as a confirmation."""
-        name = node.context.require_roster().name
+        name = node.context.require_state().name
         if clean_name(form.get("confirmation", "")).casefold() != clean_name(name).casefold():
             raise InvalidInputError("Type '{name}' to confirm.", name=name).for_field("confirmation")
         return rpc_schemas.LeaveCoop(form.get("reason", "").strip())
@@ -120,7 +120,7 @@ def _create_invitation_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "form": form or {"uses": "1", "days": "14"},
             "warning": await _get_warning(node, urls),
             "applications": await admin.execute(request, rpc_schemas.ListApplications()),
-            "criteria": get_criteria(node.context.require_roster().policy),
+            "criteria": get_criteria(node.context.require_state().policy),
             "invitations": invitations,
             "links": {entry.id: f"{site}/join#{entry.invitation}" for entry in invitations},
             "selected": request.query.get("qr", ""),

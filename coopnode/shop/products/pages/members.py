@@ -48,16 +48,16 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
     async def show_member(request: web.Request) -> web.Response:
         """Show one member."""
         member_id = parse_member_id(request.match_info["member"])
-        membership = node.context.membership
+        coop = node.context.coop
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            assert membership is not None, "pages are not built without a co-op"
+            assert coop is not None, "pages are not built without a co-op"
             catalog.require_shown_member(member_id)
             published = testimonials.serialize_published_testimonials(tx, node.context, catalog, member_id)
             return {
                 "member": catalog.get_member(member_id),
                 "testimonials": published,
-                "membership": membership.roster.members[member_id],
+                "membership": coop.state.members[member_id],
                 "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
                 **get_seller_showcase(services.search, tx, catalog, member_id, SHOWCASE_SIZE),
             }

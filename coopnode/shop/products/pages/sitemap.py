@@ -83,7 +83,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def get_opensearch_description(_: web.Request) -> web.Response:
         """Return the OpenSearch 1.1 description."""
-        name = require_coop(node).roster.name
+        name = require_coop(node).state.name
         site_url = escape(get_site_url(node))
         body = [
             f"<ShortName>{escape(name[:16])}</ShortName>",

@@ -144,7 +144,7 @@ def list_tasks(tx: Transaction, context: NodeContext) -> list[MemberTask]:
 
 
 def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTask]:
-    roster = context.require_roster()
+    state = context.require_state()
     member_id = context.member_id
     count = tx.table(OrderTable).count(OrderFilter("buyer", needs_action=True))
     path = "/admin/orders?side=buyer&status=needs_action"
@@ -153,18 +153,18 @@ def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTa
     yield MemberTask(_("Payment methods in test mode"), count, "/admin/payments", "payments:read")
     applicants = {entry.member_id for entry in tx.gossip_items.list_statements(statements.APPLICATION.encode())}
     yield MemberTask(
-        _("Applicants"), len(applicants.difference(roster.current)), "/admin/invitations", "governance:vote"
+        _("Applicants"), len(applicants.difference(state.current)), "/admin/invitations", "governance:vote"
     )
-    count = roster.is_active(member_id) * sum(
-        entry.supporter_id != member_id and newcomer_id not in roster.objections
-        for newcomer_id, entry in roster.probations.items()
+    count = state.is_active(member_id) * sum(
+        entry.supporter_id != member_id and newcomer_id not in state.objections
+        for newcomer_id, entry in state.probations.items()
     )
     yield MemberTask(_("New members without a vote"), count, "/admin/membership", "governance:read")
-    if roster.members[member_id].status == "dormant":
+    if state.members[member_id].status == "dormant":
         yield MemberTask(_("Restore my voting rights"), 1, "/admin/membership", "governance:vote")
-    if get_term_end_warning(roster, context.env.now_ms()):
+    if get_term_end_warning(state, context.env.now_ms()):
         yield MemberTask(_("A term of office ends soon. Propose an election."), 1, "/admin/propose", "governance:vote")
-    for poll in roster.polls.values():
+    for poll in state.polls.values():
         title = poll.proposal.fields["title"]
         path = f"/votes/{poll.poll_id.hex()}"
         if context.env.now_ms() < poll.opens_at_ms:
@@ -178,7 +178,7 @@ def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTa
 
 
 def _iter_treasury_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTask]:
-    if "treasurer" not in context.require_roster().offices:  # nobody could record a payment
+    if "treasurer" not in context.require_state().offices:  # nobody could record a payment
         return
     from coopnode.shop.treasury import billing_statements, reports, totals
 

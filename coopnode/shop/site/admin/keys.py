@@ -55,7 +55,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def replace_sheet(request: web.Request, form: Form) -> web.StreamResponse:
         """Ask for a new recovery sheet in place of a lost one, and show its key."""
-        node.context.require_membership()  # Without one, the page with the key could not be shown.
+        node.context.require_coop()  # Without one, the page with the key could not be shown.
         sheet = await admin.execute(request, ReplaceRecoverySheet(form.get("passphrase") or None))
         return await page.render(request, new_recovery_key=sheet.recovery_key, is_sheet_lost=True)
 

@@ -40,7 +40,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def set_password(request: web.Request, form: Form) -> web.StreamResponse:
         """Set or change the user's password."""
         context = admin.node.context
-        coop_name = context.membership.roster.name if context.membership else ""
+        coop_name = context.coop.state.name if context.coop else ""
         words = admin.get_user(request).username, context.config.name, coop_name
         try:
             password = form.get("new_password", "")

@@ -125,8 +125,8 @@ class ViolationHarness:
         """
         cluster = self.cluster
         self._faults_before = cluster.recorder.byzantine_faults.copy()
-        roster = cluster.coop.membership.roster
-        status = StatusMessage(roster.slot, roster.block_id, cluster.coop.derive_bytes("adversary store")[:8], [])
+        state = cluster.coop.coop.state
+        status = StatusMessage(state.slot, state.block_id, cluster.coop.derive_bytes("adversary store")[:8], [])
         adversary = AdversaryPeer(member.number, cluster.network, local_peer, status)
         if on_message is not None:
             adversary.on_message = on_message
@@ -158,8 +158,8 @@ class ViolationHarness:
 
     def get_identity(self, node: SimulatedNode, member: SimulatedMember) -> MemberIdentity:
         """Return a member's identity as a node knows it."""
-        assert node.ingest.membership is not None
-        identity = node.ingest.membership.get_identity(member.member_id)
+        assert node.ingest.coop is not None
+        identity = node.ingest.coop.get_identity(member.member_id)
         assert identity is not None
         return identity
 

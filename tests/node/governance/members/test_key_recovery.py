@@ -53,12 +53,12 @@ def start_recovery(
     context = net.create_member(name).context
     bundle = net[via].context.database.read(lambda tx: tx.blocks.get_genesis())
     assert bundle is not None
-    context.write(context.import_genesis, bundle, net[via].context.require_membership().coop_id)
+    context.write(context.import_genesis, bundle, net[via].context.require_coop().coop_id)
     if has_blocks:
         net.fetch_blocks(name, via)
     else:  # as over the network, where an outsider gets only the roster
         source = net[via].context
-        proof = source.database.read(state_proofs.build_roster_proof, source.require_membership())
+        proof = source.database.read(state_proofs.build_roster_proof, source.require_coop())
         context.write(context.import_roster_proof, proof)
     request = RecoverKeys(invitation="", member="Anna", recovery_key=recovery_key)
     result: dict[str, Any] = msgspec.to_builtins(context.write(keys.recover_keys, context, request, {lost: "anna"}))

@@ -83,7 +83,7 @@ def get_poll_id(net: InMemoryCoop) -> str:
 def is_in_effect(net: InMemoryCoop, recovery_key: str, name: str = "anna") -> bool:
     """Return whether every online node takes this for the member's recovery key."""
     member_id = net[name].member_id
-    identities = [net[other].context.require_membership().identities[member_id] for other in net.get_online_names()]
+    identities = [net[other].context.require_coop().identities[member_id] for other in net.get_online_names()]
     expected = keystore.hash_recovery_key(keystore.parse_recovery_key(recovery_key))
     return all(identity.current.next_hash == expected for identity in identities)
 
@@ -406,7 +406,7 @@ def test_nodes_start_and_newcomers_join_after_a_further_key_change(
     slot = get_coop_state(net, "bert").slot
     for name in ("anna", "bert", "finn"):
         net.stop(name)
-        assert net.start(name).context.require_roster().slot == slot
+        assert net.start(name).context.require_state().slot == slot
         assert net[name].context.database.read(audit_chain, net[name].context).faults == []
 
 

@@ -143,7 +143,7 @@ async def test_stalled_and_stopped_relays_are_replaced(tmp_path: Path, monkeypat
         response = await dora.node.peer_client.request_member(
             emil.context.member_id, addresses, "/coop/v1/genesis", max_bytes=2**20, timeout_s=TIMEOUT_S
         )
-        assert compute_coop_id(response.body) == dora.context.require_membership().coop_id
+        assert compute_coop_id(response.body) == dora.context.require_coop().coop_id
 
         proxy.is_stalled = False
         await cluster.stop("bert")
@@ -302,7 +302,7 @@ async def test_suspended_member_loses_its_reservation(tmp_path: Path, monkeypatc
 
         await wait_until(is_open, "for the vote to open")
         await anna.node.execute(CastBallot(proposal=proposal.id, choice="yes"))
-        await wait_until(lambda: bert.context.require_membership().roster.polls, "for Bert to see the vote")
+        await wait_until(lambda: bert.context.require_state().polls, "for Bert to see the vote")
         await bert.node.execute(CastBallot(proposal=proposal.id, choice="yes"))  # Of two members, both must agree.
         await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for the ballots to arrive")
         later = SimpleNamespace(time_ns=lambda: time.time_ns() + 600 * 10**9, monotonic_ns=time.monotonic_ns)

@@ -36,7 +36,7 @@ def make_message(
         read_counts={messages.make_party_id(to.member_id): read},
         sent_at_ms=context.env.now_ms(),
         salt=context.env.random_bytes(messages.SALT_BYTES),
-        coop_id=context.require_membership().coop_id,
+        coop_id=context.require_coop().coop_id,
         seed=(signer or author).context.keys.signing_seed,
     )
 
@@ -52,7 +52,7 @@ def make_envelope(message: DirectMessage, sender: MemberNode, to: MemberNode, *,
         recipient_id=to.member_id,
         public_key=contact.fields["encryption_key"],
         epoch=0,
-        coop_id=sender.context.require_membership().coop_id,
+        coop_id=sender.context.require_coop().coop_id,
         seed=sender.context.keys.signing_seed,
         content_key=sender.context.env.random_bytes(32),
         receipt=receipt,

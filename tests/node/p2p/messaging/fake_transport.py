@@ -52,7 +52,7 @@ class FakeTransport:
     def deliver_from(self, name: str) -> int:
         """Deliver one node's due messages and return the number of batches."""
         context = self.net[name].context
-        if context.membership is None:
+        if context.coop is None:
             return 0
         batches = context.database.read(outbox.build_due_batches, context, ())
         context.write(outbox.record_postponed, context, batches)
@@ -73,7 +73,7 @@ class FakeTransport:
                 member_id=context.member_id,
                 epoch=0,
                 recipient_id=relay_context.member_id,
-                coop_id=context.require_membership().coop_id,
+                coop_id=context.require_coop().coop_id,
                 seed=context.keys.signing_seed,
                 acknowledged=done,
             )

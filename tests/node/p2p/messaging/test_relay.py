@@ -182,20 +182,20 @@ def test_fetch_request_with_wrong_signer_is_rejected(transport: FakeTransport) -
     """The endpoint relies on this signature check."""
     bert = transport.net["bert"].context
     cora = transport.net["cora"].context
-    membership = cora.require_membership()
+    coop = cora.require_coop()
     call = envelopes.sign_packet(
         envelopes.FETCH,
         member_id=bert.member_id,
         epoch=0,
         recipient_id=cora.member_id,
-        coop_id=membership.coop_id,
+        coop_id=coop.coop_id,
         seed=cora.keys.signing_seed,
         acknowledged=b"",
     )
-    identity = membership.get_identity(bert.member_id)
+    identity = coop.get_identity(bert.member_id)
     assert identity is not None
     with pytest.raises(ProtocolError, match="signature"):
-        envelopes.verify_packet(call, membership.coop_id, identity)
+        envelopes.verify_packet(call, coop.coop_id, identity)
 
 
 async def test_sender_that_is_the_only_relay_stores_its_own_message(transport: FakeTransport) -> None:

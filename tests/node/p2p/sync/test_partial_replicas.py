@@ -339,7 +339,7 @@ FORGED_RECORD = encode({"title": "evil"})
 
 def publish_changes(tx: Transaction, context: NodeContext, number: int) -> bytes:
     """Publish `number` changed listings and return the signed head."""
-    context.publisher.update_phase(tx, context.membership)
+    context.publisher.update_phase(tx, context.coop)
     tx.pending_edits.add([listing_record(f"A-{index:05d}", f"Changed {index}") for index in range(number)])
     context.publish(tx)
     (published,) = tx.take_post_commit().published

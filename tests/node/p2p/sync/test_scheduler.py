@@ -163,7 +163,7 @@ async def build_scenario(cluster: LiveCluster, peers: AsyncExitStack) -> SyncSce
         contexts[name] = context
     source_catalog = get_large_catalog()
     signer = _as_signer(contexts["bert"])
-    coop_id = anna.context.require_membership().coop_id
+    coop_id = anna.context.require_coop().coop_id
     built = SyncScenario(
         anna,
         contexts,
@@ -547,4 +547,4 @@ def _as_signer(context: NodeContext) -> Any:
 
 
 def _get_coop_id(scene: SyncScenario) -> bytes:
-    return scene.anna.context.require_membership().coop_id
+    return scene.anna.context.require_coop().coop_id

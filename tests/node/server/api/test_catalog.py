@@ -281,7 +281,7 @@ async def test_member_list_and_detail(solo_node: RunningNode) -> None:
     body = await solo_node.json("/api/v1/members")
     (member,) = body["members"]
     assert (body["coop"], body["total"]) == ("North", 1)
-    assert body["coop_id"] == solo_node.node.context.require_membership().coop_id.hex()
+    assert body["coop_id"] == solo_node.node.context.require_coop().coop_id.hex()
     assert member["profile"] == {"name": "Anna Ltd", "place": {"lat_e7": 1, "lon_e7": -2}}
     assert (member["listings"], member["records"], member["complete"]) == (0, 1, True)
     assert await solo_node.json(f"/api/v1/members/{own_id(solo_node)}") == member | {
@@ -299,7 +299,7 @@ async def test_status_describes_node_without_host_details(solo_node: RunningNode
         "member": context.member_id.hex(),
         "is_member": True,
         "coop": "North",
-        "coop_id": context.require_membership().coop_id.hex(),
+        "coop_id": context.require_coop().coop_id.hex(),
         "block": 0,
         "frontier": (await solo_node.node.read(lambda tx: tx.gossip_items.get_frontier())).hex(),
         "coverage": {"members": 1, "complete": 1, "stale": 0, "replica": "full", "not_replicated": 0},
@@ -544,7 +544,7 @@ async def test_failed_peer_connection_closes_only_its_socket(
 
     monkeypatch.setitem(solo_node.node.channel_listener.handlers, ChannelService.GOSSIP, fail)
     context = solo_node.node.context
-    coop_id = context.require_membership().coop_id
+    coop_id = context.require_coop().coop_id
     socket = await dial_channel(solo_node.client, solo_node.url, coop_id, ChannelService.GOSSIP, context.env)
     assert await socket.receive() is None
     await solo_node.json("/api/v1/status")

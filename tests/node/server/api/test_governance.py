@@ -126,26 +126,26 @@ async def test_roster_tellers_charter_and_minutes(four_members: InMemoryCoop) ->
 
 async def test_state_proofs_verify_against_the_coop_id(four_members: InMemoryCoop) -> None:
     run_poll(four_members, {"anna": 40}, title="Fee", effect=FEE_EFFECT, method="number")
-    membership = four_members["anna"].context.require_membership()
+    coop = four_members["anna"].context.require_coop()
     bert = four_members["bert"].member_id
     unknown_id = bytes(20)
 
     async def fetch_proof(node: RunningNode, path: str) -> state_proofs.VerifiedState:
         async with node.client.get(f"{node.url}/api/v1/proof/{path}") as response:
             assert (response.status, response.content_type) == (200, "application/msgpack")
-            return state_proofs.verify_state_proof(await response.read(), membership.coop_id)
+            return state_proofs.verify_state_proof(await response.read(), coop.coop_id)
 
     async with serve_member(four_members) as node:
-        public_entry = replace(membership.roster.members[bert], absent_since_ms=0)
+        public_entry = replace(coop.state.members[bert], absent_since_ms=0)
         assert (await fetch_proof(node, f"member/{bert.hex()}")).get_member(bert) == public_entry
         assert (await fetch_proof(node, f"member/{unknown_id.hex()}")).get_member(unknown_id) is None
         fee = await fetch_proof(node, "policy/fee_bp")
         assert (fee.slot, fee.get_policy_entry("fee_bp")) == (
-            membership.roster.slot,
-            membership.roster.policy_entries["fee_bp"],
+            coop.state.slot,
+            coop.state.policy_entries["fee_bp"],
         )
         for path in ("charter/ordinary", "office/Treasurer", f"outcome/{'00' * 32}"):
-            assert (await fetch_proof(node, path)).slot == membership.roster.slot
+            assert (await fetch_proof(node, path)).slot == coop.state.slot
         first = await node.client.get(f"{node.url}/api/v1/proof/policy/fee_bp")
         tag = {"If-None-Match": first.headers["ETag"]}
         assert (await node.get("/api/v1/proof/policy/fee_bp", headers=tag)).status == 304
@@ -161,7 +161,7 @@ async def test_proof_cache_eviction_keeps_proofs_valid(
         for name in ("one", "two", "one"):
             async with node.client.get(f"{node.url}/api/v1/proof/office/{name}") as response:
                 proof = state_proofs.verify_state_proof(
-                    await response.read(), four_members["anna"].context.require_membership().coop_id
+                    await response.read(), four_members["anna"].context.require_coop().coop_id
                 )
             assert proof.get_entry(f"office/{name}".encode()) is None
 

@@ -67,14 +67,14 @@ def poll_request(caller: NodeContext, relay: bytes, seed: bytes = b"") -> bytes:
         member_id=caller.member_id,
         epoch=0,
         recipient_id=relay,
-        coop_id=caller.require_membership().coop_id,
+        coop_id=caller.require_coop().coop_id,
         seed=seed or caller.keys.signing_seed,
         acknowledged=b"",
     ).to_bytes()
 
 
 def encrypted_envelope(author: NodeContext, to: NodeContext) -> bytes:
-    coop_id = author.require_membership().coop_id
+    coop_id = author.require_coop().coop_id
     seed = author.keys.signing_seed
     message = messages.sign_direct_message(
         "order",

@@ -15,7 +15,7 @@ from coopnode.node.governance.members.rpc_schemas import AcceptReconvening, Call
 from coopnode.node.governance.operator_alerts import get_alerts
 from coopnode.node.governance.rpc_schemas import CreateProposal
 from coopnode.node.state import keystore
-from coopnode.node.state.local_coop_state import load_membership
+from coopnode.node.state.local_coop_state import load_coop
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import EPOCHS_PER_KEY
@@ -68,7 +68,7 @@ def assert_decides(net: InMemoryCoop) -> None:
     assert all(bytes.fromhex(poll) in get_coop_state(net, name).outcomes for name in net.members)
     for member in net.members.values():
         assert get_coop_state(net).members[member.member_id].key == member.context.keys.identity.current.key
-        assert member.context.database.read(load_membership).roster == get_coop_state(net)  # type: ignore[union-attr]
+        assert member.context.database.read(load_coop).state == get_coop_state(net)  # type: ignore[union-attr]
 
 
 def list_alerts(net: InMemoryCoop, name: str) -> list[str]:

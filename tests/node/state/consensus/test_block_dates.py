@@ -25,7 +25,7 @@ def test_leader_cannot_shorten_a_vote_by_backdating(net: InMemoryCoop, monkeypat
     net.run_operation(name, rpc(CreateProposal), title="Buy my van?", window_ms=7 * DAY_MS)
     (proposal,) = leader.context.database.read(lambda tx: tx.gossip_items.list_by_topic(b"proposal"))
     action = {"kind": "open", "proposal": proposal.data, "seconds": []}
-    block_context = leader.context.require_membership().build_block_context(lambda _: None)
+    block_context = leader.context.require_coop().build_block_context(lambda _: None)
     fields = block_validation.build_block(state, state, state.slot + 1, [action], state.time_ms, block_context)
 
     other = next(iter(net.get_online_names()))

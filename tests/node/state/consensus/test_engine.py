@@ -28,15 +28,15 @@ DAY_MINUTES = 24 * 60
 
 
 def get_state_hashes(net: InMemoryCoop) -> set[bytes]:
-    return {member.context.require_membership().roster.state_hash for member in net.members.values()}
+    return {member.context.require_state().state_hash for member in net.members.values()}
 
 
 def count_tellers(net: InMemoryCoop, name: str) -> int:
-    return len(net[name].context.require_membership().roster.tellers)
+    return len(net[name].context.require_state().tellers)
 
 
 def count_members(net: InMemoryCoop) -> int:
-    return len(net["anna"].context.require_membership().roster.current)
+    return len(net["anna"].context.require_state().current)
 
 
 def get_sent_of_kind(net: InMemoryCoop, kind: str) -> list[statements.SignedStatement]:
@@ -64,11 +64,11 @@ def connect_all(net: InMemoryCoop) -> None:
 
 def test_node_can_create_only_one_coop(net: InMemoryCoop) -> None:
     net.create_coop("anna")
-    membership = net["anna"].context.require_membership()
-    assert (membership.roster.name, membership.roster.slot, membership.roster.block_id) == (
+    coop = net["anna"].context.require_coop()
+    assert (coop.state.name, coop.state.slot, coop.state.block_id) == (
         "North",
         0,
-        membership.coop_id,
+        coop.coop_id,
     )
     with pytest.raises(NodeError, match="already belongs to the co-op 'North'"):
         net.run_operation("anna", rpc(CreateCoop), name="South")
@@ -223,16 +223,16 @@ def adopt_chain(
 def test_joiner_verifies_chain_from_coop_id_alone(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert", "cora")
     bundle, blocks = get_genesis_and_blocks(net)
-    coop_id = net["anna"].context.require_membership().coop_id
+    coop_id = net["anna"].context.require_coop().coop_id
     new = net.create_member("new").context
     assert adopt_chain(new, bundle, coop_id, blocks.certificates, blocks.identities) is None
-    assert new.require_membership().roster.state_hash == net["anna"].context.require_membership().roster.state_hash
+    assert new.require_coop().state.state_hash == net["anna"].context.require_state().state_hash
 
 
 def test_invalid_genesis_is_rejected_without_side_effects(net: InMemoryCoop) -> None:
     net.create_coop("anna")
     bundle, _ = get_genesis_and_blocks(net)
-    coop_id = net["anna"].context.require_membership().coop_id
+    coop_id = net["anna"].context.require_coop().coop_id
     new = net.create_member("new").context
     for wrong, reason in ((bytes(32), RejectionReason.WRONG_COOP), (coop_id[::-1], RejectionReason.WRONG_COOP)):
         with pytest.raises(ProtocolError) as caught:
@@ -242,14 +242,14 @@ def test_invalid_genesis_is_rejected_without_side_effects(net: InMemoryCoop) -> 
     with pytest.raises(ProtocolError) as caught:
         adopt_chain(new, encode([body, [corrupt_signature(signature)], log]), coop_id, [], [])
     assert caught.value.reason is RejectionReason.BAD_SIGNATURE
-    assert new.membership is None
+    assert new.coop is None
     assert adopt_chain(new, bundle, coop_id, [], []) is None
 
 
 def test_forged_blocks_are_rejected_and_earlier_ones_kept(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert", "cora")
     bundle, blocks = get_genesis_and_blocks(net)
-    coop_id = net["anna"].context.require_membership().coop_id
+    coop_id = net["anna"].context.require_coop().coop_id
     *earlier, first, second = blocks.certificates
     certificate = governance_blocks.decode_certificate(second)
     missing = governance_blocks.encode_certificate(certificate.blocks, certificate.finals[:1])
@@ -267,11 +267,11 @@ def test_forged_blocks_are_rejected_and_earlier_ones_kept(net: InMemoryCoop) -> 
         rejection = adopt_chain(new, bundle, coop_id, data, blocks.identities)
         assert rejection is not None
         assert reason is None or rejection.reason is reason
-        assert new.require_membership().roster.slot == slot
+        assert new.require_coop().state.slot == slot
         rejection, post_commit = new.commit(new.import_blocks, blocks.certificates, blocks.identities)
         assert rejection is None
         assert post_commit.roster_changed
-        assert new.require_membership().roster.slot == 4
+        assert new.require_coop().state.slot == 4
 
 
 # Tellers
@@ -354,7 +354,7 @@ def test_teller_honors_own_final_received_from_peers(net: InMemoryCoop) -> None:
 
 def test_future_dated_block_is_not_signed_early(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert")
-    leader = net["anna"].context.require_membership().roster.get_leader(3)
+    leader = net["anna"].context.require_state().get_leader(3)
     late = "anna" if net["anna"].member_id == leader else "bert"
     on_time = "bert" if late == "anna" else "anna"
     net.stop(late)
@@ -373,9 +373,7 @@ def test_finals_without_proposal_are_pruned_with_the_block(net: InMemoryCoop) ->
     bundle, blocks = get_genesis_and_blocks(net)
     new = net.create_member("new").context
     assert (
-        adopt_chain(
-            new, bundle, net["anna"].context.require_membership().coop_id, blocks.certificates[:3], blocks.identities
-        )
+        adopt_chain(new, bundle, net["anna"].context.require_coop().coop_id, blocks.certificates[:3], blocks.identities)
         is None
     )
     finals = governance_blocks.decode_certificate(blocks.certificates[3]).finals
@@ -383,6 +381,6 @@ def test_finals_without_proposal_are_pruned_with_the_block(net: InMemoryCoop) ->
     outcomes = new.write(new.ingest_items, items)
     assert [outcome.status for outcome in outcomes] == [IngestStatus.ACCEPTED] * 2
     new.write(new.import_blocks, blocks.certificates[3:], blocks.identities)
-    assert new.require_membership().roster.slot == 4
+    assert new.require_coop().state.slot == 4
     remaining = new.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.STATEMENT))
     assert [item for item in remaining if statements.decode_statement(item.data).kind == statements.FINAL] == []

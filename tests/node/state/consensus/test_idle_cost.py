@@ -35,7 +35,7 @@ def add_fake_members(net: InMemoryCoop, poll: PollState | None = None) -> None:
         entries[member_id] = MemberEntry(member_id, ACTIVE, bytes(32), bytes(32), 0, None, 1, state.time_ms + 1)
     large: CoopState = state.with_members(entries.values())
     assert net["anna"].member_id in large.tellers
-    context.ingest.membership = replace(context.require_membership(), roster=large)
+    context.ingest.coop = replace(context.require_coop(), state=large)
 
 
 def count_calls(context: NodeContext, action: Any, *args: Any) -> int:

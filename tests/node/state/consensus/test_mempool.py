@@ -21,7 +21,7 @@ FIVE = ("anna", "bert", "carl", "dora", "eric")
 
 
 def get_state(net: InMemoryCoop) -> CoopState:
-    return net["anna"].context.require_membership().roster
+    return net["anna"].context.require_state()
 
 
 def pass_motion(net: InMemoryCoop, what: str, **fields: Any) -> None:

@@ -12,7 +12,7 @@ import pytest
 
 from coopnode.node.state import local_coop_state
 from coopnode.node.state.consensus import state_proofs
-from coopnode.node.state.local_coop_state import CoopMembership
+from coopnode.node.state.local_coop_state import CoopView
 from coopnode.node.storage import Database, Transaction, open_database
 from coopnode.protocol.encoding import decode
 from coopnode.protocol.governance import blocks, reconvene
@@ -36,7 +36,7 @@ class StoredChain(CoopHarness):
     """A co-op whose blocks are stored in a database. A seeded random quorum signs each block."""
 
     store: Database | None = None
-    stored_membership: CoopMembership | None = None
+    stored_membership: CoopView | None = None
     rng: Random = field(default_factory=lambda: Random(7))
 
     def apply_certificate(self, certificate: FinalityCertificate) -> CoopState:
@@ -90,7 +90,7 @@ def create_chain(tmp_path: Path) -> Iterator[Any]:
     def create(founders: int, **policy: Any) -> StoredChain:
         built = make_coop(founders, **{"wait_ms": 0, "poll_extension_ms": 0, "dormant_ms": 0, **policy})
         stores.append(open_database(tmp_path / f"{len(stores)}.db"))
-        initial = local_coop_state.membership_from_genesis(built.genesis)
+        initial = local_coop_state.coop_from_genesis(built.genesis)
         stores[-1].write(lambda tx: tx.blocks.append(0, built.coop_id, built.genesis.bundle))
         return StoredChain(**vars(built), store=stores[-1], stored_membership=initial)
 

@@ -173,7 +173,7 @@ def test_unknown_author_is_deferred_until_admitted(net: InMemoryCoop, pair: tupl
     net.offline.clear()
     net.connect("bert")
     net.sync_blocks()
-    assert bert.context.require_membership().roster.is_member(cora.member_id)
+    assert bert.context.require_state().is_member(cora.member_id)
     stored = get_stored_head(bert, cora)
     assert stored is not None
     assert stored.signed.to_bytes() == new, "a forged head must not displace the real one"
@@ -188,7 +188,7 @@ def test_deferred_queue_is_bounded_and_evicts_oldest(
     monkeypatch.setattr(ingest_pipeline, "MAX_DEFERRED_ITEMS", 3)
     _, bert = pair
     stranger = net.create_member("stranger")
-    stranger.context.ingest.membership = bert.context.membership
+    stranger.context.ingest.coop = bert.context.coop
     payloads = [sign_contact(stranger, f"name {number}", revision=number) for number in range(5)]
     for statement in payloads:
         assert ingest_one(bert, STATEMENT, statement)[0] is IngestStatus.DEFERRED
@@ -349,7 +349,7 @@ def test_two_lowest_conflicting_statements_are_kept_in_any_order(
 
 def test_rejected_statements_are_counted_by_reason(pair: tuple[MemberNode, MemberNode]) -> None:
     anna, bert = pair
-    roster = bert.context.require_membership().roster
+    state = bert.context.require_state()
     proposal: dict[str, Any] = {
         "title": "T",
         "text": "",
@@ -362,7 +362,7 @@ def test_rejected_statements_are_counted_by_reason(pair: tuple[MemberNode, Membe
         "effect": {"kind": "resolve"},
     }
     good = sign_statement(anna, statements.PROPOSAL, **proposal)
-    final: dict[str, Any] = {"teller_epoch": roster.teller_epoch, "slot": roster.slot, "block": bytes(32)}
+    final: dict[str, Any] = {"teller_epoch": state.teller_epoch, "slot": state.slot, "block": bytes(32)}
     cases = [
         (corrupt_signature(sign_contact(anna, "A")), IngestStatus.REJECTED, RejectionReason.BAD_SIGNATURE),
         (
@@ -384,7 +384,7 @@ def test_rejected_statements_are_counted_by_reason(pair: tuple[MemberNode, Membe
         (good, IngestStatus.ACCEPTED, None),
         (make_ballot(anna, get_object_id(good)), IngestStatus.DEFERRED, RejectionReason.UNKNOWN_PROPOSAL),
         (sign_statement(anna, statements.FINAL, **final), IngestStatus.KNOWN, RejectionReason.SUPERSEDED),
-        (sign_statement(anna, statements.FINAL, **{**final, "slot": roster.slot + 1}), IngestStatus.ACCEPTED, None),
+        (sign_statement(anna, statements.FINAL, **{**final, "slot": state.slot + 1}), IngestStatus.ACCEPTED, None),
         (
             sign_statement(anna, statements.SKIP, teller_epoch=99, slot=3),
             IngestStatus.DEFERRED,
@@ -395,7 +395,7 @@ def test_rejected_statements_are_counted_by_reason(pair: tuple[MemberNode, Membe
             IngestStatus.REJECTED,
             RejectionReason.WRONG_PARENT,
         ),
-        (sign_statement(anna, statements.REACTIVATE, slot=roster.slot), IngestStatus.KNOWN, RejectionReason.SUPERSEDED),
+        (sign_statement(anna, statements.REACTIVATE, slot=state.slot), IngestStatus.KNOWN, RejectionReason.SUPERSEDED),
     ]
     for data, expected, reason in cases:
         result = ingest_one(bert, STATEMENT, data)
@@ -500,7 +500,7 @@ def test_identity_statements_are_validated(net: InMemoryCoop, pair: tuple[Member
     )
     assert ingest_one(bert, IDENTITY, second.identity_log[-1]) == (IngestStatus.ACCEPTED, None)
     bert.context.write(bert.context.process_pending)
-    member_identity = bert.context.require_membership().get_identity(anna.member_id)
+    member_identity = bert.context.require_coop().get_identity(anna.member_id)
     assert member_identity is not None
     assert member_identity.current.statement_id == get_object_id(third.identity_log[-1]), (
         "the deferred statement was applied"
@@ -520,7 +520,7 @@ def test_full_identity_log_still_accepts_recovery_key(
     ]
     saved = keystore.recover_keys(owner_keys, owner_keys.identity, net.fresh_random_bytes, recovery_key, None)
     assert ingest_one(bert, IDENTITY, saved.identity_log[-1]) == (IngestStatus.ACCEPTED, None)
-    member_identity = bert.context.require_membership().get_identity(anna.member_id)
+    member_identity = bert.context.require_coop().get_identity(anna.member_id)
     assert member_identity is not None
     assert member_identity.current.statement_id == get_object_id(saved.identity_log[-1])
     reasons = []
@@ -535,7 +535,7 @@ def test_conflicting_rotations_freeze_the_identity(net: InMemoryCoop, pair: tupl
     rivals = [keystore.rotate_keys(anna.context.keys, 1, net.fresh_random_bytes) for _ in range(2)]
     for rival in rivals:
         assert ingest_one(bert, IDENTITY, rival.identity_log[-1])[0] is IngestStatus.ACCEPTED
-    member_identity = bert.context.require_membership().get_identity(anna.member_id)
+    member_identity = bert.context.require_coop().get_identity(anna.member_id)
     assert member_identity is not None
     assert member_identity.is_frozen
     late = make_head(anna, 1, epoch=1, seed=rivals[0].signing_seed)
