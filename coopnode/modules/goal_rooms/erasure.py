@@ -8,12 +8,12 @@ section 5.4.
 from __future__ import annotations
 
 from coopnode.modules.goal_rooms import notifications, seats, service, testimonial_operations
-from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
+from coopnode.modules.goal_rooms.service import LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.goal_rooms.changes import ChangeKind
 from coopnode.protocol.goal_rooms.entry import ROOM_ENTRY_KIND
-from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id, make_thread_id
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party, make_party_id, make_thread_id
 from coopnode.shop.cart import guest_retention
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import NotificationTable
@@ -47,7 +47,7 @@ def apply_erasure_request(mailbox: MessageBox, room_id: bytes) -> None:
     loaded = service.load_room(mailbox.tx, room_id)[0] if requesters else None
     if loaded is None:
         return  # The request waits for the first entry, which names the buyer.
-    if loaded.room.buyer[-1] != MEMBER_SEAT and get_party_member_id(loaded.room.buyer) in requesters:
+    if is_guest_party(loaded.room.buyer) and get_party_member_id(loaded.room.buyer) in requesters:
         _delete_copy(mailbox, loaded)
 
 

@@ -24,7 +24,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.goal_rooms.changes import FILE
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.limits import MAX_FILE_BYTES, MAX_FILE_PART_BYTES, MAX_NAME_BYTES, MIB
-from coopnode.protocol.messaging.messages import make_party_id
+from coopnode.protocol.messaging.messages import get_party_seat, make_party_id
 
 MAX_ROOM_PARTS = 400
 """Parts of one room that this node stores: up to 200 MiB."""
@@ -77,7 +77,7 @@ def attach_file(tx: Transaction, context: NodeContext, request: AttachRoomFile) 
     party = seats.find_party(loaded.room, make_party_id(context.member_id, request.seat), request.user)
     actor = RoomActor(mailbox, loaded.room, party)
     change = actor.add_item(FILE, {"name": name, "size": len(request.content), "secret": secret, "parts": part_ids})
-    service.append_entry(mailbox, loaded, change, seat=party[-1])
+    service.append_entry(mailbox, loaded, change, seat=get_party_seat(party))
     return RoomReference(loaded.room_id.hex())
 
 

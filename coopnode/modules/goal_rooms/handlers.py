@@ -33,7 +33,7 @@ from coopnode.protocol.goal_rooms.entry import ROOM_ENTRY_KIND, ROOM_ID_BYTES, R
 from coopnode.protocol.goal_rooms.visibility import EntryVisibility
 from coopnode.protocol.limits import KIB, MAX_ENTRY_BYTES, MAX_ENTRY_TEXT_BYTES, MAX_FILE_PART_BYTES
 from coopnode.protocol.messaging import messages
-from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, make_party_id
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, is_guest_party, make_party_id
 
 log = logging.getLogger(__name__)
 THREAD_PERIOD_MS = DAY_MS
@@ -190,7 +190,7 @@ def _send_message(mailbox: MessageBox, room_id: bytes, member_id: bytes, body: d
 
 def _validate_message(message: DirectMessage, first: DirectMessage | None) -> None:
     """Reject a direct message about a goal room if it is malformed or not from one member's node to another's."""
-    if len(message.recipients) != 1 or message.author[-1] or message.recipients[0][-1]:
+    if len(message.recipients) != 1 or is_guest_party(message.author) or is_guest_party(message.recipients[0]):
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "room entries must go from one member's node to another's")
     validation.check_fields(
         message.body,

@@ -17,7 +17,7 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.goal_rooms.changes import ChangeKind
 from coopnode.protocol.limits import EPOCHS_PER_KEY
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id, get_party_seat
 
 RECOVERY_GRACE_MS = 3600 * 1000
 """Delay before announcing a new key in a newly received room, so that peers can send back entries that we lost."""
@@ -50,7 +50,7 @@ def announce_key_rotation(mailbox: MessageBox) -> None:
             checked.add(room_id)
             continue
         parties = [participant.party for participant in loaded.room.participants.values() if participant.is_active]
-        seats = [party[-1] for party in parties if get_party_member_id(party) == context.member_id]
+        seats = [get_party_seat(party) for party in parties if get_party_member_id(party) == context.member_id]
         if max(loaded.room.key_rotations.get(context.member_id, ()), default=0) >= key_number or not seats:
             checked.add(room_id)
         elif not causal_order.missing and rooms.get_received_ms(room_id) <= context.env.now_ms() - RECOVERY_GRACE_MS:

@@ -22,7 +22,7 @@ from coopnode.protocol.goal_rooms.models import (
     RoomItem,
     RoomParticipant,
 )
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id, get_party_seat
 from coopnode.shop.buyers.guests.email_limits import EmailTopic, limit_email
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
@@ -73,7 +73,7 @@ def update_summaries(
     for participant in room.participants.values():
         if get_party_member_id(participant.party) != context.member_id:
             continue
-        seat = participant.party[-1]
+        seat = get_party_seat(participant.party)
         kinds = [RoomNotificationKind.REMOVED] if was_removed else _list_notifications(room, participant, records)
         queue_notifications(mailbox, loaded.room_id, seat, kinds)
         if seat >= FIRST_STAFF_SEAT:

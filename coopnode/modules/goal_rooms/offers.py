@@ -27,8 +27,8 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import OFFER
-from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem, is_guest_party
-from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id
+from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem, is_visitor_party
+from coopnode.protocol.messaging.messages import get_party_member_id, get_party_seat, is_guest_party, make_party_id
 from coopnode.protocol.orders.bodies import QuoteBody, QuotedPayment, QuotedShipping
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.protocol.treasury.statements import is_central_billing_enabled
@@ -54,7 +54,7 @@ def add_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Make a binding offer. Each line names one of the member's SKUs, or describes something that is not listed."""
     tx = actor.mailbox.tx
     context = actor.mailbox.context
-    if is_guest_party(actor.party) or make_party_id(context.member_id) == actor.room.buyer:
+    if is_visitor_party(actor.party) or make_party_id(context.member_id) == actor.room.buyer:
         raise InvalidInputError("Only a member of the co-op other than the buyer can make an offer.")
     terms = SellerTerms(tx, context, context.member_id)
     items = list[OfferItem]()
@@ -105,15 +105,17 @@ def _parse_payment(actor: RoomActor, form: ActionInput, currency: str) -> Quoted
     buyer = actor.room.buyer
     name = get_line(form, "payment")
     days = get_text(form, "payment_days")
-    if not buyer[-1] and is_central_billing_enabled(context.require_state().policy):
+    if not is_guest_party(buyer) and is_central_billing_enabled(context.require_state().policy):
         if name or days:
             raise InvalidInputError("Members pay through the monthly statement. Leave the payment terms empty.")
         return None
     own = (
         methods.list_offer_methods(tx) if name or days else methods.load_payment_methods(tx) or methods.DEFAULT_METHODS
     )
-    account = None if buyer[-1] else get_accounts(tx).find_terms(context.member_id, get_party_member_id(buyer))
-    own = methods.filter_methods(own, currency, is_guest=bool(buyer[-1]), can_collect=True)
+    account = (
+        None if is_guest_party(buyer) else get_accounts(tx).find_terms(context.member_id, get_party_member_id(buyer))
+    )
+    own = methods.filter_methods(own, currency, is_guest=is_guest_party(buyer), can_collect=True)
     own = sorted(methods.apply_trade_terms(own, account, currency), key=lambda method: method.kind == "pickup")
     quoted = [methods.build_confirmed_offer(tx, context, method) for method in own]
     delivery: QuotedShipping = {"name": "", "kind": "ship" if get_text(form, "shipping") else "pickup", "fee_minor": 0}
@@ -139,7 +141,7 @@ def decode_quote(item: RoomItem) -> SellerOffer | None:
         offers.validate_offer(offer)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError, InvalidInputError):
         return None
-    return None if is_guest_party(item.author) else offer
+    return None if is_visitor_party(item.author) else offer
 
 
 def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
@@ -148,7 +150,7 @@ def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     context = actor.mailbox.context
     room = actor.room
     item = parsing.resolve_item(room, get_text(form, "key"), OFFER)
-    is_guest = actor.party[-1] != MEMBER_SEAT
+    is_guest = is_guest_party(actor.party)
     if actor.party != room.buyer:
         raise InvalidInputError("Only the buyer can accept an offer.")
     offer = decode_quote(item)
@@ -221,6 +223,8 @@ def post_order_updates(mailbox: MessageBox) -> None:
             continue
         try:
             item = loaded.room.items[key]
-            service.append_entry(mailbox, loaded, edit_item(item, number=number, status=status), seat=item.author[-1])
+            service.append_entry(
+                mailbox, loaded, edit_item(item, number=number, status=status), seat=get_party_seat(item.author)
+            )
         except NodeError as error:  # Over quota or removed, which must not block message delivery.
             log.warning("Could not post an order update to room %s: %s", room_id.hex(), error)

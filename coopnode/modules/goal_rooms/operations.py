@@ -41,6 +41,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import OFFER, TASK, ChangeKind, RoomHistoryAccess, RoomRole
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import get_party_seat, is_guest_party
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import NotificationTable
 from coopnode.shop.users.tables.users import UserTable
@@ -112,7 +113,7 @@ def _build_plan(actor: RoomActor, template: str) -> list[ChangeDict]:
     tasks = list[tuple[str, bool, int | None]]()
     if template in TEMPLATES:
         tasks += [(translate_message(task.title), task.is_for_buyer, task.days) for task in TEMPLATES[template].tasks]
-    elif actor.party[-1] == MEMBER_SEAT:
+    elif not is_guest_party(actor.party):
         source = service.resolve_room(actor.mailbox.tx, actor.mailbox.context, template).room
         for item in source.iter_items(TASK):
             assignee = source.participants.get(item.get("assignee"))
@@ -144,7 +145,7 @@ def perform_room_action(
     colleague = parsing.get_text(request.data, "participant" if request.action == "hand_over" else "assignee")
     if colleague and normalize_username(colleague) in seats.list_invitable(tx, loaded.room, lead):
         loaded = _invite(mailbox, loaded, schemas.InviteToRoom("", colleague))[0]
-    loaded, changes = _apply_action(mailbox, loaded, request.action, request.data, author[-1])
+    loaded, changes = _apply_action(mailbox, loaded, request.action, request.data, get_party_seat(author))
     key = next((change["key"].hex() for change in reversed(changes) if "key" in change), None)
     view = views.serialize_room(tx, context, loaded.room, lead, user=user)
     return RoomActionResponse(**structs.asdict(view), key=key)

@@ -30,6 +30,7 @@ from coopnode.node.server.headers import mark_no_store
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.shop.cart import guest_retention
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.site import csrf, hooks
@@ -159,7 +160,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             name, content = await forms.read_upload(request)
             loaded = await node.read(service.require_room, node.context, guest.room_id, guest.seat)
             # Anyone can open a room as a guest, and files take disk space.
-            is_guests_room = loaded.causal_order.order[0].author[-1]
+            is_guests_room = is_guest_party(loaded.causal_order.order[0].author)
             async with limits.files.acquire(request) if is_guests_room else nullcontext():
                 await node.execute(AttachRoomFile(guest.room_id.hex(), name, content, guest.seat))
         except NodeError as error:

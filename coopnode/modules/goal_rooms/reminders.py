@@ -15,7 +15,7 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id, get_party_seat
 
 
 def list_reminder_times(room: GoalRoom, party: bytes) -> list[int]:
@@ -31,10 +31,10 @@ def schedule_reminders(mailbox: MessageBox, loaded: LoadedRoom) -> None:
     room_id = loaded.room_id
     for party in loaded.room.participants:
         is_local = get_party_member_id(party) == mailbox.context.member_id
-        if is_local and (rooms.get_reminder_ms(room_id, party[-1]) or now_ms) >= now_ms:
+        if is_local and (rooms.get_reminder_ms(room_id, get_party_seat(party)) or now_ms) >= now_ms:
             times_ms = [] if rooms.is_removed(room_id) else list_reminder_times(loaded.room, party)
             upcoming = (at_ms for at_ms in times_ms if at_ms > now_ms)
-            rooms.set_reminder(room_id, party[-1], min(upcoming, default=None))
+            rooms.set_reminder(room_id, get_party_seat(party), min(upcoming, default=None))
 
 
 def send_due_reminders(mailbox: MessageBox) -> None:

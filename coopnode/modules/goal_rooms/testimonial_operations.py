@@ -24,7 +24,7 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
     WriteTestimonial,
     WrittenTestimonial,
 )
-from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
+from coopnode.modules.goal_rooms.service import LoadedRoom
 from coopnode.modules.goal_rooms.tables import ArchivedTestimonialRow, GoalRoomTable
 from coopnode.node.catalog import publication_status, testimonials
 from coopnode.node.catalog.member_names import resolve_current_member
@@ -38,10 +38,10 @@ from coopnode.protocol.catalog.records import TESTIMONIAL
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.goal_rooms import testimonial
 from coopnode.protocol.goal_rooms.changes import READING, ChangeKind
-from coopnode.protocol.goal_rooms.models import GoalOutcome, GoalRoom, RoomParticipant, is_guest_party
+from coopnode.protocol.goal_rooms.models import GoalOutcome, GoalRoom, RoomParticipant, is_visitor_party
 from coopnode.protocol.goal_rooms.testimonial import MetricRow, SignedTestimonial
 from coopnode.protocol.messaging import messages
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 
 _MAX_GOAL_BYTES = 500
 
@@ -116,7 +116,7 @@ def list_testimonial_candidates(
         return []
     candidates = []
     for participant in room.participants.values():
-        if participant.party[-1] != MEMBER_SEAT or get_party_member_id(participant.party) == context.member_id:
+        if is_guest_party(participant.party) or get_party_member_id(participant.party) == context.member_id:
             continue
         existing = [testimonial.decode_testimonial(data) for data in room.testimonials.get(participant.party, ())]
         last = existing[-1] if existing else None
@@ -126,7 +126,7 @@ def list_testimonial_candidates(
             buyer=context.member_id.hex(),
             buyer_name=catalog.get_member_name(context.member_id),
             buyer_status="active",
-            is_guest=own_party[-1] != MEMBER_SEAT,
+            is_guest=is_guest_party(own_party),
             goal=_summarize_goal(room, room.outcome),
             result=room.outcome.result.value,
             text="" if last is None else last.text,
@@ -146,11 +146,13 @@ def _resolve_subject(loaded: LoadedRoom, text: str) -> RoomParticipant:
     room = loaded.room
     others = [party for party in loaded.room.participants if party != loaded.room.buyer]
     subject = room.participants[parsing.resolve_participant(room, text, others)]
-    if is_guest_party(subject.party):
+    if is_visitor_party(subject.party):
         raise InvalidInputError(
             "{name} is a guest and has no profile on which to publish a testimonial.", name=subject.name
         )
-    return room.participants[subject.side] if subject.party[-1] else subject  # Staff earn it for their business.
+    return (
+        room.participants[subject.side] if is_guest_party(subject.party) else subject
+    )  # Staff earn it for their business.
 
 
 def _summarize_goal(room: GoalRoom, outcome: GoalOutcome) -> str:

@@ -29,7 +29,7 @@ from coopnode.protocol.goal_rooms.models import (
     RoomChatMessage,
     RoomItem,
     RoomParticipant,
-    is_guest_party,
+    is_visitor_party,
 )
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.totals import compute_total, list_quoted_lines
@@ -157,7 +157,7 @@ class _RoomSerializer:
             leave_reason=participant.leave_reason,
             member=member_id.hex(),
             member_name=self._catalog.get_member_name(member_id),
-            is_guest=is_guest_party(party),
+            is_guest=is_visitor_party(party),
             side=participant.side.hex(),
         )
 

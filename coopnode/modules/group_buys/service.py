@@ -41,7 +41,7 @@ from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import scheduled_effects
 from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS, MAX_GROUP_BUY_SHARES, MAX_ORDER_LINES
-from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, is_guest_party
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.amendments import get_max_quantity, preview_amendment
 from coopnode.protocol.orders.bodies import (
@@ -573,7 +573,7 @@ def _get_rejection_message(
     items = request.body["items"]
     steps = {product.sku: product.piece_step for product in group_buy.products}
     if (
-        request.author[-1]
+        is_guest_party(request.author)
         or GROUP_BUY not in request.body
         or not len(after) == len(items) <= MAX_SHARE_PRODUCTS
         or any(sku not in steps or pieces % steps[sku] for sku, pieces in after.items())

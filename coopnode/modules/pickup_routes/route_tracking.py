@@ -10,7 +10,7 @@ from coopnode.modules.pickup_routes import CARRIER_DROPPED, NOTHING_TO_COLLECT, 
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal, encode_decimal
 from coopnode.protocol.limits import MAX_TITLE_BYTES
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id, get_party_seat, is_guest_party
 from coopnode.protocol.orders.bodies import EventBody, PickupReport, RequestBody
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind, PickupStatus, ShipmentStatus
 from coopnode.protocol.orders.models import OrderState
@@ -118,7 +118,7 @@ def _compute_reduced_price(mailbox: MessageBox, route: OrderState, members: set[
 
 def _load_stop_orders(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> dict[bytes, OrderState]:
     """Return the accepted orders of the same checkout that the carrier collects, by ID, in visiting order."""
-    row = mailbox.tx.table(OrderTable).get(thread_id, GUEST_SIDE if route.buyer[-1] else "buyer")
+    row = mailbox.tx.table(OrderTable).get(thread_id, GUEST_SIDE if is_guest_party(route.buyer) else "buyer")
     siblings = mailbox.tx.table(OrderTable).list_by_cart(row.cart_id) if row and row.cart_id else []
     stops = {}
     for member_id, _ in (route.request or {})["stops"]:
@@ -161,4 +161,4 @@ def _describe_stop(order: OrderState) -> PickupReport:
 
 
 def _send(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: EventBody | RequestBody) -> None:
-    mailbox.send(ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.seller], seat=order.buyer[-1])
+    mailbox.send(ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.seller], seat=get_party_seat(order.buyer))

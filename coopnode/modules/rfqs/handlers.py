@@ -19,7 +19,7 @@ from coopnode.protocol.goal_rooms import rfq_response
 from coopnode.protocol.goal_rooms.changes import ChangeKind
 from coopnode.protocol.goal_rooms.rfq_response import RFQ_RESPONSE_KIND
 from coopnode.protocol.messaging import messages
-from coopnode.protocol.messaging.messages import DirectMessage
+from coopnode.protocol.messaging.messages import DirectMessage, is_guest_party
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
 from coopnode.shop.orders import notifications as order_notifications
 
@@ -36,7 +36,7 @@ NOTIFICATION_SCOPE, NOTIFICATION_KIND = "rfq", "responded"
 
 def _validate_message(message: DirectMessage, _: DirectMessage | None) -> None:
     """Reject a direct message unless it is a valid RFQ response from one member to another."""
-    if len(message.recipients) != 1 or message.author[-1] or message.recipients[0][-1]:
+    if len(message.recipients) != 1 or is_guest_party(message.author) or is_guest_party(message.recipients[0]):
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "an RFQ response must go from one member to another")
     rfq_response.validate_response(
         message.body,

@@ -13,7 +13,7 @@ from typing import Any
 from msgspec import Struct
 
 from coopnode.node.state.ingest import pipeline as ingest_pipeline
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
 from coopnode.protocol.crypto import identity, keys, signing
@@ -200,7 +200,9 @@ class SimulatedCoop:
         data = signing.sign_object(identity.IDENTITY_DOMAIN, NO_COOP, body, seed).to_bytes()
         return identity.resolve_identity([self.cache.decode_identity(data)])
 
-    def _create_coop(self) -> CoopView:
+    def _create_coop(self) -> LocalCoopView:
         founders = tuple(member.identity for member in self.members)
         genesis = CoopGenesis(self.derive_bytes("co-op"), "Simulated", founders, START_TIME_MS, {}, {}, b"")
-        return CoopView(genesis, state.create_genesis_state(genesis), {member.member_id: member for member in founders})
+        return LocalCoopView(
+            genesis, state.create_genesis_state(genesis), {member.member_id: member for member in founders}
+        )

@@ -20,7 +20,7 @@ from coopnode.node.p2p import join
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.genesis import sign_sole_genesis
 from coopnode.node.state.host import NodeHost
-from coopnode.node.state.local_coop_state import CoopView, coop_from_genesis, require_supported_rules
+from coopnode.node.state.local_coop_state import LocalCoopView, coop_from_genesis, require_supported_rules
 from coopnode.node.state.publisher import PublisherPhase
 from coopnode.node.state.rpc import mutation, node_operation, query
 from coopnode.node.storage import Transaction
@@ -89,7 +89,7 @@ def join_successor(
     return _schedule(tx, context, genesis, invitation)
 
 
-def _has_signed_with_current_key(founder: MemberIdentity, genesis: CoopGenesis, coop: CoopView) -> bool:
+def _has_signed_with_current_key(founder: MemberIdentity, genesis: CoopGenesis, coop: LocalCoopView) -> bool:
     """Return whether a founder whom this co-op knows signed with their latest key, which may be new to this node."""
     entry = coop.state.members.get(founder.member_id)
     if entry is None:

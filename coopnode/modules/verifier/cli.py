@@ -16,6 +16,7 @@ import click
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.cli import output
 from coopnode.node.cli.context import json_option, with_examples
+from coopnode.protocol.messaging.messages import is_guest_party
 
 if TYPE_CHECKING:
     from coopnode.protocol.goal_rooms.testimonial import SignedTestimonial
@@ -160,7 +161,7 @@ def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
     order = order_proof.order
     seller = get_party_member_id(order.seller).hex()
     buyer = get_party_member_id(order.buyer).hex()
-    label = f"{'a guest of member' if order.buyer[-1] else 'member'} {buyer[:12]}"
+    label = f"{'a guest of member' if is_guest_party(order.buyer) else 'member'} {buyer[:12]}"
     total = format_minor(order.total.total_minor, order.currency) if order.currency else "no price yet"
     items = ", ".join(
         f"{quantity} x {line.quoted['title']}"
@@ -203,7 +204,7 @@ def _describe_testimonial(testimonial: SignedTestimonial, state_proof: VerifiedS
     buyer = get_party_member_id(testimonial.buyer)
     subject = testimonial.subject_id.hex()
     entry = state_proof.get_member(buyer)
-    is_guest = testimonial.buyer[-1] != 0
+    is_guest = is_guest_party(testimonial.buyer)
     label = f"{'A guest of member' if is_guest else 'Member'} {buyer.hex()[:12]}"
     text = f"{label} about member {subject[:12]}: '{testimonial.goal}' was {testimonial.result.value.replace('_', ' ')}"
     for name, unit, baseline, target, reached in testimonial.metrics:

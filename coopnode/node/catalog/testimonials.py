@@ -21,7 +21,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import testimonial
 from coopnode.protocol.goal_rooms.testimonial import MetricRow, SignedTestimonial
 from coopnode.protocol.limits import STREAM_PUBLIC
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 
 MAX_TESTIMONIALS = 100
 """Per member, for both reading and publishing."""
@@ -110,7 +110,7 @@ def serialize_testimonial(
         buyer=buyer.hex(),
         buyer_name=catalog.get_member_name(buyer),
         buyer_status="left" if buyer_member is None else buyer_member.status,
-        is_guest=signed_testimonial.buyer[-1] != 0,
+        is_guest=is_guest_party(signed_testimonial.buyer),
         goal=signed_testimonial.goal,
         result=signed_testimonial.result.value,
         text=signed_testimonial.text,

@@ -18,7 +18,7 @@ from coopnode.node.governance.rpc_schemas import AuditFault, MinutesVerification
 from coopnode.node.state import local_coop_state as core_membership
 from coopnode.node.state.consensus.trustees import TrusteeBoard, verify_counted_ballots
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks, statements
@@ -101,8 +101,8 @@ def audit_chain(tx: Transaction, context: NodeContext) -> AuditReport:
 
 
 def _verify_certificate(
-    tx: Transaction, coop: CoopView, before: CoopView, data: bytes, report: AuditReport
-) -> CoopView | None:
+    tx: Transaction, coop: LocalCoopView, before: LocalCoopView, data: bytes, report: AuditReport
+) -> LocalCoopView | None:
     """Verify a batch of finalized blocks and return the resulting view of the co-op.
 
     Faults are added to `report`. Returns None if the audit cannot continue.
@@ -130,7 +130,7 @@ def _verify_certificate(
 
 
 def _record_tallies(
-    report: AuditReport, certificate: FinalityCertificate, ballot_source: _BallotSource, before: CoopView
+    report: AuditReport, certificate: FinalityCertificate, ballot_source: _BallotSource, before: LocalCoopView
 ) -> None:
     for block in certificate.blocks:
         for action in block.actions:
@@ -146,7 +146,7 @@ def _record_tallies(
 
 
 def _verify_trustee_steps(
-    tx: Transaction, report: AuditReport, certificate: FinalityCertificate, before: CoopView
+    tx: Transaction, report: AuditReport, certificate: FinalityCertificate, before: LocalCoopView
 ) -> None:
     """Check the key generation and decryption of secret polls against the trustees' messages."""
     if all(action["kind"] != "trustees" for block in certificate.blocks for action in block.actions):
@@ -172,8 +172,8 @@ class _BallotSource(Struct):
     """Looks up locally stored ballots for the tallies in one batch of finalized blocks."""
 
     tx: Transaction
-    coop: CoopView
-    before: CoopView
+    coop: LocalCoopView
+    before: LocalCoopView
     available: set[tuple[bytes, int]] = set()
     """(poll ID, count index) of tallies whose ballots were found."""
 

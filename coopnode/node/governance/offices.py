@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 
 from coopnode.node.governance.procedure.history import load_final_proposals
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.office_records import OfficeTerm
 from coopnode.protocol.governance.polls import PollResult
@@ -14,7 +14,7 @@ from coopnode.protocol.governance.state import PollOutcome
 from coopnode.protocol.governance.statements import SignedStatement
 
 
-def get_terms(tx: Transaction, coop: CoopView, office: str) -> dict[bytes, list[OfficeTerm]]:
+def get_terms(tx: Transaction, coop: LocalCoopView, office: str) -> dict[bytes, list[OfficeTerm]]:
     """Return the terms of all current and past holders of an office, sorted by member ID."""
     terms_by_member: defaultdict[bytes, list[OfficeTerm]] = defaultdict(list)
     for proposal, outcome in list_passed_proposals(tx, coop):
@@ -48,7 +48,7 @@ def is_office_holder(terms_by_member: Mapping[bytes, Sequence[OfficeTerm]], memb
     return any(start_ms <= now_ms <= end_ms for start_ms, end_ms in terms_by_member.get(member_id, ()))
 
 
-def list_passed_proposals(tx: Transaction, coop: CoopView) -> Sequence[tuple[SignedStatement, PollOutcome]]:
+def list_passed_proposals(tx: Transaction, coop: LocalCoopView) -> Sequence[tuple[SignedStatement, PollOutcome]]:
     """Return all passed proposals with their outcomes, in block order."""
     passed = [candidate for candidate in coop.state.outcomes.values() if candidate.result is PollResult.PASSED]
     return [

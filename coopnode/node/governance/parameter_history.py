@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from coopnode.node.governance import labels
 from coopnode.node.governance.procedure.history import load_final_proposals
 from coopnode.node.governance.schemas import PolicyHistoryEntrySchema
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.governance import parameters, scheduled_effects
 from coopnode.protocol.governance.parameters import PolicyValue
@@ -16,7 +16,7 @@ from coopnode.protocol.governance.state import CoopState
 
 
 def get_parameter_history(
-    tx: Transaction, coop: CoopView, name: str, now_ms: int
+    tx: Transaction, coop: LocalCoopView, name: str, now_ms: int
 ) -> tuple[PolicyHistoryEntrySchema, ...]:
     """Return a policy parameter's values since the co-op was founded, oldest first. Empty if never set.
 

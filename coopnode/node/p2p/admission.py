@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Any
 
 from coopnode.node.p2p.connection import PeerConnection
-from coopnode.node.state.local_coop_state import CoopView, get_recorded_identity_id
+from coopnode.node.state.local_coop_state import LocalCoopView, get_recorded_identity_id
 from coopnode.node.state.supervision import wait_for_event
 from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.identity import MemberIdentity, resolve_identity
@@ -19,7 +19,7 @@ ADMISSION_TIMEOUT_S = 60.0
 """How long a connection may stay open before the peer is confirmed as a member."""
 
 
-def require_latest_key(coop: CoopView, peer: MemberIdentity) -> None:
+def require_latest_key(coop: LocalCoopView, peer: MemberIdentity) -> None:
     """Raise ProtocolError (key_replaced) if the peer's member has replaced the key it used, which may be stolen."""
     known = coop.get_identity(peer.member_id)
     if known is None:
@@ -30,14 +30,14 @@ def require_latest_key(coop: CoopView, peer: MemberIdentity) -> None:
         raise ProtocolError(RejectionReason.KEY_REPLACED, "the session key is not the member's latest key")
 
 
-def send_identity_log(coop: CoopView, connection: PeerConnection, member_id: bytes) -> None:
+def send_identity_log(coop: LocalCoopView, connection: PeerConnection, member_id: bytes) -> None:
     """Show a peer its own key changes, which are public, as proof that its key was replaced."""
     known = coop.identities[member_id]
     log = known.branches if known.is_frozen else known.log
     connection.send(PushMessage([], [], [statement.signed.to_bytes() for statement in log[:MAX_ITEMS]]))
 
 
-def close_replaced_sessions(coop: CoopView, connections: Iterable[PeerConnection]) -> None:
+def close_replaced_sessions(coop: LocalCoopView, connections: Iterable[PeerConnection]) -> None:
     """Close the sessions that were opened with a key that has since been replaced.
 
     No rejection is recorded: after a routine key change, the member's own node simply reconnects.

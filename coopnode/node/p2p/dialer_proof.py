@@ -14,7 +14,7 @@ from aiohttp import hdrs
 from aiohttp.connector import Connection
 
 from coopnode.node.p2p.tunnel_transport import HANDSHAKE_HASH_INFO
-from coopnode.node.state.local_coop_state import CoopView, get_recorded_identity_id
+from coopnode.node.state.local_coop_state import LocalCoopView, get_recorded_identity_id
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.p2p import tunnel
 
@@ -37,7 +37,7 @@ class ChannelBoundRequest(aiohttp.ClientRequest):
         return await super().send(conn)
 
 
-def identify_dialer(coop: CoopView, authorization: str, handshake_hash: bytes) -> bytes | None:
+def identify_dialer(coop: LocalCoopView, authorization: str, handshake_hash: bytes) -> bytes | None:
     """Return the ID whose latest key an Authorization header proves, or None. The caller checks the roster."""
     try:
         proof = tunnel.decode_listener_proof(_decode_header(authorization))
@@ -50,7 +50,7 @@ def identify_dialer(coop: CoopView, authorization: str, handshake_hash: bytes) -
     return proof.member_id
 
 
-def identify_sheet_owner(coop: CoopView, authorization: str, handshake_hash: bytes) -> bytes | None:
+def identify_sheet_owner(coop: LocalCoopView, authorization: str, handshake_hash: bytes) -> bytes | None:
     """Like `identify_dialer`, for a proof made with a member's recovery key."""
     try:
         proof = _decode_header(authorization)

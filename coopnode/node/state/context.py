@@ -40,7 +40,7 @@ from coopnode.node.state.genesis import sign_sole_genesis
 from coopnode.node.state.ingest.pipeline import DEFERRED_KEY, IngestPipeline, IngestResult, IngestStatus, get_head_slot
 from coopnode.node.state.ingest.statement_rules import ValidationContext
 from coopnode.node.state.isolation import ItemOutcome, isolate
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.state.publisher import OWN_STREAMS, CatalogPublisher, PublisherPhase
 from coopnode.node.state.replica_scope import ReplicaScopeResolver
 from coopnode.node.state.supervision import TaskSupervisor
@@ -224,7 +224,7 @@ class NodeContext:
             raise
 
     @property
-    def coop(self) -> CoopView | None:
+    def coop(self) -> LocalCoopView | None:
         """The current view of the co-op, or None before creating or joining one."""
         return self.ingest.coop
 
@@ -242,7 +242,7 @@ class NodeContext:
         ]
         return {read_branding(value).logo for value in values} - {""}
 
-    def require_coop(self) -> CoopView:
+    def require_coop(self) -> LocalCoopView:
         """Return the membership. Raises NodeError if this node belongs to no co-op."""
         if self.ingest.coop is None:
             raise NodeError(

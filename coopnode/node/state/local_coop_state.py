@@ -33,7 +33,7 @@ ROSTER_PROOF_KEY = "roster_proof"
 """Key in `meta`: the latest proof of the public state, kept until the node receives its first block."""
 
 
-class CoopView(Struct, frozen=True):
+class LocalCoopView(Struct, frozen=True):
     """The co-op's founding data, current state and members' keys: all that is needed to validate signed data."""
 
     genesis: CoopGenesis
@@ -63,7 +63,9 @@ class CoopView(Struct, frozen=True):
         """Return the lookups of member keys and ballots that are needed to validate blocks."""
         return BlockContext(self.get_identity, get_ballots)
 
-    def apply_certificate(self, certificate: FinalityCertificate, get_ballots: BallotLookup = no_ballots) -> CoopView:
+    def apply_certificate(
+        self, certificate: FinalityCertificate, get_ballots: BallotLookup = no_ballots
+    ) -> LocalCoopView:
         """Verify the next batch of finalized blocks and return the resulting view of the co-op.
 
         Raises ProtocolError as specified in protocol/spec/consensus.md.
@@ -75,27 +77,27 @@ class CoopView(Struct, frozen=True):
             identities={**self.identities, **self.build_block_context().get_updated_identities(new_state)},
         )
 
-    def with_identities(self, new_identities: Mapping[bytes, MemberIdentity]) -> CoopView:
+    def with_identities(self, new_identities: Mapping[bytes, MemberIdentity]) -> LocalCoopView:
         """Return a copy of this view of the co-op with the members' keys replaced by *new_identities*."""
         return structs.replace(self, identities=new_identities)
 
 
-def coop_from_genesis(genesis: CoopGenesis) -> CoopView:
+def coop_from_genesis(genesis: CoopGenesis) -> LocalCoopView:
     """Return the view of a co-op at its founding: its genesis, initial state and founders' keys."""
-    return CoopView(
+    return LocalCoopView(
         genesis, state.create_genesis_state(genesis), {founder.member_id: founder for founder in genesis.founders}
     )
 
 
-def coop_from_roster_proof(genesis: CoopGenesis, data: bytes) -> CoopView:
+def coop_from_roster_proof(genesis: CoopGenesis, data: bytes) -> LocalCoopView:
     """Return an outsider's view of a co-op. Raises ProtocolError for an invalid proof, NodeError for newer rules."""
     with explain_unsupported_rules():
         public, identities = state_proofs.verify_roster_proof(data, genesis.coop_id)
     coop_state = replace(public, slot=0, block_id=genesis.coop_id, outcomes={})
-    return CoopView(genesis, coop_state, identities, preview_slot=public.slot)
+    return LocalCoopView(genesis, coop_state, identities, preview_slot=public.slot)
 
 
-def load_coop(tx: Transaction) -> CoopView | None:
+def load_coop(tx: Transaction) -> LocalCoopView | None:
     """Load the co-op's state and members' keys from the database; return None if the node has no co-op.
 
     The latest snapshot is verified against the block that commits to it, and later blocks are replayed.
@@ -119,12 +121,12 @@ def load_coop(tx: Transaction) -> CoopView | None:
     return coop.with_identities({**coop.identities, **_reduce_identity_logs(logs, coop)})
 
 
-def replay_certificate(tx: Transaction, coop: CoopView, data: bytes) -> CoopView:
+def replay_certificate(tx: Transaction, coop: LocalCoopView, data: bytes) -> LocalCoopView:
     """Apply a stored certificate, and then `add_later_key_changes`. Raises ProtocolError."""
     return add_later_key_changes(tx, coop, coop.apply_certificate(blocks.decode_certificate(data)))
 
 
-def add_later_key_changes(tx: Transaction, before: CoopView, after: CoopView) -> CoopView:
+def add_later_key_changes(tx: Transaction, before: LocalCoopView, after: LocalCoopView) -> LocalCoopView:
     """Add the stored key changes that build on those which a certificate has just recorded.
 
     A key change that needs a vote counts only once it is recorded, and a later one may have signed the next block.
@@ -154,14 +156,14 @@ def require_supported_rules(state: CoopState) -> None:
             versions.check_supported(state.needed_version)
 
 
-def save_snapshot_if_due(tx: Transaction, coop: CoopView) -> None:
+def save_snapshot_if_due(tx: Transaction, coop: LocalCoopView) -> None:
     """Save a periodic snapshot of the co-op state, so that startup need not replay years of blocks."""
     state = coop.state
     if state.slot >= tx.blocks.get_state_slot() + SNAPSHOT_INTERVAL_SLOTS:
         tx.blocks.save_state(state.slot, encode([list(row) for row in state.rows()]))
 
 
-def _load_snapshot(tx: Transaction, initial: CoopView) -> CoopView:
+def _load_snapshot(tx: Transaction, initial: LocalCoopView) -> LocalCoopView:
     stored = tx.blocks.get_state()
     if stored is None:
         return initial
@@ -178,7 +180,9 @@ def _load_snapshot(tx: Transaction, initial: CoopView) -> CoopView:
         return initial
 
 
-def load_identities(tx: Transaction, coop: CoopView, member_id: bytes | None = None) -> dict[bytes, MemberIdentity]:
+def load_identities(
+    tx: Transaction, coop: LocalCoopView, member_id: bytes | None = None
+) -> dict[bytes, MemberIdentity]:
     """Compute the current keys of one or all members from their stored key changes.
 
     Includes members that are not on the roster yet.
@@ -193,7 +197,9 @@ def _load_identity_logs(tx: Transaction, member_id: bytes | None = None) -> dict
     )
 
 
-def _reduce_identity_logs(logs: Mapping[bytes, list[IdentityStatement]], coop: CoopView) -> dict[bytes, MemberIdentity]:
+def _reduce_identity_logs(
+    logs: Mapping[bytes, list[IdentityStatement]], coop: LocalCoopView
+) -> dict[bytes, MemberIdentity]:
     return {
         member_id: identity.resolve_identity(log, member_id, get_recorded_identity_id(coop.state, member_id))
         for member_id, log in logs.items()

@@ -33,7 +33,7 @@ from coopnode.node.state.catalog_history import CatalogChanges
 from coopnode.node.state.high_water_mark import HighWaterMark
 from coopnode.node.state.ingest.pipeline import get_head_slot
 from coopnode.node.state.keystore import MemberKeys
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction, instance_ids
 from coopnode.node.storage.post_commit import PublishedHead
 from coopnode.node.storage.tables.catalogs import StreamState
@@ -246,7 +246,7 @@ class CatalogPublisher:
         candidates = (self.get_own_head(tx, number) for number in OWN_STREAMS)
         return [head for head in candidates if head is not None]
 
-    def is_awaiting_key_vote(self, coop: CoopView) -> bool:
+    def is_awaiting_key_vote(self, coop: LocalCoopView) -> bool:
         """Return whether members have yet to approve this node's new key; until then, peers reject its signatures."""
         claim_id = self.keys.claim_id
         identity = coop.get_identity(self.stream.member_id)
@@ -254,7 +254,7 @@ class CatalogPublisher:
             identity is None or all(statement.statement_id != claim_id for statement in identity.log)
         )
 
-    def can_sign(self, tx: Transaction, coop: CoopView) -> bool:
+    def can_sign(self, tx: Transaction, coop: LocalCoopView) -> bool:
         """Return whether peers accept this node's signatures. Halts publishing if our key has been replaced."""
         identity = coop.get_identity(self.stream.member_id)
         if identity is None or self.is_awaiting_key_vote(coop):
@@ -267,7 +267,7 @@ class CatalogPublisher:
             self.halt(tx, HaltReason.KEY_MISMATCH)
         return self._key_match_cache[1]
 
-    def update_phase(self, tx: Transaction, coop: CoopView | None) -> None:
+    def update_phase(self, tx: Transaction, coop: LocalCoopView | None) -> None:
         """Derive the phase from the membership and from the branches that are being merged."""
         if self.phase is PublisherPhase.HALTED or coop is None or coop.preview_slot:
             return

@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.replica_config import ReplicaScope, parse_region, resolve_member_names
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.state.trading_names import TradingNames
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.governance.state import CoopState
@@ -28,7 +28,7 @@ class ReplicaScopeResolver:
         self._is_resolved = False
         self._resolved_roster: CoopState | None = None
 
-    def resolve(self, coop: CoopView | None, get_names: Callable[[], TradingNames]) -> bool:
+    def resolve(self, coop: LocalCoopView | None, get_names: Callable[[], TradingNames]) -> bool:
         """Recompute which catalogs this node replicates; return whether that changed."""
         config = self._config
         previous = self.scope

@@ -15,15 +15,16 @@ from msgspec import Struct
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.goal_rooms.changes import DELETED_FIELD, ROW_PREFIX, GoalResult, RoomHistoryAccess, RoomRole
 from coopnode.protocol.goal_rooms.entry import RoomEntry
+from coopnode.protocol.messaging.messages import get_party_seat
 
 RoomChange = Mapping[str, Any]
 FIRST_STAFF_SEAT = 128
 """Seats from here on are a member's staff. Those between the member's own (0) and this one are guests."""
 
 
-def is_guest_party(party: bytes) -> bool:
+def is_visitor_party(party: bytes) -> bool:
     """Return whether a participant is neither a member nor one of its staff."""
-    return 0 < party[-1] < FIRST_STAFF_SEAT
+    return 0 < get_party_seat(party) < FIRST_STAFF_SEAT
 
 
 @dataclass(frozen=True, slots=True)
@@ -197,7 +198,9 @@ class GoalRoom:
         return [
             other
             for party, other in self.participants.items()
-            if party[-1] >= FIRST_STAFF_SEAT and other.is_active and other.side == lead == party[:-1] + b"\0"
+            if get_party_seat(party) >= FIRST_STAFF_SEAT
+            and other.is_active
+            and other.side == lead == party[:-1] + b"\0"
         ]
 
     def iter_items(self, kind: str) -> Iterator[RoomItem]:

@@ -63,6 +63,16 @@ def get_party_member_id(party_id: bytes) -> bytes:
     return party_id[:MEMBER_ID_BYTES]
 
 
+def get_party_seat(party_id: bytes) -> int:
+    """Return the seat within a party ID; see `make_party_id`."""
+    return party_id[-1]
+
+
+def is_guest_party(party_id: bytes) -> bool:
+    """Return whether a party is a person for whom a member's node signs, rather than that member."""
+    return get_party_seat(party_id) != 0
+
+
 class DirectMessage(Struct, frozen=True):
     """A decoded direct message. Check its signature with `verify_direct_message`."""
 

@@ -10,7 +10,7 @@ from functools import lru_cache
 
 from coopnode.protocol.crypto import keys, signing
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders.models import OrderState
 
 COMPANY_ORDER_DOMAIN = "company-order"
@@ -32,7 +32,7 @@ def get_customer_id(order: OrderState, coop_id: bytes) -> bytes | None:
     """
     home_id = get_party_member_id(order.buyer)
     proof = (order.request or {}).get("company")
-    if not order.buyer[-1]:
+    if not is_guest_party(order.buyer):
         return home_id
     if proof is None:
         return None

@@ -16,7 +16,7 @@ from msgspec import Struct
 
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import RejectionReason
-from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, is_guest_party
 from coopnode.protocol.orders.bodies import (
     EventBody,
     LinePrice,
@@ -272,7 +272,9 @@ class OrderState:
     @property
     def is_centrally_billed(self) -> bool:
         """Whether the order is between two members and paid through the co-op's monthly billing statement."""
-        is_between_members = not self.buyer[-1] and get_party_member_id(self.buyer) != get_party_member_id(self.seller)
+        is_between_members = not is_guest_party(self.buyer) and get_party_member_id(self.buyer) != get_party_member_id(
+            self.seller
+        )
         return is_between_members and self.quote is not None and bool(self.quote.get("on_statement"))
 
     @property

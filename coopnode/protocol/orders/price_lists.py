@@ -18,7 +18,7 @@ from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.fields import validate_currency
 from coopnode.protocol.limits import KIB, MAX_NAME_BYTES, MAX_PRICE_MINOR, MAX_SKU_BYTES
-from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, make_thread_id
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, is_guest_party, make_thread_id
 from coopnode.protocol.orders.price_lines import PriceLine
 
 PRICE_LIST = "price_list"
@@ -81,7 +81,7 @@ def check_price_list(message: DirectMessage) -> None:
     members = message.member_id, get_party_member_id(message.recipients[0])
     if (
         len(message.recipients) != 1
-        or any(party[-1] for party in message.parties)
+        or any(is_guest_party(party) for party in message.parties)
         or not message.starts_thread
         or message.thread_id != compute_thread_id(*members, body["name"], body["revision"], body["part"])
     ):

@@ -17,7 +17,7 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PRICE_MINOR
-from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, is_guest_party
 from coopnode.protocol.orders import events
 
 TRADE_ACCOUNT = "trade_account"
@@ -132,7 +132,7 @@ def check_trade_message(message: DirectMessage) -> None:
         is_valid = len(body["customer"]) == COMPANY_KEY_BYTES
     else:
         is_valid = body["customer"] == get_party_member_id(customer) and body["type"] not in _COMPANY_ONLY_TYPES
-    if seller[-1] or not is_valid:
+    if is_guest_party(seller) or not is_valid:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "the customer must be a company or the member itself")
     required, optional = (
         (_COMPANY_SCHEMAS[body["type"]] if customer[-1] else {}, {})

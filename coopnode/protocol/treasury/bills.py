@@ -6,7 +6,7 @@ from coopnode.protocol import validation
 from coopnode.protocol.catalog.records import validate_currency
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PRICE_MINOR
-from coopnode.protocol.messaging.messages import DirectMessage
+from coopnode.protocol.messaging.messages import DirectMessage, is_guest_party
 
 BILL = "bill"
 FEE = "fee"
@@ -34,6 +34,6 @@ FIELDS: dict[str, validation.FieldValidator] = {
 
 def check_message(message: DirectMessage) -> None:
     """Raise ProtocolError (not_a_party, wrong_shape, out_of_range) unless it is a valid document or payment."""
-    if len(message.recipients) != 1 or not message.starts_thread or message.author[-1]:
+    if len(message.recipients) != 1 or not message.starts_thread or is_guest_party(message.author):
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "a member sends each bill in a thread of its own")
     validation.check_fields(dict(message.body), FIELDS)

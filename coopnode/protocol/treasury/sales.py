@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import encode
-from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, is_guest_party
 from coopnode.protocol.orders import commissions, group_buys
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.events import OrderEventKind
@@ -87,7 +87,7 @@ def derive_order_sales(
             id_fields = [thread_id, len(sales), seller, buyer, checkpoint.at_ms, order.currency, *changes[:2]]
             sale_id = _compute_sale_id([*id_fields, changes[2]] if order.is_centrally_billed else id_fields)
             year = sales[0].first_year if sales else to_month(checkpoint.at_ms) // 100
-            head = sale_id, seller, buyer, order.buyer[-1] != 0, checkpoint.at_ms, order.currency
+            head = sale_id, seller, buyer, is_guest_party(order.buyer), checkpoint.at_ms, order.currency
             net, fee, billed, share_fee, goods_fee = changes
             sales.append(RecognizedSale(*head, net, fee, billed, share_fee, goods_fee, year, order.number))
         previous = amounts
@@ -213,7 +213,9 @@ def _compute_amounts(checkpoint: _Checkpoint, fee_at: Callable[[int], int]) -> t
     # Shipping is the seller's claim, so the co-op does not collect while the buyer contests the order.
     is_billed = order.is_centrally_billed and checkpoint.is_delivered and not order.dispute
     billed_minor = order.balance_due_minor if is_billed else 0
-    if group_buys.is_group_buy_share(order) and not order.buyer[-1]:  # the supplier owes the fee on the bulk order
+    if group_buys.is_group_buy_share(order) and not is_guest_party(
+        order.buyer
+    ):  # the supplier owes the fee on the bulk order
         lowest_bp = min(fee_at(quoted_ms - day * DAY_MS) for day in range(GROUP_BUY_LOOKBACK_DAYS))
         share_minor = max(0, net_minor - ROUNDING_ALLOWANCE_MINOR) * max(quoted_bp, lowest_bp) // BP_SCALE
         return net_minor, 0, billed_minor, share_minor, 0

@@ -10,7 +10,7 @@ from msgspec.structs import asdict, replace
 from coopnode.common.i18n import _
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.builder import DocumentParties
@@ -47,7 +47,7 @@ def load_parties(mailbox: MessageBox, order: OrderState) -> DocumentParties:
     at the shipping address. The recipient of the goods never becomes the buyer.
     """
     customer = loading.load_customer_details(mailbox, order)
-    is_guest = bool(order.buyer[-1])
+    is_guest = is_guest_party(order.buyer)
     default = DocumentParty(customer.name) if is_guest else _load_member(mailbox, order.buyer)
     shipping = None if customer.shipping_address is None else parse_party(asdict(customer.shipping_address))
     if customer.billing_address is not None:

@@ -19,6 +19,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders import events, reducer, transitions
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderLine, OrderState
@@ -45,7 +46,7 @@ def get_open_quantity(line: OrderLine) -> Quantity:
 def can_withdraw(order: OrderState) -> bool:
     """Return whether anything is left to withdraw from. Only consumers can, not members or companies."""
     return (
-        order.buyer[-1] != 0
+        is_guest_party(order.buyer)
         and "company" not in (order.request or {})
         and OrderEventKind.WITHDRAW in transitions.get_allowed_events(OrderSide.BUYER, order.status)
         and (not order.number or any(map(get_open_quantity, order.lines)))

@@ -21,6 +21,7 @@ from coopnode.node.catalog.models import SearchLocation
 from coopnode.node.catalog.search.seller_ranking_factors import compute_distance_m
 from coopnode.node.catalog.shipping_terms import normalize_postcode
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders.events import KINDS_WITHOUT_ADDRESS
 from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.cart.pricing_inputs import SellerTerms
@@ -145,7 +146,7 @@ def is_deliverable(mailbox: MessageBox, order: OrderState) -> bool:
         address.country, taxed_for.get("postcode", "")
     ):
         return False
-    if not order.buyer[-1]:  # a member's address may be the free text of their profile
+    if not is_guest_party(order.buyer):  # a member's address may be the free text of their profile
         return bool(address.street)
     try:
         _check_deliverable(customer, address, is_guest=True)

@@ -17,7 +17,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import versions
 from coopnode.protocol.messaging import messages as messages_module
-from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, get_party_seat, is_guest_party
 from coopnode.protocol.orders import events, invoices
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderState
@@ -205,7 +205,11 @@ def _index_order(
     mailbox: MessageBox, thread_id: bytes, order: OrderState, side: OrderSide, counterparty: bytes
 ) -> None:
     tx = mailbox.tx
-    side_name = GUEST_SIDE if side is OrderSide.BUYER and order.buyer[-1] == buyer_automation.GUEST_SEAT else side.value
+    side_name = (
+        GUEST_SIDE
+        if side is OrderSide.BUYER and get_party_seat(order.buyer) == buyer_automation.GUEST_SEAT
+        else side.value
+    )
     previous = tx.table(OrderTable).get(thread_id, side_name)
     checkout_id = None if previous is None else previous.cart_id
     if side is OrderSide.BUYER and (authorization := tx.table(OrderTable).get_price_limit(thread_id)):
@@ -235,7 +239,7 @@ def _index_order(
         tx.messages.get_last_activity_ms(thread_id),
         checkout_id,
         customer.name,
-        order.buyer[-1] != 0,
+        is_guest_party(order.buyer),
         notified_count,
         payment_status.get_payment_status(order),
         payment_status.get_due_ms(order),
@@ -305,7 +309,7 @@ def _get_contact(order: OrderState, side: OrderSide, customer: CustomerDetails) 
         return STAFF_CONTACT if payment_status.is_entered_by_seller(order) else ""
     if order.placement is None:
         return ""
-    if not order.buyer[-1]:
+    if not is_guest_party(order.buyer):
         return get_party_member_id(order.buyer).hex()
     # A guest's key never has 40 hex digits, so they cannot add orders to a member's history.
     return customer.email.lower() or ("".join(filter(str.isdigit, customer.phone)) or customer.name)[:39]

@@ -10,6 +10,7 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -69,7 +70,11 @@ def queue_order_notifications(
             continue  # the node quotes a checkout by itself
         if event.kind in NOTIFIABLE_EVENTS[side]:
             channels = get_notification_channels(mailbox, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in)
-            if side is OrderSide.SELLER and order.buyer[-1] and event.kind is not OrderEventKind.PLACE_ORDER:
+            if (
+                side is OrderSide.SELLER
+                and is_guest_party(order.buyer)
+                and event.kind is not OrderEventKind.PLACE_ORDER
+            ):
                 topic = EmailTopic.ORDER_MESSAGES if event.kind is OrderEventKind.COMMENT else EmailTopic.ORDER_UPDATES
                 channels = limit_email(mailbox.tx, topic, channels, now_ms)
             elif side is OrderSide.SELLER and event.kind is not OrderEventKind.PLACE_ORDER:

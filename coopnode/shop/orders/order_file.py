@@ -10,12 +10,12 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.state.consensus import state_proofs
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
 from coopnode.protocol.messaging import messages as messages_module
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders import order_proof
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders import descriptions, views
@@ -23,7 +23,7 @@ from coopnode.shop.orders.amendments.views import list_discounts
 from coopnode.shop.payments import views as payment_views
 
 
-def export_order_record(tx: Transaction, coop: CoopView, thread_id: bytes) -> bytes:
+def export_order_record(tx: Transaction, coop: LocalCoopView, thread_id: bytes) -> bytes:
     """Export an order's signed messages as a verifiable file, without the buyer's name and address."""
     messages = [messages_module.decode_direct_message(data) for data in tx.messages.list_thread(thread_id)]
     members = sorted({get_party_member_id(party) for message in messages for party in message.parties})
@@ -41,7 +41,7 @@ def export_order_record(tx: Transaction, coop: CoopView, thread_id: bytes) -> by
     return order_proof.encode_order_proof([sent.signed.to_bytes() for sent in messages], receipts, state_proof)
 
 
-def verify_order_record(coop: CoopView, catalog: CatalogReader, data: bytes) -> Json:
+def verify_order_record(coop: LocalCoopView, catalog: CatalogReader, data: bytes) -> Json:
     """Verify an exported order file and return its contents for display. Raises InvalidInputError."""
     try:
         proof = order_proof.verify_order_proof(data, None)
@@ -62,7 +62,7 @@ def verify_order_record(coop: CoopView, catalog: CatalogReader, data: bytes) -> 
         "buyer": {
             "member": buyer.hex(),
             "member_name": catalog.get_member_name(buyer),
-            "is_guest": order.buyer[-1] != 0,
+            "is_guest": is_guest_party(order.buyer),
         },
         "lines": [
             {

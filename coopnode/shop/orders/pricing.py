@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.discounts import DiscountBuyer
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import loading, offers, tax_exemptions
@@ -29,7 +29,7 @@ def price_request(
 
 def _get_discount_buyer(mailbox: MessageBox, terms: SellerTerms, order: OrderState) -> DiscountBuyer | None:
     """Return the buyer whose discounts and contract prices apply: a member, or a company at its current home node."""
-    if not order.buyer[-1]:
+    if not is_guest_party(order.buyer):
         return terms.get_discount_buyer(get_party_member_id(order.buyer))
     customer_id = loading.get_customer_id(mailbox, order) if find_order_terms(mailbox, order) else None
     return None if customer_id is None else terms.get_discount_buyer(customer_id)

@@ -21,6 +21,7 @@ from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
+from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders.amendments import preview_amendment
 from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.events import OrderEventKind
@@ -139,7 +140,7 @@ def purge_cooldowns(mailbox: MessageBox) -> None:
 
 
 def _get_requester(order: OrderState) -> bytes:
-    return GUEST_REQUESTER if order.buyer[-1] else order.buyer
+    return GUEST_REQUESTER if is_guest_party(order.buyer) else order.buyer
 
 
 def reconcile_recovered_order(mailbox: MessageBox, thread_id: bytes, order: OrderState, first_seq: int) -> None:

@@ -15,6 +15,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import scheduled_effects
+from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody
 from coopnode.protocol.orders.events import OrderEventKind
@@ -190,7 +191,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     body |= _apply_discount_code(mailbox.tx, terms, order, draft) | (extra_fields or {})
     body |= {"fee_bp": scheduled_effects.get_fee_bp(state, now_ms), "block": state.slot}
     if statements.is_central_billing_enabled(state.policy):
-        if not order.buyer[-1]:
+        if not is_guest_party(order.buyer):
             body["on_statement"] = True
         if draft.commission is not None:  # commissions are between members, even if the buyer is a guest
             body["commission"] = {**draft.commission, "on_statement": True}

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.messaging.messages import DirectMessage
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_seat
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
@@ -22,7 +22,9 @@ def send_event(
     """Send an event as the buyer or seller, without validating it. Raises ProtocolError if the thread is full."""
     sender, recipient = (order.buyer, order.seller) if side is OrderSide.BUYER else (order.seller, order.buyer)
     thread_id = order.history[0].message.thread_id
-    return mailbox.send(ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[recipient], seat=sender[-1], private=private)
+    return mailbox.send(
+        ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[recipient], seat=get_party_seat(sender), private=private
+    )
 
 
 @contextmanager

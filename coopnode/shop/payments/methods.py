@@ -22,6 +22,7 @@ from coopnode.node.state.own_records import omit_empty
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import POLICY, decode_record
 from coopnode.protocol.limits import MAX_PAYMENT_METHODS
+from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders import events, payments
 from coopnode.protocol.orders.bodies import EventBody, PayeeAccount, QuoteBody, QuotedPayment
 from coopnode.protocol.orders.events import PaymentKind, ShippingKind
@@ -235,7 +236,7 @@ def build_quote_fields(
     mailbox: MessageBox, thread_id: bytes, order: OrderState, quote: QuoteBody, agreed: QuotedPayment | None = None
 ) -> QuoteBody:
     """Return the payment methods and reference to add to a quote; none if it goes on the monthly statement."""
-    if quote.get("on_statement") and not order.buyer[-1]:
+    if quote.get("on_statement") and not is_guest_party(order.buyer):
         return {}
     tx = mailbox.tx
     context = mailbox.context
@@ -246,7 +247,7 @@ def build_quote_fields(
     methods = filter_methods(
         methods,
         quote["currency"],
-        is_guest=bool(order.buyer[-1]),
+        is_guest=is_guest_party(order.buyer),
         can_collect=any(method["kind"] == ShippingKind.PICKUP for method in quote["shipping_methods"]),
     )
     offers = [

@@ -10,7 +10,7 @@ from typing import Literal, TypeVar
 from msgspec import Struct
 
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
@@ -108,7 +108,7 @@ def get_uncredited_minor(order: OrderState, invoice: OrderInvoice) -> int:
 
 def is_through_other_site(order: OrderState) -> bool:
     """Return whether the buyer sees an order through a node that is neither their own nor the seller's."""
-    return bool(order.buyer[-1]) and get_party_member_id(order.buyer) != get_party_member_id(order.seller)
+    return is_guest_party(order.buyer) and get_party_member_id(order.buyer) != get_party_member_id(order.seller)
 
 
 def is_entered_by_seller(order: OrderState) -> bool:

@@ -19,6 +19,7 @@ from coopnode.protocol.messaging.messages import (
     THREAD_ID_BYTES,
     DirectMessage,
     get_party_member_id,
+    get_party_seat,
     make_party_id,
     make_thread_id,
 )
@@ -114,7 +115,9 @@ def _respond(mailbox: MessageBox, first: DirectMessage, trade: TradeKey) -> None
         return
     bodies = _build_response(mailbox, trade, requests[0].body["threads"] or _list_own_threads(mailbox, trade))
     for body in bodies[: MAX_MESSAGES_PER_SIDE - len(responses)]:
-        mailbox.send(AUDIT, body, thread_id=first.thread_id, to=[first.author], seat=first.recipients[0][-1])
+        mailbox.send(
+            AUDIT, body, thread_id=first.thread_id, to=[first.author], seat=get_party_seat(first.recipients[0])
+        )
 
 
 def _list_own_threads(mailbox: MessageBox, trade: TradeKey) -> list[bytes]:

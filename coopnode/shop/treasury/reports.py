@@ -15,7 +15,7 @@ from coopnode.common.money import currency_exponent
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.governance import countersignatures, offices, parameter_history
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -144,7 +144,7 @@ def get_share_price(state: CoopState) -> Counter[str]:
     return +Counter({match[3]: int(match[1] + (match[2] or ""))})
 
 
-def get_treasurer_terms(tx: Transaction, coop: CoopView) -> dict[bytes, list[OfficeTerm]]:
+def get_treasurer_terms(tx: Transaction, coop: LocalCoopView) -> dict[bytes, list[OfficeTerm]]:
     """Return the periods during which each current or former treasurer held that elected office.
 
     A former treasurer's journal entries remain valid, but only for dates within those periods.
@@ -160,7 +160,7 @@ def is_treasurer(tx: Transaction, context: NodeContext, at_ms: int | None = None
     return offices.is_office_holder(get_treasurer_terms(tx, context.coop), context.member_id, at_ms)
 
 
-def iter_node_costs(tx: Transaction, coop: CoopView) -> Iterator[tuple[bytes, int, str]]:
+def iter_node_costs(tx: Transaction, coop: LocalCoopView) -> Iterator[tuple[bytes, int, str]]:
     """Yield (member ID, amount, currency) for what members report paying per month to run their nodes."""
     for member_id in coop.state.current:
         value = tx.catalogs.get(StreamId(member_id, STREAM_MEMBERS), COST_COLLECTION, COST_KEY)
@@ -168,7 +168,7 @@ def iter_node_costs(tx: Transaction, coop: CoopView) -> Iterator[tuple[bytes, in
             yield member_id, record["monthly_minor"], record["currency"]
 
 
-def list_approved_spending(tx: Transaction, coop: CoopView) -> tuple[ApprovedSpending, ...]:
+def list_approved_spending(tx: Transaction, coop: LocalCoopView) -> tuple[ApprovedSpending, ...]:
     """Return all spending that the members have approved by vote."""
     return tuple(
         ApprovedSpending(proposal.statement_id, proposal.fields["title"], effect["amount_minor"], effect["currency"])

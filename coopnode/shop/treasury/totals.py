@@ -15,7 +15,7 @@ from dataclasses import astuple
 from msgspec import Struct
 
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -55,7 +55,7 @@ class AccountingPeriod(Struct, frozen=True):
 class LedgerSnapshot:
     """All members' current sales and fee totals: the stored totals plus the changes published since they were saved."""
 
-    def __init__(self, tx: Transaction, coop: CoopView, max_members: int | None = None) -> None:
+    def __init__(self, tx: Transaction, coop: LocalCoopView, max_members: int | None = None) -> None:
         """Load the stored totals and apply newer sales reports from up to *max_members* members (None: all)."""
         self._tx = tx
         self._state = coop.state

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from coopnode.protocol.goal_rooms.changes import SCENARIO, TASK, RoomRole
-from coopnode.protocol.goal_rooms.models import is_guest_party
+from coopnode.protocol.goal_rooms.models import is_visitor_party
 from tests.protocol.room_harness import BUYER, EXPERT, OTHER, SELLER, START_MS, item_key, make_room
 
 
@@ -62,7 +62,7 @@ def test_table_lists_non_empty_rows_in_insertion_order() -> None:
 
 def test_seats_tell_staff_from_guests() -> None:
     guest, staff, former = (SELLER[:-1] + bytes([seat]) for seat in (127, 128, 129))
-    assert [is_guest_party(party) for party in (SELLER, guest, staff)] == [False, True, False]
+    assert [is_visitor_party(party) for party in (SELLER, guest, staff)] == [False, True, False]
     room = make_room((SELLER, "seller")).room
     for party, left in ((guest, None), (staff, None), (former, b"entry")):
         room.participants[party] = replace(room.participants[SELLER], party=party, leave_entry_id=left)

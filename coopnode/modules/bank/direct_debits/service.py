@@ -15,7 +15,7 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
-from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, DirectMessage, get_party_member_id
+from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, DirectMessage, get_party_member_id, get_party_seat
 from coopnode.protocol.treasury import mandates
 from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind, MandateState
 from coopnode.shop.invoices.bank_details import is_sepa
@@ -50,7 +50,11 @@ class MandateThread:
             author, recipient = recipient, author
         with checking_input():
             mailbox.send(
-                MANDATE, {"event": kind.value} | fields, thread_id=self.thread_id, to=[recipient], seat=author[-1]
+                MANDATE,
+                {"event": kind.value} | fields,
+                thread_id=self.thread_id,
+                to=[recipient],
+                seat=get_party_seat(author),
             )
 
 

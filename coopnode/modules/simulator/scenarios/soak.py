@@ -28,7 +28,7 @@ from coopnode.modules.simulator.parameters import SimulationParameters
 from coopnode.modules.simulator.recorder import SimulationRecorder
 from coopnode.modules.simulator.scheduler import MS, SECOND, EventScheduler
 from coopnode.modules.simulator.storage import SharedItems
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.protocol.durations import DAY_MS, WEEK_MS
 from coopnode.protocol.governance.charter import DEFAULT_RULES, ORDINARY
 from coopnode.protocol.governance.polls import PollResult, PollState
@@ -50,7 +50,7 @@ _SHARED_TYPES = (
     SimulationEnvironment,
     SimulatedCoop,
     VerificationCache,
-    CoopView,
+    LocalCoopView,
     SharedItems,
     SimulationRecorder,
     EventScheduler,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import envelopes
@@ -24,7 +24,7 @@ def sign_receipt(tx: Transaction, context: NodeContext, message_id: bytes, to: b
     ).to_bytes()
 
 
-def verify_receipt(coop: CoopView, data: bytes, message_id: bytes, *, sender: bytes, to: bytes) -> MessagePacket:
+def verify_receipt(coop: LocalCoopView, data: bytes, message_id: bytes, *, sender: bytes, to: bytes) -> MessagePacket:
     """Verify and return *sender*'s receipt for a message. Raises ProtocolError (proof_mismatch)."""
     receipt = envelopes.decode_packet(data)
     identity = coop.get_identity(sender)

@@ -25,13 +25,13 @@ from coopnode.node.p2p.messaging.relay import MessageRelay
 from coopnode.node.state import suspect_threads
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.isolation import set_aside
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.state.publisher import RESTORED_AT_KEY, HaltReason, PublisherPhase
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import envelopes, messages
 from coopnode.protocol.messaging.envelopes import ENVELOPE, RECEIPT, RECEIVED, STORED, MessagePacket
-from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, get_party_seat
 
 log = logging.getLogger(__name__)
 DeliveryResult = tuple[str, bytes]
@@ -324,7 +324,7 @@ class MessageBox:
             self.tx.post_commit.has_outgoing_messages = True
         return RECEIVED, receipt
 
-    def _receive_message(self, envelope: MessagePacket, coop: CoopView) -> None:
+    def _receive_message(self, envelope: MessagePacket, coop: LocalCoopView) -> None:
         """Decrypt an incoming direct message and store it unless it is a duplicate. Raises ProtocolError."""
         context = self.context
         tx = self.tx
@@ -387,7 +387,9 @@ class MessageBox:
             self.resend_thread(message.thread_id, message.member_id)
         self.dispatch(message.kind, message.thread_id)
 
-    def _get_first_received_ms(self, envelope: MessagePacket, message: DirectMessage, coop: CoopView) -> int | None:
+    def _get_first_received_ms(
+        self, envelope: MessagePacket, message: DirectMessage, coop: LocalCoopView
+    ) -> int | None:
         """Return the original send or receive time of a message that we lost by restoring a backup, or None if it is
         new.
 
@@ -433,7 +435,7 @@ class MessageBox:
                 message.body,
                 thread_id=message.thread_id,
                 to=message.recipients,
-                seat=message.author[-1],
+                seat=get_party_seat(message.author),
                 private=private or None,
             )
 

@@ -15,7 +15,7 @@ from coopnode.node.p2p.peer_client import BALLOTS_PATH
 from coopnode.node.p2p.query_forwarding import QueryForwarder
 from coopnode.node.state.consensus import missed_counts
 from coopnode.node.state.consensus.trustees import verify_counted_ballots
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.encoding import check_value_count, unpack
@@ -66,7 +66,7 @@ async def fetch_trustee_messages(
             return
 
 
-def _can_decrypt(coop: CoopView, poll_id: bytes, ballots: Sequence[SignedStatement]) -> bool:
+def _can_decrypt(coop: LocalCoopView, poll_id: bytes, ballots: Sequence[SignedStatement]) -> bool:
     """Return False if trustees are about to decrypt the sum of these ballots and any of them is forged.
 
     Otherwise tellers could reveal one ballot by counting it together with ballots that they have made up.

@@ -401,7 +401,7 @@ async def _exclude_impostors(readers: Mapping[HolderSearch, BackupReader]) -> di
     return owners
 
 
-def _read_coop(branch: BackupBranch) -> local_coop_state.CoopView | None:
+def _read_coop(branch: BackupBranch) -> local_coop_state.LocalCoopView | None:
     with closing(open_database(branch.data_dir.database)) as database, suppress(ProtocolError):
         return database.read(local_coop_state.load_coop)
     return None  # Damaged minutes must not keep the owner from their orders.

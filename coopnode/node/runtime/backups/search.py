@@ -39,7 +39,7 @@ from coopnode.node.runtime.backups.stores import (
 from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.keystore import MemberKeys
-from coopnode.node.state.local_coop_state import CoopView, get_recorded_identity_id
+from coopnode.node.state.local_coop_state import LocalCoopView, get_recorded_identity_id
 from coopnode.node.state.supervision import cancel_tasks
 from coopnode.node.storage import open_database
 from coopnode.node.storage.tables.peers import PeerAddressRow
@@ -82,12 +82,12 @@ class HolderSearch:
         """The names of the members who may hold a copy, by ID."""
         self._before_ms = before_ms
         self._listings: list[tuple[MemberStore, list[StoredLog], bytes]] = []
-        self._connection: tuple[PeerClient, CoopView] | None = None
+        self._connection: tuple[PeerClient, LocalCoopView] | None = None
         self._tried_urls: set[str] = set()
         self._answered_urls: set[str] = set()
         self._failures: dict[bytes, StoreError] = {}
 
-    async def ask(self, client: PeerClient, coop: CoopView, addresses: Iterable[PeerAddressRow]) -> None:
+    async def ask(self, client: PeerClient, coop: LocalCoopView, addresses: Iterable[PeerAddressRow]) -> None:
         """Ask at all *addresses* at once, and then everyone whom they name. *client* must stay open for reading."""
         self._connection = client, coop
         self.owner_name = _get_name(coop, self.identity.member_id)
@@ -106,7 +106,7 @@ class HolderSearch:
         except TimeoutError:
             self._tried_urls &= self._answered_urls  # A member may have named an address just before the deadline.
 
-    async def ask_holders_in_backup(self, coop: CoopView, addresses: Sequence[PeerAddressRow]) -> None:
+    async def ask_holders_in_backup(self, coop: LocalCoopView, addresses: Sequence[PeerAddressRow]) -> None:
         """Go on with the backup's own roster and *addresses*. The member who was asked may have shown an old roster."""
         known = self._connection[1].state.members if self._connection else {}
         ranked = rank_members(coop.state, self.identity.member_id)[:MAX_CANDIDATES]
@@ -127,14 +127,14 @@ class HolderSearch:
             if member_id not in self.answered:
                 downloader.report(name, self._failures.get(member_id, "it does not answer"))
 
-    def add_key_changes(self, coop: CoopView, statements: Iterable[IdentityStatement]) -> None:
+    def add_key_changes(self, coop: LocalCoopView, statements: Iterable[IdentityStatement]) -> None:
         """Extend `identity`, since the member who supplied the roster may be behind, or may hide the later keys."""
         member_id = self.identity.member_id
         known = (*self.identity.log, *self.identity.branches, *statements)
         self.identity = resolve_identity(known, member_id, get_recorded_identity_id(coop.state, member_id))
 
     async def _ask_all(
-        self, client: PeerClient, coop: CoopView, addresses: Iterable[PeerAddressRow], depth: int
+        self, client: PeerClient, coop: LocalCoopView, addresses: Iterable[PeerAddressRow], depth: int
     ) -> None:
         requests = []
         for address in addresses:
@@ -143,7 +143,7 @@ class HolderSearch:
                 requests.append(self._ask_one(client, coop, address, depth))
         await asyncio.gather(*requests)
 
-    async def _ask_one(self, client: PeerClient, coop: CoopView, address: PeerAddressRow, depth: int) -> None:
+    async def _ask_one(self, client: PeerClient, coop: LocalCoopView, address: PeerAddressRow, depth: int) -> None:
         try:  # The source of the address may have lied about whose it is.
             holder_id = (await client.identify(address)).member_id
         except ForeignListenerError:  # A member whom our copy of the roster does not know yet may have a backup too.
@@ -340,7 +340,7 @@ class SheetSearch:
                 await search.ask(client, coop, [offer.address])
             await asyncio.Future()
 
-    def _get_search(self, coop: CoopView, identity: MemberIdentity) -> HolderSearch:
+    def _get_search(self, coop: LocalCoopView, identity: MemberIdentity) -> HolderSearch:
         key = coop.coop_id, identity.member_id
         if key not in self._searches:
             self._searches[key] = HolderSearch(identity, self._before_ms)
@@ -372,7 +372,7 @@ async def _import_first_roster(context: NodeContext, coop_id: bytes, addresses: 
     return False
 
 
-def _get_name(coop: CoopView, member_id: bytes) -> str:
+def _get_name(coop: LocalCoopView, member_id: bytes) -> str:
     names = coop.state.names.get(member_id)
     return names[-1].name if names else member_id.hex()[:8]
 

@@ -34,7 +34,7 @@ from coopnode.node.state import fork_report, high_water_mark, keystore
 from coopnode.node.state.consensus import block_dates
 from coopnode.node.state.destinations import StoppedShop
 from coopnode.node.state.keystore import MemberKeys, WrongPassphraseError
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.state.publisher import HaltReason
 from coopnode.node.state.trading_names import TradingNames
 from coopnode.node.storage import StorageError, Transaction, integrity
@@ -155,7 +155,7 @@ def _check_destinations(tx: Transaction, data_dir: DataDirectory) -> list[CheckR
     return [] if paused is None else [note_result("destinations", str(paused.text), str(REVIEW_ADVICE))]
 
 
-def _check_jobs(tx: Transaction, coop: CoopView | None) -> Iterator[CheckResult]:
+def _check_jobs(tx: Transaction, coop: LocalCoopView | None) -> Iterator[CheckResult]:
     for kind, count in tx.jobs.count_failing().items():
         for job in tx.jobs.list_failing(1, kind=kind):
             origin = job.origin or "this node"
@@ -227,7 +227,7 @@ def _is_key_file_exposed(data_dir: DataDirectory) -> bool:
 def _check_database(
     tx: Transaction,
     keys: MemberKeys | None,
-    coop: CoopView | None,
+    coop: LocalCoopView | None,
     last_valid_slot: int | None,
     is_timed_out: integrity.DeadlineCheck,
 ) -> Iterator[CheckResult]:
@@ -298,7 +298,7 @@ def _check_high_water_mark(data_dir: DataDirectory, tx: Transaction, keys: Membe
         yield note_result("high_water_mark", message, advice)
 
 
-def _list_stored_alerts(tx: Transaction, coop: CoopView | None, env: Environment) -> Iterator[CheckResult]:
+def _list_stored_alerts(tx: Transaction, coop: LocalCoopView | None, env: Environment) -> Iterator[CheckResult]:
     if tx.meta.get("halted") == HaltReason.KEY_MISMATCH.value.encode():
         yield error_result("node", str(HaltReason.KEY_MISMATCH.description), "")
     if fork_report.load_report(tx).has_other_copy:

@@ -15,7 +15,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.node.inventory.image_gc import iter_records_with_hashes
 from coopnode.node.runtime.doctor.models import CheckResult, error_result, ok_result
 from coopnode.node.state import local_coop_state
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction, integrity
 from coopnode.node.storage.image_store import MB, ImageStore
 from coopnode.node.storage.integrity import CORRUPTION_ERRORS, DeadlineCheck
@@ -77,7 +77,7 @@ def _image_hashes(collection: str, key: bytes, value: bytes) -> list[bytes]:
 
 
 def iter_corrupt_rows(
-    tx: Transaction, membership_state: CoopView | None, is_timed_out: integrity.DeadlineCheck
+    tx: Transaction, membership_state: LocalCoopView | None, is_timed_out: integrity.DeadlineCheck
 ) -> Iterator[tuple[str, integrity.SignedRow]]:
     """Yield (table, row) for each signed row that fails verification, until the time is up."""
     for table in (*integrity.SIGNED_TABLES, *integrity.MODULE_SIGNED_TABLES.list_names()):
@@ -88,7 +88,7 @@ def iter_corrupt_rows(
                 yield table, row
 
 
-def _is_authentic(row: integrity.SignedRow, membership_state: CoopView | None) -> bool:
+def _is_authentic(row: integrity.SignedRow, membership_state: LocalCoopView | None) -> bool:
     """Return whether a stored signed object has a valid signature by its author, or True if that cannot be checked."""
     try:
         if row.kind == ItemKind.IDENTITY.value:
@@ -115,7 +115,9 @@ def _is_authentic(row: integrity.SignedRow, membership_state: CoopView | None) -
     return True
 
 
-def _is_signed_by_member(signed: signing.SignedObject, kind: str, member_id: bytes, membership_state: CoopView) -> bool:
+def _is_signed_by_member(
+    signed: signing.SignedObject, kind: str, member_id: bytes, membership_state: LocalCoopView
+) -> bool:
     author: MemberIdentity | None = membership_state.get_identity(member_id)
     if author is None:
         return True
@@ -127,7 +129,7 @@ def _is_signed_by_member(signed: signing.SignedObject, kind: str, member_id: byt
     return False
 
 
-def verify_chain(tx: Transaction) -> tuple[CoopView | None, int | None]:
+def verify_chain(tx: Transaction) -> tuple[LocalCoopView | None, int | None]:
     """Verify the governance blocks. Return the membership state after the last valid block, and that block's number.
 
     The number is None if all blocks are valid, and -1 if the genesis block is unreadable.

@@ -29,7 +29,7 @@ from coopnode.node.server.monitoring import peer_status
 from coopnode.node.server.services import listing_lookup
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.server.services.proofs import ProofService
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import proved_records
@@ -265,7 +265,7 @@ def get_site_url(node: NodeRuntime) -> str:
     return node.context.config.public_url.rstrip("/") or node.url
 
 
-def require_coop(node: NodeRuntime) -> CoopView:
+def require_coop(node: NodeRuntime) -> LocalCoopView:
     """Return the node's co-op membership. Raises NodeError if it has not joined a co-op."""
     coop = node.context.coop
     if coop is None:

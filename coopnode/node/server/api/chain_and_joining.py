@@ -23,7 +23,7 @@ from coopnode.node.server.api.endpoints import MSGPACK, BallotListRequest, Block
 from coopnode.node.server.api.routing import bind_operation, parse_query
 from coopnode.node.state.consensus.state_proofs import build_roster_proof
 from coopnode.node.state.ingest.pipeline import IngestStatus
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.encoding import decode, encode
@@ -71,7 +71,7 @@ def require_roster_entry(node: NodeRuntime, request: web.Request, *, is_current:
 
 def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
     """Return the public routes from which other nodes and verifiers learn who the co-op is."""
-    cached_proof: tuple[CoopView | None, bytes] = None, b""
+    cached_proof: tuple[LocalCoopView | None, bytes] = None, b""
 
     async def get_genesis(request: web.Request) -> web.Response:
         """Return the co-op's signed founding data (the genesis), from which its ID is derived."""

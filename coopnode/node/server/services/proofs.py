@@ -10,7 +10,7 @@ from coopnode.common.errors import NotFoundError
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.services import listing_lookup
 from coopnode.node.state.consensus import state_proofs
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.protocol.goal_rooms import testimonial as room_testimonial
 from coopnode.protocol.governance import offer_proof
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
@@ -27,11 +27,11 @@ class ProofService:
         self._state_proofs: dict[tuple[int, bytes, bytes], bytes] = {}
         """Cached proofs by block number, state key and the ID of the member's current key record."""
 
-    async def get_committed_coop(self) -> CoopView:
+    async def get_committed_coop(self) -> LocalCoopView:
         """Return the node's view of the co-op and its members, without changes from uncommitted transactions."""
         return await self._node.write(lambda _: self._node.context.require_coop())
 
-    async def get_state_proof(self, coop: CoopView, key: bytes) -> bytes:
+    async def get_state_proof(self, coop: LocalCoopView, key: bytes) -> bytes:
         """Return a proof for one entry of the governance state, such as a member or a policy value."""
         # the member's latest key may not be in a block yet
         identity = coop.identities.get(key.removeprefix(MEMBER_PREFIX))

@@ -19,7 +19,7 @@ from coopnode.node.state.consensus import missed_counts
 from coopnode.node.state.consensus.statement_pruning import ARCHIVED_KINDS, iter_included_statements
 from coopnode.node.state.consensus.teller_replacement import CONFIRMED_CALLS_KEY, STOPPED_AT_KEY
 from coopnode.node.state.ingest.consensus_message_limits import CONSENSUS_TOPIC
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import blocks, statements
@@ -52,7 +52,7 @@ def has_block(tx: Transaction, slot: int, block_id: bytes) -> bool:
 
 
 def find_fork(
-    tx: Transaction, coop: CoopView, member_id: bytes, chain: Sequence[bytes], now_ms: int
+    tx: Transaction, coop: LocalCoopView, member_id: bytes, chain: Sequence[bytes], now_ms: int
 ) -> ChainFork | None:
     """Compare a member's whole *chain* of certificates with ours. Return None unless it is valid and has forked.
 
@@ -108,7 +108,7 @@ def _get_block_ids(chain: Sequence[FinalityCertificate]) -> set[bytes]:
     return {block.block_id for certificate in chain for block in certificate.blocks}
 
 
-def _replay(coop: CoopView, chain: Sequence[FinalityCertificate]) -> CoopState:
+def _replay(coop: LocalCoopView, chain: Sequence[FinalityCertificate]) -> CoopState:
     replayed = local_coop_state.coop_from_genesis(coop.genesis).with_identities(coop.identities)
     for certificate in chain:
         replayed = replayed.apply_certificate(certificate)

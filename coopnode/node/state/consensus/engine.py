@@ -45,7 +45,7 @@ from coopnode.node.state.consensus.trustees import TrusteeService, list_waiting_
 from coopnode.node.state.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.node.state.ingest.pipeline import IngestPipeline, get_object_id
 from coopnode.node.state.ingest.statement_rules import CONSENSUS_KINDS, ValidationContext
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.state.publisher import CatalogPublisher, PublisherPhase
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
@@ -177,7 +177,7 @@ class ConsensusEngine:
         self._may_have_failed = True
         isolation.set_aside(tx, isolation.CONSENSUS_JOB, _STEP_JOB_KEY, error, self._env.now_ms())
 
-    def _restore(self, coop: CoopView | None) -> None:
+    def _restore(self, coop: LocalCoopView | None) -> None:
         self._ingest.restore((coop, self._ingest.snapshot()[1]))
         self.reset_cache()
 
@@ -758,7 +758,7 @@ class ConsensusEngine:
     def _member_id(self) -> bytes:
         return self._publisher.stream.member_id
 
-    def _get_coop(self) -> CoopView:
+    def _get_coop(self) -> LocalCoopView:
         assert self._ingest.coop is not None
         return self._ingest.coop
 

@@ -13,7 +13,7 @@ from itertools import pairwise
 
 from msgspec import structs
 
-from coopnode.node.state.local_coop_state import CoopView, coop_from_genesis
+from coopnode.node.state.local_coop_state import LocalCoopView, coop_from_genesis
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.blocks import TellerTermRow
 from coopnode.protocol.crypto import identity
@@ -30,7 +30,7 @@ from coopnode.protocol.limits import MAX_MESSAGE_BYTES
 EpochPaths = Mapping[int, TellerTermRow]
 
 
-def build_state_proof(tx: Transaction, coop: CoopView, keys: Sequence[bytes]) -> bytes:
+def build_state_proof(tx: Transaction, coop: LocalCoopView, keys: Sequence[bytes]) -> bytes:
     """Return a proof of the presence or absence of `keys` in the co-op state after the latest block.
 
     Raises InternalError for the key of a members-only entry.
@@ -64,7 +64,7 @@ def build_state_proof(tx: Transaction, coop: CoopView, keys: Sequence[bytes]) ->
     return state_proofs.encode_state_proof(coop.genesis.bundle, extra_statements, steps)
 
 
-def build_roster_proof(tx: Transaction, coop: CoopView) -> bytes:
+def build_roster_proof(tx: Transaction, coop: LocalCoopView) -> bytes:
     """Return a proof of the entire public state after the latest block, for a node that is not a member."""
     log = {
         statement.statement_id: statement.signed.to_bytes()
@@ -74,7 +74,7 @@ def build_roster_proof(tx: Transaction, coop: CoopView) -> bytes:
     return state_proofs.encode_roster_proof(build_state_proof(tx, coop, ()), coop.state, log.values())
 
 
-def update_epoch_path(tx: Transaction, before: CoopState, coop: CoopView) -> None:
+def update_epoch_path(tx: Transaction, before: CoopState, coop: LocalCoopView) -> None:
     """Store the proof of who the current tellers are, if none is stored yet or this one is shorter.
 
     Call after appending the latest block. `before` is the co-op state that preceded it.
@@ -104,7 +104,7 @@ def update_epoch_path(tx: Transaction, before: CoopState, coop: CoopView) -> Non
 
 
 def _store_reconvened_path(
-    tx: Transaction, before: CoopState, coop: CoopView, certificate: FinalityCertificate
+    tx: Transaction, before: CoopState, coop: LocalCoopView, certificate: FinalityCertificate
 ) -> None:
     """Store the proof of the tellers that the members' calls in `certificate` appointed. Raises InternalError."""
     state = coop.state
@@ -129,7 +129,7 @@ def _store_reconvened_path(
     _store_path(tx, state, anchor, steps)
 
 
-def _store_if_shorter(tx: Transaction, coop: CoopView, state: CoopState, certificate: FinalityCertificate) -> None:
+def _store_if_shorter(tx: Transaction, coop: LocalCoopView, state: CoopState, certificate: FinalityCertificate) -> None:
     """Store a proof of who the tellers in `state` are, unless the stored proof is already as short."""
     paths = _load_epoch_paths(tx, coop)
     stored = paths.get(state.teller_epoch)
@@ -144,7 +144,7 @@ def _store_if_shorter(tx: Transaction, coop: CoopView, state: CoopState, certifi
 
 
 def _find_shortest_path(
-    coop: CoopView,
+    coop: LocalCoopView,
     paths: EpochPaths,
     state: CoopState,
     certificate: FinalityCertificate,
@@ -200,7 +200,7 @@ def _load_certificate(tx: Transaction, state: CoopState) -> FinalityCertificate:
     return FinalityCertificate(certificate.blocks[index:], certificate.finals)
 
 
-def _has_key_replaced_by_vote(before: CoopState, coop: CoopView) -> bool:
+def _has_key_replaced_by_vote(before: CoopState, coop: LocalCoopView) -> bool:
     """Return whether the latest block replaced a teller's key by vote rather than by a signed key rotation."""
     for member_id in coop.state.tellers:
         identity_id = coop.state.members[member_id].identity_id
@@ -220,7 +220,7 @@ def _is_authorized_successor(later: IdentityStatement, earlier: IdentityStatemen
     return True
 
 
-def _load_epoch_paths(tx: Transaction, coop: CoopView) -> dict[int, TellerTermRow]:
+def _load_epoch_paths(tx: Transaction, coop: LocalCoopView) -> dict[int, TellerTermRow]:
     """Return the stored proof of each set of tellers that the co-op has had, by number (0 is the founding set)."""
     tellers = state.create_genesis_state(coop.genesis).tellers
     return {0: TellerTermRow(0, 0, 0, b"".join(tellers), _encode_steps([]))} | tx.blocks.get_terms()
@@ -235,7 +235,7 @@ def _collect_steps(paths: EpochPaths, anchor: TellerTermRow) -> list[StateProofS
     return steps
 
 
-def _replay_path(coop: CoopView, paths: EpochPaths, anchor: TellerTermRow) -> StateProofVerifier:
+def _replay_path(coop: LocalCoopView, paths: EpochPaths, anchor: TellerTermRow) -> StateProofVerifier:
     """Return a verifier that has checked all proof steps up to the set of tellers in `anchor`."""
     verifier = StateProofVerifier(
         coop.genesis,
@@ -246,7 +246,7 @@ def _replay_path(coop: CoopView, paths: EpochPaths, anchor: TellerTermRow) -> St
     return verifier
 
 
-def _get_identity_statements(coop: CoopView, member_id: bytes) -> list[IdentityStatement]:
+def _get_identity_statements(coop: LocalCoopView, member_id: bytes) -> list[IdentityStatement]:
     """Return a member's signed key changes, even overruled ones, since those keys may have signed blocks."""
     return [*coop.identities[member_id].log, *coop.identities[member_id].branches]
 

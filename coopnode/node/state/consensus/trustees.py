@@ -16,7 +16,7 @@ from coopnode.node.state.consensus.mempool import for_each_poll
 from coopnode.node.state.consensus.tally import PublishStatement
 from coopnode.node.state.consensus.trustee_secrets import TrusteeSecret
 from coopnode.node.state.ingest.statement_rules import ValidationContext
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.belenios.group import SEED_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -47,7 +47,7 @@ def load_counted_ballots(tx: Transaction, poll: PollState) -> list[SignedStateme
     return ballots if ballots_hash == poll.require_secret().ballots_hash else None
 
 
-def verify_counted_ballots(ballots: Sequence[SignedStatement], poll: PollState, coop: CoopView) -> None:
+def verify_counted_ballots(ballots: Sequence[SignedStatement], poll: PollState, coop: LocalCoopView) -> None:
     """Verify the signatures of a poll's ballots and, on all cores, their proofs. Raises ProtocolError."""
     for ballot in ballots:
         statements.verify_author(ballot, coop.coop_id, coop.get_identity)

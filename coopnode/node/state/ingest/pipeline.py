@@ -22,7 +22,7 @@ from coopnode.node.state.ingest import statement_rules
 from coopnode.node.state.ingest.consensus_message_limits import ConsensusVoteLimiter
 from coopnode.node.state.ingest.stats import IngestStats
 from coopnode.node.state.isolation import GOSSIP_JOB, isolate, set_aside
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.gossip_items import StoredItem
 from coopnode.protocol.catalog import head as catalog_head
@@ -106,7 +106,7 @@ class IngestPipeline:
         self._head_functions = HeadFunctions() if head_functions is None else head_functions
         self._now_ms = now_ms
         self._deferred: OrderedDict[tuple[ItemKind, bytes], bytes] = OrderedDict()
-        self.coop: CoopView | None = None
+        self.coop: LocalCoopView | None = None
         self.reconvened_state: CoopState | None = None
         """The co-op state with replacement tellers, while unresponsive ones are replaced. Set by `ConsensusEngine`."""
         self.ballot_count = 0
@@ -119,7 +119,7 @@ class IngestPipeline:
         self.stats = IngestStats()
         self._vote_limiter: ConsensusVoteLimiter | None = None
         self._last_retry_ms = 0
-        self._last_retry_membership: CoopView | None = None
+        self._last_retry_membership: LocalCoopView | None = None
         self._has_new_dependency = False
         """Whether a proposal or invitation has arrived that deferred items may depend on."""
 
@@ -200,11 +200,11 @@ class IngestPipeline:
         self._deferred.clear()
         return [self.ingest_received(tx, kind, data, is_retry=True) for (kind, _), data in deferred]
 
-    def snapshot(self) -> tuple[CoopView | None, OrderedDict[tuple[ItemKind, bytes], bytes]]:
+    def snapshot(self) -> tuple[LocalCoopView | None, OrderedDict[tuple[ItemKind, bytes], bytes]]:
         """Return a copy of the in-memory state, for `restore` if the transaction fails."""
         return self.coop, self._deferred.copy()
 
-    def restore(self, saved_state: tuple[CoopView | None, OrderedDict[tuple[ItemKind, bytes], bytes]]) -> None:
+    def restore(self, saved_state: tuple[LocalCoopView | None, OrderedDict[tuple[ItemKind, bytes], bytes]]) -> None:
         """Roll back the in-memory state after a failed transaction."""
         self.coop, self._deferred = saved_state
         self.reconvened_state = self._vote_limiter = None
@@ -376,7 +376,7 @@ class IngestPipeline:
         member_id: bytes | None = tx.gossip_items.get_member_id(statement.prev)
         return member_id
 
-    def _require_coop(self) -> CoopView:
+    def _require_coop(self) -> LocalCoopView:
         if self.coop is None:
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "this node does not belong to a co-op yet")
         return self.coop

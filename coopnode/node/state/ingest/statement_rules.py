@@ -13,7 +13,7 @@ from dataclasses import replace
 from msgspec import Struct
 
 from coopnode.node.state.ingest.consensus_message_limits import CONSENSUS_TOPIC, ConsensusVoteLimiter
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import admission, blocks, effects, parameters, polls, presence, statements
@@ -52,7 +52,7 @@ class ValidationContext(Struct, frozen=True):
     """The transaction, co-op state and time that a signed statement is validated against."""
 
     tx: Transaction
-    coop: CoopView
+    coop: LocalCoopView
     now_ms: int
     reconvened_state: CoopState | None = None
     """The co-op state with replacement tellers, while unresponsive ones are being replaced."""
@@ -91,7 +91,7 @@ def verify_proofs(statement: SignedStatement, state: CoopState) -> None:
         elections.verify_ballot(statement, state.polls[statement.fields["proposal"]], state.coop_id)
 
 
-def verify_author(statement: SignedStatement, coop: CoopView) -> None:
+def verify_author(statement: SignedStatement, coop: LocalCoopView) -> None:
     """Verify a statement's signature. Raises ProtocolError.
 
     Consensus messages are verified as in a certificate. Tellers may have bound themselves to a block because of a

@@ -12,7 +12,7 @@ import msgspec
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.buyers.guests.rpc_schemas import BlockedBuyer
@@ -57,10 +57,12 @@ def is_refused(mailbox: MessageBox, order: OrderState) -> bool:
     if not is_pending or not (blocked := load_blocked(mailbox.tx)):
         return False
     node = blocked.get(get_party_member_id(order.buyer).hex())
-    if node is not None and (node.kind == "member" or order.buyer[-1]):
+    if node is not None and (node.kind == "member" or is_guest_party(order.buyer)):
         return True
     return any(
-        entry.id in blocked for entry in identify_guest(mailbox, order) if order.buyer[-1] or entry.kind == "email"
+        entry.id in blocked
+        for entry in identify_guest(mailbox, order)
+        if is_guest_party(order.buyer) or entry.kind == "email"
     )
 
 

@@ -15,6 +15,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders import group_buys
 from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
@@ -52,7 +53,7 @@ def get_expiry(tx: Transaction, context: NodeContext, order: OrderState) -> Orde
 def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
     if order.quote is None or order.placement is None or order.paid_minor > order.refunded_minor:
         return None
-    is_guest = order.buyer[-1] != 0
+    is_guest = is_guest_party(order.buyer)
     uncollected = limits.list_uncollected(order)
     if is_entered_by_seller(order) or group_buys.is_group_buy_share(order) or len(uncollected) < len(order.shipments):
         return None

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 import msgspec
 
 from coopnode.node.storage import Transaction
+from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders.events import ShipmentStatus
 from coopnode.protocol.orders.models import OrderShipment, OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -47,7 +48,8 @@ def is_unsecured(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
     it accepts. A guest's word that they have collected the goods does not count, whereas a member signs for them.
     """
     is_on_shelf = order.status in (OrderStatus.SHIPPED, OrderStatus.RECEIVED) and any(
-        item.status is ShipmentStatus.READY and (order.buyer[-1] or not item.received) for item in order.shipments
+        item.status is ShipmentStatus.READY and (is_guest_party(order.buyer) or not item.received)
+        for item in order.shipments
     )
     is_open = is_on_shelf or order.status in (OrderStatus.ORDERED, OrderStatus.ACCEPTED)
     if is_entered_by_seller(order):

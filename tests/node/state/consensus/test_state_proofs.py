@@ -12,7 +12,7 @@ import pytest
 
 from coopnode.node.state import local_coop_state
 from coopnode.node.state.consensus import state_proofs
-from coopnode.node.state.local_coop_state import CoopView
+from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Database, Transaction, open_database
 from coopnode.protocol.encoding import decode
 from coopnode.protocol.governance import blocks, reconvene
@@ -36,7 +36,7 @@ class StoredChain(CoopHarness):
     """A co-op whose blocks are stored in a database. A seeded random quorum signs each block."""
 
     store: Database | None = None
-    stored_membership: CoopView | None = None
+    stored_membership: LocalCoopView | None = None
     rng: Random = field(default_factory=lambda: Random(7))
 
     def apply_certificate(self, certificate: FinalityCertificate) -> CoopState:
