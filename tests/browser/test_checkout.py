@@ -14,7 +14,6 @@ from playwright.async_api import Browser, Page, expect
 
 from coopnode.modules.pickup_routes.rpc_schemas import SetPickupRoute
 from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import open_context
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart.pricing_inputs import SellerTerms as PriceList
@@ -198,7 +197,7 @@ def _has_invoice(shop: RunningNode, thread_id: bytes) -> bool:
     """Return whether the guest's node has received the invoice for an order."""
 
     def count_invoices(tx: Transaction) -> int:
-        return len(order_operations.load_order(MessageBox(tx, shop.node.context), thread_id).invoices)
+        return len(order_operations.load_order(tx, thread_id).invoices)
 
     return shop.node.context.database.read(count_invoices) > 0
 

@@ -32,7 +32,6 @@ from coopnode.node.inventory.rpc_schemas import (
     SetStock,
     StockChange,
 )
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.runtime import registry
 from coopnode.node.runtime.actors import Actor, PermissionDeniedError
 from coopnode.node.state.context import NodeContext
@@ -331,7 +330,7 @@ def _list_invoices(call: ApiCall, query: schemas.InvoiceListRequest) -> schemas.
 
 
 def _issue_invoice(call: ApiCall, body: schemas.InvoiceInput) -> AdminOrder:
-    order = order_operations.load_order(MessageBox(call.tx, call.context), bytes.fromhex(call.order_id))
+    order = order_operations.load_order(call.tx, bytes.fromhex(call.order_id))
     order_operations.check_version(order, body.expected_version)
     billing = None
     if body.billing_address or body.vat_id:

@@ -66,7 +66,7 @@ class InvoiceIndex:
         numbers = {row.number for row in documents}
         owed = {}
         for thread_id in dict.fromkeys(thread_id for row in documents for thread_id in self._list_sales(row)):
-            order = load_sale(self._mailbox, thread_id)
+            order = load_sale(self._mailbox.tx, self._mailbox.context, thread_id)
             if any(issued.number in numbers for issued in (*order.invoices, *order.credit_notes)):
                 open_minor = sum(minor for item, minor in status.list_open_invoices(order) if item.number in numbers)
                 owed[thread_id] = min(open_minor, status.get_amount_due_minor(order))
@@ -74,7 +74,7 @@ class InvoiceIndex:
 
     def _list_sales(self, document: IssuedInvoiceRow) -> list[bytes]:
         """Return the sales that may be on a document. A monthly invoice is indexed under only one of them."""
-        for invoice in load_sale(self._mailbox, document.thread_id).invoices:
+        for invoice in load_sale(self._mailbox.tx, self._mailbox.context, document.thread_id).invoices:
             if invoice.number == document.number and "collective" in invoice.body:
                 sales = get_accounts(self._tx).list_collective_orders(
                     invoice.body.get("account", {}).get("reference", "")
@@ -100,7 +100,9 @@ class InvoiceIndex:
                 documents += named
             else:
                 thread_id = find_order(self._tx, number, OrderSide.SELLER).thread_id
-                owed[thread_id] = status.get_amount_due_minor(load_sale(self._mailbox, thread_id))
+                owed[thread_id] = status.get_amount_due_minor(
+                    load_sale(self._mailbox.tx, self._mailbox.context, thread_id)
+                )
         return self.get_owed(documents) | owed
 
     def suggests_other_sale(self, row: BankTransactionRow, owed: dict[bytes, int]) -> bool:

@@ -90,7 +90,7 @@ def record_transactions(tx: Transaction, context: NodeContext, _: RecordBankTran
     queued = table.list_by_review_reason(TransactionStatus.REVIEW.value, ReviewReason.QUEUED.value, BATCH_SIZE + 1)
     batch = queued[:BATCH_SIZE]
     builder = views.TransactionViewBuilder(mailbox)
-    doubtful = recovery.find_possibly_spent(mailbox, batch) if batch else set()
+    doubtful = recovery.find_possibly_spent(tx, batch) if batch else set()
     matched = [
         row
         for row in batch
@@ -144,7 +144,7 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
     shares = dict.fromkeys(owed, amount_minor if left_minor > 0 else -amount_minor)
     if len(owed) != 1:
         known = {item.thread_id for item in service.list_current_allocations(tx, row.id)}
-        orders = {thread_id: load_sale(mailbox, thread_id) for thread_id in owed}
+        orders = {thread_id: load_sale(tx, context, thread_id) for thread_id in owed}
         # What the orders got before a restore from backup comes first.
         forgotten = {
             key: minor for key in owed if key not in known and (minor := sum(service.list_recorded(orders[key], row)))
@@ -153,7 +153,7 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
         if not shares or left_minor < 0 or any(order.currency != row.currency for order in orders.values()):
             raise InvalidInputError("These orders do not owe this money. Assign it to one order at a time.")
     for thread_id, share_minor in shares.items():
-        service.allocate(mailbox, row, thread_id, load_sale(mailbox, thread_id), share_minor)
+        service.allocate(mailbox, row, thread_id, load_sale(tx, context, thread_id), share_minor)
     return _finish(mailbox, row.id)
 
 
@@ -164,7 +164,7 @@ def settle_transaction(tx: Transaction, context: NodeContext, request: SettleBan
     if recovery.recall_allocations(mailbox, [row]):
         return _finish(mailbox, row.id)
     _check_restore(tx, row, is_confirmed=request.not_assigned_before)
-    if not (discounts := short_payments.plan_discounts(mailbox, row, InvoiceIndex(mailbox))):
+    if not (discounts := short_payments.plan_discounts(tx, context, row, InvoiceIndex(mailbox))):
         raise InvalidInputError(
             "This is not a small short payment. Assign it, and change the order to give a discount."
         )
@@ -182,7 +182,7 @@ def credit_transaction(tx: Transaction, context: NodeContext, request: CreditBan
         return _finish(mailbox, row.id)
     _check_restore(tx, row, is_confirmed=request.not_assigned_before)
     left_minor = _check_unchanged(_get_unallocated_minor(tx, row), request.expected_minor)
-    service.allocate_prepaid(mailbox, row, request.customer, left_minor)
+    service.allocate_prepaid(tx, context, row, request.customer, left_minor)
     return _finish(mailbox, row.id)
 
 
@@ -207,9 +207,9 @@ def reopen_transaction(tx: Transaction, context: NodeContext, request: ReopenBan
             service.allocate_bill(mailbox, row, keys[0], -allocation.amount_minor)
             continue
         if allocation.outcome == service.PREPAID:
-            service.allocate_prepaid(mailbox, row, allocation.thread_id.hex(), -allocation.amount_minor)
+            service.allocate_prepaid(tx, context, row, allocation.thread_id.hex(), -allocation.amount_minor)
             continue
-        order = load_sale(mailbox, allocation.thread_id)
+        order = load_sale(tx, context, allocation.thread_id)
         service.allocate(mailbox, row, allocation.thread_id, order, -allocation.amount_minor)
     tx.table(BankTransactionTable).set_status(row.id, TransactionStatus.REVIEW.value, ReviewReason.REOPENED.value)
     return _finish(mailbox, row.id)
@@ -227,7 +227,7 @@ def export_transfers(tx: Transaction, context: NodeContext, request: ExportTrans
         rows += [other for row in rows if row.cart_id for other in tx.table(OrderTable).list_by_cart(row.cart_id)]
     rows = rows or tx.table(OrderTable).search(unpaid, tx.table(OrderTable).count(unpaid), sort="date")
     thread_ids = [row.thread_id for row in rows if row.side == OrderSide.BUYER]
-    return transfers.build_transfer_file(MessageBox(tx, context), thread_ids, debtor, request.execution_date)
+    return transfers.build_transfer_file(tx, context, thread_ids, debtor, request.execution_date)
 
 
 def _describe_balances(statement: BankStatement) -> Message:

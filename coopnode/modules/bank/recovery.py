@@ -20,7 +20,8 @@ from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow, 
 from coopnode.modules.bills.service import list_payments
 from coopnode.modules.bills.tables import BillKey
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
+from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
@@ -58,19 +59,19 @@ def get_restore_warning(tx: Transaction, row: BankTransactionRow) -> Message | N
     )
 
 
-def find_possibly_spent(mailbox: MessageBox, rows: list[BankTransactionRow]) -> set[str]:
+def find_possibly_spent(tx: Transaction, rows: list[BankTransactionRow]) -> set[str]:
     """Return the IDs of transactions that a person may have assigned elsewhere before a restore."""
-    if not (restored_ms := mailbox.tx.meta.get_int(RESTORED_AT_KEY)):
+    if not (restored_ms := tx.meta.get_int(RESTORED_AT_KEY)):
         return set()
 
     def is_new(thread_id: bytes) -> bool:  # by all of its messages, because the buyer chooses the time of the first
-        authors = mailbox.load_thread(thread_id).by_author.values()
+        authors = load_thread(tx, thread_id).by_author.values()
         return min((item.sent_at_ms for messages in authors for item in messages), default=0) > restored_ms
 
     return {
         row.id
         for row in rows
-        if get_restore_warning(mailbox.tx, row) and not any(map(is_new, service.find_sales(mailbox.tx, row.remittance)))
+        if get_restore_warning(tx, row) and not any(map(is_new, service.find_sales(tx, row.remittance)))
     }
 
 
@@ -87,7 +88,7 @@ def recall_allocations(mailbox: MessageBox, rows: list[BankTransactionRow], *, w
         rows = rows + table.list_between(str(last - timedelta(days=WATCH_DAYS)), str(last))
     if not (rows := [row for row in dict.fromkeys(rows) if row.booked_on <= str(last)]):
         return changed
-    recorded = _group_payments(mailbox, min(row.booked_on for row in rows))
+    recorded = _group_payments(mailbox.tx, mailbox.context, min(row.booked_on for row in rows))
     orphans = [payments for key, payments in recorded.items() if table.get(key) is None]
     for row in dict.fromkeys([*rows, *filter(None, map(table.get, recorded if with_recent else ()))]):
         if _add_missing(table, row, recorded[row.id]):
@@ -104,7 +105,7 @@ def iter_double_counts(mailbox: MessageBox) -> Iterator[Message]:
     watch_ms = WATCH_DAYS * DAY_MS
     if mailbox.context.env.now_ms() > restored_ms + watch_ms or not mailbox.tx.modules.was_used(MODULE):
         return
-    for key, payments in _group_payments(mailbox, str(date.min)).items():
+    for key, payments in _group_payments(mailbox.tx, mailbox.context, str(date.min)).items():
         row = mailbox.tx.table(BankTransactionTable).get(key)
         if row and abs(sum(payment.amount_minor for payment in payments)) > abs(row.amount_minor):
             yield Message(
@@ -114,9 +115,9 @@ def iter_double_counts(mailbox: MessageBox) -> Iterator[Message]:
             )
 
 
-def _group_payments(mailbox: MessageBox, first_day: str) -> defaultdict[str, list[_Payment]]:
+def _group_payments(tx: Transaction, context: NodeContext, first_day: str) -> defaultdict[str, list[_Payment]]:
     recorded = defaultdict(list)
-    for payment in _iter_payments(mailbox, first_day):
+    for payment in _iter_payments(tx, context, first_day):
         if payment.payment_id.startswith(PAYMENT_ID_PREFIX):
             recorded[payment.payment_id.removeprefix(PAYMENT_ID_PREFIX).split("/")[0]].append(payment)
     return recorded
@@ -159,13 +160,11 @@ def _format_day(time_ms: int) -> str:
     return str(to_date(time_ms, UTC))
 
 
-def _iter_payments(mailbox: MessageBox, first_day: str) -> Iterator[_Payment]:
-    tx = mailbox.tx
-    context = mailbox.context
+def _iter_payments(tx: Transaction, context: NodeContext, first_day: str) -> Iterator[_Payment]:
     duplicate = PaymentOutcome.DUPLICATE.value
     for sale in tx.table(OrderTable).search(OrderFilter(OrderSide.SELLER.value), 2**31 - 1):
         is_recent = _count_days(_format_day(sale.updated_at_ms), first_day) <= MAX_DATE_SHIFT_DAYS
-        if is_recent and (order := reduce_thread(mailbox.load_thread(sale.thread_id))):
+        if is_recent and (order := reduce_thread(load_thread(tx, sale.thread_id))):
             events = iter_events(order, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
             times = {event.body.get("payment_id"): event.body.get("paid_ms", 0) for event in events}
             for item in order.payments:

@@ -23,6 +23,7 @@ from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow, 
 from coopnode.modules.bills import service as bills
 from coopnode.modules.bills.tables import BillKey
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.events import PaymentKind
@@ -123,12 +124,13 @@ def record_transaction(
         if keys := invoices.bills.search(row.remittance):
             return _record_bills(mailbox, row, keys, invoices, may_be_spent=may_be_spent)
         orders = {
-            thread_id: recording.load_sale(mailbox, thread_id) for thread_id in find_sales(mailbox.tx, row.remittance)
+            thread_id: recording.load_sale(mailbox.tx, mailbox.context, thread_id)
+            for thread_id in find_sales(mailbox.tx, row.remittance)
         }
         due = {thread_id: status.get_amount_due_minor(order) for thread_id, order in orders.items()}
         owed = {} if sum(due.values()) == row.amount_minor else invoices.get_owed(invoices.search(row.remittance))
         if owed.keys() - orders.keys():
-            orders |= {thread_id: recording.load_sale(mailbox, thread_id) for thread_id in owed}
+            orders |= {thread_id: recording.load_sale(mailbox.tx, mailbox.context, thread_id) for thread_id in owed}
             shares = _recall_allocations(row, orders) or _plan_by_invoice(row, orders, due | owed, invoices)
         else:
             shares = _recall_allocations(row, orders) or _plan_allocations(row, orders)
@@ -194,15 +196,17 @@ def allocate(
     add_allocation(table, row, earlier, BankAllocationRow(row.id, len(earlier), thread_id, amount_minor, outcome))
 
 
-def allocate_prepaid(mailbox: MessageBox, row: BankTransactionRow, customer: str, amount_minor: int) -> None:
+def allocate_prepaid(
+    tx: Transaction, context: NodeContext, row: BankTransactionRow, customer: str, amount_minor: int
+) -> None:
     """Record part of a transaction as a customer's prepaid credit. The opposite sign undoes it. Raises NodeError."""
-    table = mailbox.tx.table(BankTransactionTable)
+    table = tx.table(BankTransactionTable)
     earlier = table.list_allocations(row.id)
     prepaid = [item for item in earlier if item.outcome == PREPAID]
     own = [item for item in prepaid if item.thread_id.hex() == customer]  # a restore can leave it with two customers
     total_minor = amount_minor + sum(item.amount_minor for item in own or prepaid)
-    customer_id = customer_accounts.get_accounts(mailbox.tx).set_prepaid(
-        mailbox.context, customer, f"{row.booked_on} {PAYMENT_ID_PREFIX}{row.id}", total_minor, row.currency
+    customer_id = customer_accounts.get_accounts(tx).set_prepaid(
+        context, customer, f"{row.booked_on} {PAYMENT_ID_PREFIX}{row.id}", total_minor, row.currency
     )
     add_allocation(table, row, earlier, BankAllocationRow(row.id, len(earlier), customer_id, amount_minor, PREPAID))
 

@@ -8,6 +8,8 @@ from coopnode.modules.bank.rpc_schemas import TransactionStatus
 from coopnode.modules.bank.service import ReviewReason
 from coopnode.modules.bank.tables import BankTransactionRow, BankTransactionTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.invoices import list_invoices_to_credit
 from coopnode.protocol.orders.transitions import OrderSide
@@ -20,17 +22,19 @@ from coopnode.shop.payments.status import get_amount_due_minor
 MAX_SHORTFALL_PERCENT = 10
 
 
-def plan_discounts(mailbox: MessageBox, row: BankTransactionRow, invoices: InvoiceIndex) -> dict[bytes, int]:
+def plan_discounts(
+    tx: Transaction, context: NodeContext, row: BankTransactionRow, invoices: InvoiceIndex
+) -> dict[bytes, int]:
     """Spread a small shortfall over a transfer's sales in proportion, or return {}. Raises NodeError."""
     if row.status == TransactionStatus.MATCHED:
-        sales = [item.thread_id for item in service.list_current_allocations(mailbox.tx, row.id)]
+        sales = [item.thread_id for item in service.list_current_allocations(tx, row.id)]
     elif row.review_reason in (ReviewReason.OTHER_AMOUNT, ReviewReason.SEVERAL_ORDERS):
-        sales = [*service.find_sales(mailbox.tx, row.remittance), *invoices.get_owed(invoices.search(row.remittance))]
+        sales = [*service.find_sales(tx, row.remittance), *invoices.get_owed(invoices.search(row.remittance))]
     else:
         return {}
     owed = {}
     for thread_id in sales:
-        order = load_sale(mailbox, thread_id)
+        order = load_sale(tx, context, thread_id)
         # A discount would replace a proposed change, and would spread to goods that are not invoiced yet.
         if (
             order.currency != row.currency
@@ -53,14 +57,14 @@ def plan_discounts(mailbox: MessageBox, row: BankTransactionRow, invoices: Invoi
 
 def settle_sale(mailbox: MessageBox, row: BankTransactionRow, thread_id: bytes, discount_minor: int) -> None:
     """Pay a sale from a transfer except for a discount, and grant that. Raises NodeError."""
-    order = load_sale(mailbox, thread_id)
+    order = load_sale(mailbox.tx, mailbox.context, thread_id)
     if missing_minor := order.balance_due_minor - discount_minor:
         service.allocate(mailbox, row, thread_id, order, missing_minor)
     if discount_minor:
         amend_order(
             mailbox.tx, mailbox.context, AmendOrder(thread_id.hex(), OrderChanges(discount_minor=discount_minor))
         )
-        for invoice in list_invoices_to_credit(load_sale(mailbox, thread_id)):
+        for invoice in list_invoices_to_credit(load_sale(mailbox.tx, mailbox.context, thread_id)):
             send_order_event(
                 mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CREDIT_NOTE, {"invoice": invoice.number}
             )

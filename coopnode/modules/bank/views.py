@@ -18,7 +18,7 @@ from coopnode.modules.bank.service import ReviewReason
 from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders.loading import reduce_thread
@@ -98,7 +98,9 @@ class TransactionViewBuilder:
         needs_review = row.status == TransactionStatus.REVIEW
         if not allocations or any(item.outcome == PaymentOutcome.PARTIAL for item in allocations):
             with suppress(NodeError):  # an order is still being recovered
-                shortfall_minor = sum(short_payments.plan_discounts(self._mailbox, row, self.invoices).values())
+                shortfall_minor = sum(
+                    short_payments.plan_discounts(self._mailbox.tx, self._mailbox.context, row, self.invoices).values()
+                )
         return BankTransactionView(
             id=row.id,
             booked_on=row.booked_on,
@@ -148,7 +150,7 @@ class TransactionViewBuilder:
         return [self._load(row) for row in self._mailbox.tx.table(OrderTable).search(unpaid, MAX_CANDIDATES)]
 
     def _load(self, row: OrderRow) -> _Candidate:
-        order = reduce_thread(self._mailbox.load_thread(row.thread_id))
+        order = reduce_thread(load_thread(self._mailbox.tx, row.thread_id))
         balance_minor = row.total_minor if order is None else order.balance_due_minor
         due_minor = balance_minor if order is None else status.get_amount_due_minor(order)
         numbers = [row.number, *(invoice.number for invoice in (order.invoices if order else ()))]

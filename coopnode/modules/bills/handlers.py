@@ -6,7 +6,7 @@ from coopnode.common.i18n import _, format_month, use_locale
 from coopnode.modules.bills import service
 from coopnode.modules.bills.tables import BillRecord, BillTable
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.treasury.bills import BILL, DOCUMENT, FEE, check_message
@@ -47,7 +47,7 @@ def _admit(mailbox: MessageBox, message: DirectMessage) -> None:
 
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    if (message := mailbox.load_thread(thread_id).first_message) is None:
+    if (message := load_thread(mailbox.tx, thread_id).first_message) is None:
         return
     tx = mailbox.tx
     context = mailbox.context

@@ -15,6 +15,8 @@ from coopnode.common.regions import parse_country
 from coopnode.modules.bills import service
 from coopnode.modules.bills.tables import BillKey, BillRecord
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.totals import TaxCategory, TaxRate
 from coopnode.protocol.treasury.bills import DOCUMENT, FEE
@@ -33,17 +35,17 @@ def get_title(key: BillKey) -> str:
     return _("Co-op fee for {month}", month=month) if key.charge == FEE else _("Commission for {month}", month=month)
 
 
-def get_defaults(mailbox: MessageBox, key: BillKey, documents: list[BillRecord]) -> dict[str, str]:
+def get_defaults(tx: Transaction, context: NodeContext, key: BillKey, documents: list[BillRecord]) -> dict[str, str]:
     """Return the buyer and the tax of their previous invoice, or else their profile without a tax."""
     earlier = (row for row in documents[::-1] if (row.key.creditor, row.key.debtor) == (key.creditor, key.debtor))
-    if (record := next(earlier, None)) and (invoice := service.find_invoice(mailbox, record)) and invoice.taxes:
+    if (record := next(earlier, None)) and (invoice := service.find_invoice(tx, record)) and invoice.taxes:
         buyer = asdict(invoice.buyer) | {"address": ", ".join(invoice.buyer.address)}
         tax = next(
             (name for name, code in _UNTAXED.items() if code == record.tax_category), format_tax_rate(record.tax_bp)
         )
         reason = invoice.taxes[0].exemption_reason
     else:
-        buyer = settings.suggest_settings(mailbox.tx, mailbox.context, key.debtor)
+        buyer = settings.suggest_settings(tx, context, key.debtor)
         tax = ""
         reason = ""
     return {name: buyer.get(name, "") for name in _BUYER_FIELDS} | {"tax": tax, "reason": reason}
@@ -76,13 +78,13 @@ def issue_document(
     prefix = f"FEE-{context.member_id.hex()[:6].upper()}" if key.charge == FEE else "COM"
     number = f"{prefix}-{allocate_number(tx, prefix, now_ms, context.config.zone)}"
     record = BillRecord(key, DOCUMENT, number, now_ms, amount_minor, net_minor, tax_minor, rate.category.value, rate_bp)
-    invoice = _build_invoice(mailbox, record, fields)
+    invoice = _build_invoice(tx, context, record, fields)
     if credited:
         terms = _("This amount will be refunded or deducted from your outstanding balance.")
         invoice = replace(invoice, kind=DocumentKind.CREDIT_NOTE, payment_terms=terms, account=None)
         invoice = replace(invoice, credited_invoice=credited.number, credited_invoice_ms=credited.at_ms)
     else:
-        invoice = _add_payment(mailbox, invoice, key, balance)
+        invoice = _add_payment(tx, invoice, key, balance)
     gaps = requirements.find_gaps(invoice, has_instructions=False)
     if key.charge == FEE and gaps.settings:
         raise InvalidInputError(
@@ -103,9 +105,7 @@ def _parse_tax(text: str) -> tuple[str, int]:
     raise InvalidInputError("Enter the tax: a rate such as 19, or one of {choices}.", choices=", ".join(_UNTAXED))
 
 
-def _load_issuer(mailbox: MessageBox, key: BillKey) -> tuple[DocumentParty, BankAccount | None]:
-    tx = mailbox.tx
-    context = mailbox.context
+def _load_issuer(tx: Transaction, context: NodeContext, key: BillKey) -> tuple[DocumentParty, BankAccount | None]:
     if key.charge == FEE:
         journal = reports.load_journal(tx, context)
         seller = parties.parse_party(journal.issuer, member=context.require_coop().coop_id.hex()[:40])
@@ -119,12 +119,12 @@ def _load_issuer(mailbox: MessageBox, key: BillKey) -> tuple[DocumentParty, Bank
     return seller, BankAccount(holder, iban, bic, key.reference) if iban else None
 
 
-def _build_invoice(mailbox: MessageBox, record: BillRecord, fields: dict[str, str]) -> Invoice:
+def _build_invoice(tx: Transaction, context: NodeContext, record: BillRecord, fields: dict[str, str]) -> Invoice:
     key = record.key
-    config = mailbox.context.config
+    config = context.config
     net = record.net_minor
     one = Decimal(1)
-    (seller, account) = _load_issuer(mailbox, key)
+    (seller, account) = _load_issuer(tx, context, key)
     buyer = parties.parse_party(fields, member=key.debtor.hex())
     buyer = replace(
         buyer,
@@ -174,13 +174,13 @@ def _build_invoice(mailbox: MessageBox, record: BillRecord, fields: dict[str, st
     )
 
 
-def _add_payment(mailbox: MessageBox, invoice: Invoice, key: BillKey, balance: service.BillBalance) -> Invoice:
+def _add_payment(tx: Transaction, invoice: Invoice, key: BillKey, balance: service.BillBalance) -> Invoice:
     if balance.is_cleared:
         terms = _("This amount is settled through the co-op's monthly statement. Do not pay it separately.")
         return replace(invoice, account=None, payment_means=PaymentMeans.CLEARING, payment_terms=terms)
     payable = max(0, min(invoice.totals.total_minor, balance.total_minor - balance.paid_minor))
     totals = replace(invoice.totals, payable_minor=payable, prepaid_minor=invoice.totals.total_minor - payable)
-    due_ms = invoice.issued_ms + settings.load_invoice_settings(mailbox.tx).payment_days * DAY_MS
+    due_ms = invoice.issued_ms + settings.load_invoice_settings(tx).payment_days * DAY_MS
     if key.charge == FEE:
         due_ms = max(invoice.issued_ms, billing_statements.get_due_ms(key.month))
     means = PaymentMeans.TRANSFER if invoice.account else PaymentMeans.UNDEFINED

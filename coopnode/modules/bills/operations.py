@@ -57,7 +57,7 @@ def list_bills(tx: Transaction, context: NodeContext, request: schemas.ListBills
                         )
                         for row in own
                     ],
-                    issuing.get_defaults(MessageBox(tx, context), key, documents) if key.creditor in creditors else {},
+                    issuing.get_defaults(tx, context, key, documents) if key.creditor in creditors else {},
                 )
             )
     return schemas.BillList(month, views, dict(reports.load_journal(tx, context).issuer) if b"" in creditors else None)
@@ -84,13 +84,15 @@ def issue_bill(tx: Transaction, context: NodeContext, request: schemas.IssueBill
     earlier = [row for row in related if row.key.month < month]
     with use_locale(context.config.language):
         if left_minor > 0:
-            fields = issuing.get_defaults(mailbox, key, documents) | entered
+            fields = issuing.get_defaults(mailbox.tx, mailbox.context, key, documents) | entered
             numbers.append(issuing.issue_document(mailbox, key, left_minor, balance, fields))
         for invoice in (own if request.void else earlier + own)[::-1]:
             credited_minor = sum(row.amount_minor for row in related if row.credits == invoice.number)
             rest = replace(invoice, amount_minor=invoice.amount_minor + credited_minor)
             if (minor := min(-left_minor, rest.amount_minor)) > 0:
-                fields = issuing.get_defaults(mailbox, key, [invoice]) | ({} if invoice.thread_id else entered)
+                fields = issuing.get_defaults(mailbox.tx, mailbox.context, key, [invoice]) | (
+                    {} if invoice.thread_id else entered
+                )
                 numbers.append(issuing.issue_document(mailbox, key, minor, balance, fields, rest))
                 left_minor += minor
     if not numbers:
@@ -111,10 +113,9 @@ def set_coop_details(tx: Transaction, context: NodeContext, request: schemas.Set
 
 def export_bill(tx: Transaction, context: NodeContext, request: schemas.ExportBill) -> schemas.BillFile:
     """Return an archived file."""
-    mailbox = MessageBox(tx, context)
     documents = service.list_documents(tx, context)
     ids = [row.thread_id for row in documents if request.document in (row.number, row.thread_id.hex())]
-    if len(ids) != 1 or not (file := service.load_attachment(mailbox, ids[0], DocumentFormat(request.format))):
+    if len(ids) != 1 or not (file := service.load_attachment(tx, ids[0], DocumentFormat(request.format))):
         raise NotFoundError("No single stored document is '{text}'. Use its ID.", text=truncate_input(request.document))
     return schemas.BillFile(*file)
 

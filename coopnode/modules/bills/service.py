@@ -10,7 +10,7 @@ import msgspec
 
 from coopnode.common.features import Providers
 from coopnode.modules.bills.tables import BillKey, BillRecord, BillTable
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging import messages
@@ -136,28 +136,28 @@ def record_payment(mailbox: MessageBox, key: BillKey, amount_minor: int, at_ms: 
         publish_journal_records(tx, context, *values)
 
 
-def load_file(mailbox: MessageBox, thread_id: bytes, name: str) -> bytes:
+def load_file(tx: Transaction, thread_id: bytes, name: str) -> bytes:
     """Return one of a document's files as it was issued, or b"" if it is not stored."""
-    message = mailbox.load_thread(thread_id).first_message
-    if message is None or message.kind != BILL or (stored := mailbox.tx.messages.get(message.message_id)) is None:
+    message = load_thread(tx, thread_id).first_message
+    if message is None or message.kind != BILL or (stored := tx.messages.get(message.message_id)) is None:
         return b""
     return archive.unpack_file(messages.decode_private_part(message, stored.private), name)
 
 
-def find_invoice(mailbox: MessageBox, record: BillRecord) -> Invoice | None:
+def find_invoice(tx: Transaction, record: BillRecord) -> Invoice | None:
     """Return a document's model, or None if it is missing or invalid."""
     try:
-        return msgspec.json.decode(load_file(mailbox, record.thread_id, archive.MODEL_KEY), type=Invoice)
+        return msgspec.json.decode(load_file(tx, record.thread_id, archive.MODEL_KEY), type=Invoice)
     except (msgspec.DecodeError, RecursionError):
         return None
 
 
 def load_attachment(
-    mailbox: MessageBox, thread_id: bytes, file_format: DocumentFormat = DocumentFormat.PDF
+    tx: Transaction, thread_id: bytes, file_format: DocumentFormat = DocumentFormat.PDF
 ) -> tuple[str, bytes] | None:
     """Return the name and content of a document's file, or None."""
-    message = mailbox.load_thread(thread_id).first_message
-    content = load_file(mailbox, thread_id, file_format)
+    message = load_thread(tx, thread_id).first_message
+    content = load_file(tx, thread_id, file_format)
     if message is None or not content.startswith(b"%PDF-" if file_format is DocumentFormat.PDF else b"<"):
         return None
     kind = DocumentKind.CREDIT_NOTE if message.body["credits"] else DocumentKind.INVOICE
@@ -166,4 +166,4 @@ def load_attachment(
 
 def list_attachments(mailbox: MessageBox, thread_id: bytes) -> list[tuple[str, bytes]]:
     """Return the files for a document's email."""
-    return [file] if (file := load_attachment(mailbox, thread_id)) else []
+    return [file] if (file := load_attachment(mailbox.tx, thread_id)) else []

@@ -12,17 +12,16 @@ from coopnode.modules.bills import service
 from coopnode.modules.bills.tables import BillRecord
 from coopnode.modules.books.rpc_schemas import BookEntry
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.treasury.bills import CLEARED_COMMISSION, DOCUMENT
 from coopnode.shop.invoices.tax_ids import get_vat_country
 
 ID_PREFIX = "bill "
 
 
-def iter_entries(mailbox: MessageBox, is_seller: bool) -> Iterator[BookEntry]:
+def iter_entries(tx: Transaction, context: NodeContext, is_seller: bool) -> Iterator[BookEntry]:
     """Yield the documents and payments of one side."""
-    tx = mailbox.tx
-    context = mailbox.context
     for record in (*service.list_documents(tx, context), *service.list_payments(tx)) if context.coop else ():
         key = record.key
         day = to_entered_date(record.at_ms, context.config.zone)
@@ -34,15 +33,17 @@ def iter_entries(mailbox: MessageBox, is_seller: bool) -> Iterator[BookEntry]:
             entry, order_id=key.reference, party=party, is_centrally_billed=key.charge == CLEARED_COMMISSION
         )
         if record.event == DOCUMENT:
-            yield _build_document(mailbox, record, entry, is_seller)
+            yield _build_document(tx, context, record, entry, is_seller)
         else:  # the ID is the same if it is entered again after a restore
             entry = replace(entry, id=f"{key.reference} {key.creditor.hex()} {record.number} {record.amount_minor}")
             yield replace(entry, paid_minor=record.amount_minor, payment_method="transfer", payment_id=key.reference)
 
 
-def _build_document(mailbox: MessageBox, record: BillRecord, entry: BookEntry, is_seller: bool) -> BookEntry:
-    day = to_date(record.at_ms, zone := mailbox.context.config.zone)
-    if invoice := service.find_invoice(mailbox, record):
+def _build_document(
+    tx: Transaction, context: NodeContext, record: BillRecord, entry: BookEntry, is_seller: bool
+) -> BookEntry:
+    day = to_date(record.at_ms, zone := context.config.zone)
+    if invoice := service.find_invoice(tx, record):
         other = invoice.buyer if is_seller else invoice.seller
         home = invoice.seller.country
         country = (

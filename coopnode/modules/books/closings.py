@@ -11,9 +11,10 @@ from datetime import date
 from typing import NamedTuple
 
 from coopnode.modules.books.rpc_schemas import BookEntry
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import RESTORED_AT_KEY
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import CLOSINGS_KEY, POLICY, decode_record
 
 MAX_CLOSINGS = 36
@@ -27,21 +28,21 @@ class BookClosing(NamedTuple):
     digest: bytes
 
 
-def list_closings(mailbox: MessageBox, *, only_restored: bool = False) -> list[BookClosing]:
+def list_closings(tx: Transaction, context: NodeContext, *, only_restored: bool = False) -> list[BookClosing]:
     """Return the latest closings, oldest first; optionally only those made before a restore."""
-    data = own_records.get_own_record(mailbox.tx, mailbox.context, POLICY, CLOSINGS_KEY)
+    data = own_records.get_own_record(tx, context, POLICY, CLOSINGS_KEY)
     rows = [BookClosing(*row) for row in decode_record(POLICY, CLOSINGS_KEY, data)["closings"]] if data else []
-    return [row for row in rows if not only_restored or row.closed_ms <= mailbox.tx.meta.get_int(RESTORED_AT_KEY)]
+    return [row for row in rows if not only_restored or row.closed_ms <= tx.meta.get_int(RESTORED_AT_KEY)]
 
 
-def publish_closing(mailbox: MessageBox, last_day: date, entries: Iterable[BookEntry]) -> None:
+def publish_closing(tx: Transaction, context: NodeContext, last_day: date, entries: Iterable[BookEntry]) -> None:
     """Add a closing, unless that day is closed already."""
-    rows = list_closings(mailbox)
+    rows = list_closings(tx, context)
     ordinal = last_day.toordinal()
     if not rows or rows[-1].ordinal < ordinal:
-        rows.append(BookClosing(ordinal, mailbox.context.env.now_ms(), compute_digest(entries, ordinal)))
+        rows.append(BookClosing(ordinal, context.env.now_ms(), compute_digest(entries, ordinal)))
         record = {"kind": CLOSINGS_KEY.decode(), "closings": list(map(list, rows[-MAX_CLOSINGS:]))}
-        own_records.publish_records(mailbox.tx, mailbox.context, [(POLICY, CLOSINGS_KEY, record)])
+        own_records.publish_records(tx, context, [(POLICY, CLOSINGS_KEY, record)])
 
 
 def compute_digest(entries: Iterable[BookEntry], ordinal: int) -> bytes:

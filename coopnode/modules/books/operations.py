@@ -40,9 +40,9 @@ _RESTORE_CHECKS = Providers[Callable[[MessageBox], Iterator[Message]]]("restore_
 def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookReport) -> schemas.BookReport:
     """Return the figures of a period."""
     first, last = _parse_period(context, request.period)
-    books = service.load_books(MessageBox(tx, context), last)
+    books = service.load_books(tx, context, last)
     ordinal = tx.meta.get_int(service.CLOSED_DAY_KEY)
-    ordinal = max([ordinal, *(closing.ordinal for closing in closings.list_closings(MessageBox(tx, context)))])
+    ordinal = max([ordinal, *(closing.ordinal for closing in closings.list_closings(tx, context))])
     closed = str(date.fromordinal(ordinal)) if ordinal else ""
     tables = reports.build_tables(books.entries, first, lambda entry: _get_customer(tx, context, entry))
     warnings = _list_warnings(tx, context, books)
@@ -62,14 +62,15 @@ def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportB
         name = truncate_input(request.format)
         choices = ", ".join(schemas.EXPORT_FORMATS)
         raise InvalidInputError("Unknown file format '{name}'. Choose one of: {choices}.", name=name, choices=choices)
-    mailbox = MessageBox(tx, context)
     (first, last) = _parse_period(context, request.period)
-    books = service.load_books(mailbox, last, OrderSide.BUYER if request.format == "purchases" else OrderSide.SELLER)
+    books = service.load_books(
+        tx, context, last, OrderSide.BUYER if request.format == "purchases" else OrderSide.SELLER
+    )
     entries = [entry for entry in books.entries if entry.day >= first and request.currency in ("", entry.currency)]
     warnings = _list_warnings(tx, context, books)
     stem = f"{first}_{last}"
     if request.format == "zip":
-        return schemas.BookFile(f"documents_{stem}.zip", _write_zip(mailbox, entries, warnings), warnings)
+        return schemas.BookFile(f"documents_{stem}.zip", _write_zip(tx, context, entries, warnings), warnings)
     if request.format == "datev":
         now = datetime.fromtimestamp(context.env.now_ms() / 1_000, context.config.zone)
         return schemas.BookFile(f"EXTF_{stem}.csv", exports.write_datev(entries, request, first, last, now), warnings)
@@ -84,15 +85,15 @@ def issue_missing(
     mailbox = MessageBox(tx, context)
     last = _parse_period(context, request.period)[1]
     thread_id = orders.find_order(tx, request.order, OrderSide.SELLER).thread_id
-    before = order = orders.load_order(mailbox, thread_id)
-    while missing := service.find_missing_document(mailbox, order, last):
+    before = order = orders.load_order(tx, thread_id)
+    while missing := service.find_missing_document(context, order, last):
         kind, fields = missing
         with sending.checking_event():
-            draft = issuing.draft_invoice(mailbox, thread_id, order, kind, fields)
+            draft = issuing.draft_invoice(tx, context, thread_id, order, kind, fields)
         if kind is OrderEventKind.INVOICE and draft.gaps.buyer and not draft.invoice.buyer.vat_id:
             fields["receipt"] = True
         orders.send_order_event(mailbox, thread_id, OrderSide.SELLER, kind, fields)
-        order = orders.load_order(mailbox, thread_id)
+        order = orders.load_order(tx, thread_id)
     documents = order.invoices[len(before.invoices) :] + order.credit_notes[len(before.credit_notes) :]
     return schemas.IssuedDocuments([issued.number for issued in documents])
 
@@ -104,11 +105,11 @@ def close_books(tx: Transaction, context: NodeContext, request: schemas.CloseBoo
     if last >= (today := to_date(context.env.now_ms(), context.config.zone)):
         raise InvalidInputError("A period can be closed only after its last day.")
     seller_automation.require_recovered(mailbox)
-    if (books := service.load_books(mailbox, last)).undocumented:
+    if (books := service.load_books(tx, context, last)).undocumented:
         raise InvalidInputError("{reason}", reason=_list_warnings(tx, context, books)[0])
     if faults := _list_restore_faults(mailbox):
         raise InvalidInputError(faults[0])
-    closings.publish_closing(mailbox, last, books.entries)
+    closings.publish_closing(tx, context, last, books.entries)
     tx.table(BookTable).add(books.entries, books.event_counts)
     tx.table(BookTable).erase_names(f"{today.year - load_invoice_settings(tx).retention_years}-01-01")
     tx.meta.set_int(service.CLOSED_DAY_KEY, max(last.toordinal(), tx.meta.get_int(service.CLOSED_DAY_KEY)))
@@ -154,18 +155,20 @@ def _list_warnings(tx: Transaction, context: NodeContext, books: service.Books) 
     return warnings + (_list_restore_faults(MessageBox(tx, context)) if restored_ms else [])
 
 
-def _write_zip(mailbox: MessageBox, entries: list[schemas.BookEntry], warnings: list[Message]) -> bytes:
+def _write_zip(
+    tx: Transaction, context: NodeContext, entries: list[schemas.BookEntry], warnings: list[Message]
+) -> bytes:
     """Return the files as they were issued, and the entries. Adds a warning for each document that is gone."""
     with ZipFile(output := io.BytesIO(), "w") as archive:
         for entry in {entry.number: entry for entry in entries if entry.number}.values():
             kind = "credit-note" if entry.type == "credit_note" else "invoice"
             for name in ("pdf", "ubl"):
                 if entry.id.startswith(bills.ID_PREFIX):
-                    if bill := load_attachment(mailbox, bytes.fromhex(entry.id.split()[1]), DocumentFormat(name)):
+                    if bill := load_attachment(tx, bytes.fromhex(entry.id.split()[1]), DocumentFormat(name)):
                         archive.writestr(ZipInfo(bill[0]), bill[1], ZIP_DEFLATED)
                     continue
                 try:
-                    file = load_document_file(mailbox, bytes.fromhex(entry.order_id), kind, entry.number, name)
+                    file = load_document_file(tx, context, bytes.fromhex(entry.order_id), kind, entry.number, name)
                     archive.writestr(ZipInfo(file.filename), file.content, ZIP_DEFLATED)
                 except NotFoundError as error:
                     warnings += [error.message] if name == "pdf" else []  # a receipt has no XML

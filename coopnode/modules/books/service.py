@@ -17,7 +17,9 @@ from coopnode.modules.books import bills, closings
 from coopnode.modules.books.rpc_schemas import BookEntry
 from coopnode.modules.books.tables import BookTable
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import SERVICE
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.orders import invoices
@@ -47,29 +49,28 @@ class Books(Struct):
     differs_from_closing: bool = False
 
 
-def load_books(mailbox: MessageBox, last_day: date, side: OrderSide = OrderSide.SELLER) -> Books:
+def load_books(tx: Transaction, context: NodeContext, last_day: date, side: OrderSide = OrderSide.SELLER) -> Books:
     """Return the books of sales, or the entries for purchases, which are never closed."""
-    tx = mailbox.tx
     is_seller = side is OrderSide.SELLER
     books = Books([], [], {})
     open_day = date.fromordinal(is_seller * tx.meta.get_int(CLOSED_DAY_KEY) + 1)
-    derived = list(_iter_prepaid_entries(mailbox)) if is_seller else []
-    derived += bills.iter_entries(mailbox, is_seller)
-    restored = closings.list_closings(mailbox, only_restored=True) if is_seller else []
+    derived = list(_iter_prepaid_entries(tx, context)) if is_seller else []
+    derived += bills.iter_entries(tx, context, is_seller)
+    restored = closings.list_closings(tx, context, only_restored=True) if is_seller else []
     closed_counts = tx.table(BookTable).get_event_counts() if is_seller else {}
     for row in tx.table(OrderTable).search(OrderFilter(side), 2**31 - 1, sort="date") if last_day >= open_day else ():
         count = row.own_event_count + row.notified_count
         if closed_counts.get(row.thread_id) == count or not (
-            order := loading.reduce_thread(mailbox.load_thread(row.thread_id))
+            order := loading.reduce_thread(load_thread(tx, row.thread_id))
         ):
             continue
-        derived += (entries := list(_iter_order_entries(mailbox, row.thread_id, order, is_seller)))
-        if is_seller and find_missing_document(mailbox, order, last_day):
+        derived += (entries := list(_iter_order_entries(tx, context, row.thread_id, order, is_seller)))
+        if is_seller and find_missing_document(context, order, last_day):
             books.undocumented.append(order.number)
         elif (
             all(entry.day <= last_day for entry in entries)
             and not any(line.uninvoiced for line in order.lines)
-            and not find_missing_document(mailbox, order, date.max)
+            and not find_missing_document(context, order, date.max)
         ):
             books.event_counts[row.thread_id] = count
     by_id = {entry.id: replace(entry, day=closings.get_booking_day(entry, restored, open_day)) for entry in derived}
@@ -81,10 +82,12 @@ def load_books(mailbox: MessageBox, last_day: date, side: OrderSide = OrderSide.
     return books
 
 
-def find_missing_document(mailbox: MessageBox, order: OrderState, last_day: date) -> tuple[OrderEventKind, Json] | None:
+def find_missing_document(
+    context: NodeContext, order: OrderState, last_day: date
+) -> tuple[OrderEventKind, Json] | None:
     """Return the kind and fields of the next document for what happened by a day."""
-    zone = mailbox.context.config.zone
-    now_ms = mailbox.context.env.now_ms()
+    zone = context.config.zone
+    now_ms = context.env.now_ms()
     issued_ms = [issued.body.get("booked_ms", issued.issued_ms) for issued in (*order.invoices, *order.credit_notes)]
     if invoices.list_invoices_to_credit(order):
         causes = status.iter_events(order, *_CORRECTIONS, OrderEventKind.RECEIVE_RETURN)
@@ -123,9 +126,7 @@ def _iter_supplies(order: OrderState) -> Iterator[tuple[int, Iterable[tuple[int,
             yield (sent or own)[0].message.sent_at_ms, shipment.lines
 
 
-def _iter_prepaid_entries(mailbox: MessageBox) -> Iterator[BookEntry]:
-    tx = mailbox.tx
-    context = mailbox.context
+def _iter_prepaid_entries(tx: Transaction, context: NodeContext) -> Iterator[BookEntry]:
     counts = Counter[str]()
     for row in customer_accounts.get_accounts(tx).list_prepaid_entries(context, CatalogReader(tx, context)):
         key = f"{row.at_ms} {row.amount_minor} {row.currency}"
@@ -137,7 +138,7 @@ def _iter_prepaid_entries(mailbox: MessageBox) -> Iterator[BookEntry]:
 
 
 def _iter_order_entries(
-    mailbox: MessageBox, thread_id: bytes, order: OrderState, is_seller: bool
+    tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, is_seller: bool
 ) -> Iterator[BookEntry]:
     documents = {issued.message_id: issued for issued in (*order.invoices, *order.credit_notes)}
     base = BookEntry("", "", date.min, date.min, order.currency, order_id=thread_id.hex(), order=order.number)
@@ -148,17 +149,17 @@ def _iter_order_entries(
             base, id=f"{base.order_id} {message.number:03} {message.message_id.hex()[:16]}", sent_ms=message.sent_at_ms
         )
         if issued := documents.get(message.message_id):
-            for entry in _iter_document_entries(mailbox, order, issued, base, is_seller):
+            for entry in _iter_document_entries(tx, context, order, issued, base, is_seller):
                 yield entry
                 base = replace(base, party=entry.party, invoice=entry.invoice)
         elif event.reason is None and event.kind in (OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND):
-            yield _build_payment(mailbox, order, event, base)
+            yield _build_payment(context, order, event, base)
 
 
-def _build_payment(mailbox: MessageBox, order: OrderState, event: OrderEvent, base: BookEntry) -> BookEntry:
+def _build_payment(context: NodeContext, order: OrderState, event: OrderEvent, base: BookEntry) -> BookEntry:
     body = event.body
     is_refund = event.kind is OrderEventKind.REFUND
-    day = to_entered_date(body.get("paid_ms", base.sent_ms), mailbox.context.config.zone)
+    day = to_entered_date(body.get("paid_ms", base.sent_ms), context.config.zone)
     method = " ".join(body.get("method", status.get_payment_kind(order) or "").lower().split())
     return replace(
         base,
@@ -173,15 +174,15 @@ def _build_payment(mailbox: MessageBox, order: OrderState, event: OrderEvent, ba
 
 
 def _iter_document_entries(
-    mailbox: MessageBox, order: OrderState, issued: OrderInvoice, base: BookEntry, is_seller: bool
+    tx: Transaction, context: NodeContext, order: OrderState, issued: OrderInvoice, base: BookEntry, is_seller: bool
 ) -> Iterator[BookEntry]:
     """Yield one entry for each tax and country. The first one carries the rounding amount."""
     body = issued.body
-    zone = mailbox.context.config.zone
+    zone = context.config.zone
     corrections = {}
     home = body.get("seller", {}).get("country", "")
     destination = (order.request or {}).get("country", "")
-    if document := archive.find_invoice(mailbox, issued):
+    if document := archive.find_invoice(tx, issued):
         other = document.buyer if is_seller else document.seller
         zone = document.zone
         base = replace(base, party=other.name, party_vat_id=other.vat_id)

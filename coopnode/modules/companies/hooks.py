@@ -105,5 +105,9 @@ def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: O
     """Pass on documents, and tell the approvers of a change that needs them."""
     if row.side == GUEST_SIDE and row.cart_id is not None:
         notifications.notify_company(
-            local.mailbox, local.order, row.cart_id, previous.notified_count if previous else 0
+            local.mailbox.tx,
+            local.mailbox.context,
+            local.order,
+            row.cart_id,
+            previous.notified_count if previous else 0,
         )

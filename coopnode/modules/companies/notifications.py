@@ -5,7 +5,6 @@ from __future__ import annotations
 from coopnode.common import i18n
 from coopnode.common.i18n import Message
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
@@ -41,10 +40,11 @@ def notify_administrators(
             queue_email(tx, context, user, subject, text, path)
 
 
-def notify_company(mailbox: MessageBox, order: OrderState, checkout_id: bytes | None, seen_count: int) -> None:
+def notify_company(
+    tx: Transaction, context: NodeContext, order: OrderState, checkout_id: bytes | None, seen_count: int
+) -> None:
     """Email the billing address and the approvers about a seller's events after the first *seen_count*."""
-    tx = mailbox.tx
-    purchase = mailbox.tx.table(CompanyTable).get_purchase(checkout_id)
+    purchase = tx.table(CompanyTable).get_purchase(checkout_id)
     if purchase is None:
         return
     thread_id = order.history[0].message.thread_id
@@ -52,7 +52,7 @@ def notify_company(mailbox: MessageBox, order: OrderState, checkout_id: bytes | 
     for event in events:
         company = tx.table(CompanyTable).get(purchase.account_id) if event.kind in BILLING_EVENTS else None
         if company and company.email not in ("", purchase.requester):  # the requester gets it like any buyer
-            queue_billing_email(mailbox, order, event, company.email)
+            queue_billing_email(tx, context, order, event, company.email)
     if order.status is OrderStatus.QUOTED and any(event.kind is OrderEventKind.QUOTE for event in events):
         limit = tx.table(OrderTable).get_price_limit(thread_id)
         if limit is not None and buyer_automation.find_authorized_method(order, limit) is not None:
@@ -61,7 +61,7 @@ def notify_company(mailbox: MessageBox, order: OrderState, checkout_id: bytes | 
         return
     subject = Message("Approval needed: {number}", number=purchase.purchase_order_number)
     text = Message("A seller proposes other prices, quantities or terms for this order. Accept or cancel it:")
-    path = f"/order/{get_access_token(tx, mailbox.context, checkout_id)}"
+    path = f"/order/{get_access_token(tx, context, checkout_id)}"
     for user in tx.table(CompanyTable).list_users(purchase.account_id):
         if user.user_id is not None and CompanyRole.APPROVER in user.roles and user.email != purchase.requester:
-            queue_email(tx, mailbox.context, user, subject, text, path)
+            queue_email(tx, context, user, subject, text, path)

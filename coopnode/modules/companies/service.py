@@ -101,7 +101,7 @@ class CompanyCheckout(Struct, frozen=True):
         if self.row.requester != access.user.email:
             users.require_access(tx, user_id, CompanyRole.APPROVER)
             return
-        totals = _sum_proposed_totals(MessageBox(tx, context), self.row)
+        totals = _sum_proposed_totals(tx, self.row)
         if list_approval_reasons(tx, context, access, totals, self.row.cost_center, self.row):
             raise NodeError("Another approver must decide on your own request.", status=403, code="own_request")
 
@@ -382,18 +382,18 @@ def _iter_month_spend(tx: Transaction, company: CompanyRow, month: str) -> Itera
         yield purchase, spent_minor
 
 
-def _sum_proposed_totals(mailbox: MessageBox, purchase: PurchaseRow) -> dict[str, int]:
+def _sum_proposed_totals(tx: Transaction, purchase: PurchaseRow) -> dict[str, int]:
     """Return the most that a purchase can cost, by currency, if all open quotes and amendments are accepted."""
     totals: Counter[str] = Counter()
-    for row in mailbox.tx.table(OrderTable).list_by_cart(purchase.cart_id):
-        order = order_operations.load_order(mailbox, row.thread_id)
+    for row in tx.table(OrderTable).list_by_cart(purchase.cart_id):
+        order = order_operations.load_order(tx, row.thread_id)
         if order.pending_amendment is not None:
             totals[order.currency] += order.pending_amendment.body["total_minor"]
         elif order.status is OrderStatus.QUOTED and order.quote is not None:
             methods = range(len(order.quote["shipping_methods"]))
             totals[order.currency] += max(compute_quote_total(order.quote, index).total_minor for index in methods)
         elif order.status is OrderStatus.REQUESTED:
-            if (limit := mailbox.tx.table(OrderTable).get_price_limit(row.thread_id)) is not None and limit.currency:
+            if (limit := tx.table(OrderTable).get_price_limit(row.thread_id)) is not None and limit.currency:
                 totals[limit.currency] += limit.max_total_minor
         elif order.status not in UNSOLD_STATUSES:
             totals[order.currency] += row.total_minor

@@ -20,7 +20,7 @@ from coopnode.common.money import format_amount
 from coopnode.common.text import escape_csv_formula
 from coopnode.modules.companies.tables import CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.orders.totals import is_deposit
@@ -91,9 +91,8 @@ class SpendSummary(Struct, frozen=True):
     """("2027-01", total) for each month (UTC) from the first order to the last."""
 
 
-def list_orders(mailbox: MessageBox, catalog: CatalogReader, purchases: Sequence[PurchaseRow]) -> list[PurchasedOrder]:
+def list_orders(tx: Transaction, catalog: CatalogReader, purchases: Sequence[PurchaseRow]) -> list[PurchasedOrder]:
     """Return the orders of some of one company's purchases, including those from earlier home nodes."""
-    tx = mailbox.tx
     past = dict[int, list[CompanyOrder]]()
     if any(not purchase.encrypted_token for purchase in purchases):
         for summary in tx.table(CompanyTable).list_past_orders(purchases[0].account_id):
@@ -120,22 +119,22 @@ def list_orders(mailbox: MessageBox, catalog: CatalogReader, purchases: Sequence
 
 
 def list_period_orders(
-    mailbox: MessageBox, catalog: CatalogReader, account_id: int, first_month: str = "", last_month: str = ""
+    tx: Transaction, catalog: CatalogReader, account_id: int, first_month: str = "", last_month: str = ""
 ) -> list[PurchasedOrder]:
     """Return the orders that left the company in a range of months ("2027-01"; empty for no bound), oldest first."""
     purchases = [
         purchase
-        for purchase in reversed(mailbox.tx.table(CompanyTable).list_purchases(account_id, PurchaseStatus.ORDERED))
+        for purchase in reversed(tx.table(CompanyTable).list_purchases(account_id, PurchaseStatus.ORDERED))
         if first_month <= get_month(purchase.decided_at_ms) <= (last_month or "9999")
     ]
-    return list_orders(mailbox, catalog, purchases)
+    return list_orders(tx, catalog, purchases)
 
 
-def add_details(mailbox: MessageBox, order: CompanyOrder) -> CompanyOrder:
+def add_details(tx: Transaction, order: CompanyOrder) -> CompanyOrder:
     """Return an order with its tax, lines and invoice numbers, which takes replaying its messages."""
     if order.is_imported:
         return order
-    state = load_order(mailbox, order.thread_id)
+    state = load_order(tx, order.thread_id)
     lines = tuple(
         CompanyOrderLine(line.quoted["sku"], line.quoted["title"], quantity, is_deposit(line.quoted))
         for line in state.lines
@@ -145,18 +144,18 @@ def add_details(mailbox: MessageBox, order: CompanyOrder) -> CompanyOrder:
     return msgspec.structs.replace(order, tax_minor=state.total.tax_minor, lines=lines, invoices=numbers)
 
 
-def load_documents(mailbox: MessageBox, account_id: int, order: CompanyOrder) -> dict[str, bytes]:
+def load_documents(tx: Transaction, account_id: int, order: CompanyOrder) -> dict[str, bytes]:
     """Return an order's invoices and credit notes as they were issued, compressed with zlib, by filename."""
     if order.is_imported:
-        stored = mailbox.tx.table(CompanyTable).get_past_documents(account_id, order.thread_id)
+        stored = tx.table(CompanyTable).get_past_documents(account_id, order.thread_id)
         return {} if stored is None else msgspec.msgpack.decode(stored, type=dict[str, bytes])
-    state = load_order(mailbox, order.thread_id)
+    state = load_order(tx, order.thread_id)
     documents = {}
     for issued in (*state.invoices, *state.credit_notes):
         kind = DocumentKind.CREDIT_NOTE if issued.credited_invoice else DocumentKind.INVOICE
         for file_format in DocumentFormat:
             with suppress(NotFoundError):  # another implementation may not send every format
-                content = archive.load_file(mailbox, issued, file_format.value)
+                content = archive.load_file(tx, issued, file_format.value)
                 documents[files.get_filename(kind, "", issued.number, file_format)] = zlib.compress(content, 1)
     return documents
 
@@ -179,7 +178,7 @@ def summarize_spend(orders: Iterable[PurchasedOrder]) -> list[SpendSummary]:
     return summaries
 
 
-def build_csv(mailbox: MessageBox, orders: Iterable[PurchasedOrder]) -> str:
+def build_csv(tx: Transaction, orders: Iterable[PurchasedOrder]) -> str:
     """Return one row for each binding order, so that the totals are those of `summarize_spend`."""
     output = io.StringIO()
     writer = csv.writer(output, lineterminator="\r\n")
@@ -187,7 +186,7 @@ def build_csv(mailbox: MessageBox, orders: Iterable[PurchasedOrder]) -> str:
     for purchase, summary in orders:
         if summary.status not in _BINDING_STATUSES:
             continue
-        order = add_details(mailbox, summary)
+        order = add_details(tx, summary)
         texts = (purchase.purchase_order_number, order.seller_name, order.number, order.status, purchase.cost_center)
         amounts = (order.total_minor - order.tax_minor, order.tax_minor, order.total_minor)
         writer.writerow(
@@ -201,7 +200,7 @@ def build_csv(mailbox: MessageBox, orders: Iterable[PurchasedOrder]) -> str:
     return UTF8_BOM + output.getvalue()
 
 
-def build_invoice_zip(mailbox: MessageBox, orders: Iterable[PurchasedOrder]) -> bytes:
+def build_invoice_zip(tx: Transaction, orders: Iterable[PurchasedOrder]) -> bytes:
     """Return all invoices and credit notes as PDF, UBL and CII, in one folder per seller. Raises NodeError."""
     output = io.BytesIO()
     written = dict[str, int]()
@@ -209,7 +208,7 @@ def build_invoice_zip(mailbox: MessageBox, orders: Iterable[PurchasedOrder]) -> 
     with zipfile.ZipFile(output, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as zip_file:
         for purchase, order in orders:
             folder = f"{_to_filename(order.seller_name)}-{order.seller.hex()[:6]}"
-            for name, compressed in load_documents(mailbox, purchase.account_id, order).items():
+            for name, compressed in load_documents(tx, purchase.account_id, order).items():
                 path = f"{folder}/{_to_filename(name)}"
                 checksum = zlib.crc32(compressed)
                 if written.get(path, checksum) != checksum:  # different numbers can give the same filename

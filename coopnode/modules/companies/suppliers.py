@@ -100,18 +100,18 @@ def confirm_move(tx: Transaction, context: NodeContext, user_id: int, site: str)
     """As an administrator, let the trade accounts follow to the member whose hex ID is *site*. Raises NodeError."""
     company = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR).company
     mailbox = MessageBox(tx, context)
-    rows = [row for row in _list_own_accounts(mailbox, company) if site and row.candidate.hex() == site]
+    rows = [row for row in _list_own_accounts(tx, context, company) if site and row.candidate.hex() == site]
     if not rows:
         raise InvalidInputError("There is no open request to move to this site. Nothing was changed.")
     for row in rows:
         accounts.send_instruction(mailbox, row, TradeMessageType.CONFIRM, candidate=row.candidate)
 
 
-def _list_own_accounts(mailbox: MessageBox, company: CompanyRow) -> list[TradeAccountRow]:
+def _list_own_accounts(tx: Transaction, context: NodeContext, company: CompanyRow) -> list[TradeAccountRow]:
     """Return the accounts with current members for which this node is the company's home."""
-    state = mailbox.context.require_state()
-    rows = mailbox.tx.table(TradeAccountTable).list_by_customer(company.customer_id)
-    return [row for row in rows if row.home == mailbox.context.member_id and state.is_member(row.seller)]
+    state = context.require_state()
+    rows = tx.table(TradeAccountTable).list_by_customer(company.customer_id)
+    return [row for row in rows if row.home == context.member_id and state.is_member(row.seller)]
 
 
 def close_accounts(mailbox: MessageBox, company: CompanyRow) -> None:
@@ -120,7 +120,7 @@ def close_accounts(mailbox: MessageBox, company: CompanyRow) -> None:
     The account with this node's member is that seller's record, and stays. Raises NodeError.
     """
     tx = mailbox.tx
-    for row in _list_own_accounts(mailbox, company) if mailbox.context.is_member else ():
+    for row in _list_own_accounts(tx, mailbox.context, company) if mailbox.context.is_member else ():
         accounts.send_instruction(mailbox, row, TradeMessageType.CLOSE)
     for row in tx.table(TradeAccountTable).list_by_customer(company.customer_id):
         if row.seller != mailbox.context.member_id:

@@ -134,7 +134,6 @@ def export_company(
 ) -> bytes:
     """Return an administrator's company as an unencrypted archive, for `encrypt_archive`. Raises NodeError."""
     company = users.require_access(tx, user_id, tables.CompanyRole.ADMINISTRATOR).company
-    mailbox = MessageBox(tx, context)
     account_id = company.account_id
     rows = tx.table(tables.CompanyTable).list_purchases(account_id) if with_history else []
     archive = CompanyArchive(
@@ -156,10 +155,10 @@ def export_company(
         standing_orders=[entry for section in _STANDING_ORDERS.load_all() for entry in section.export(tx, account_id)],
         orders=[
             (
-                spend.add_details(mailbox, order),
-                spend.load_documents(mailbox, account_id, order) if with_invoices else {},
+                spend.add_details(tx, order),
+                spend.load_documents(tx, account_id, order) if with_invoices else {},
             )
-            for _purchase, order in spend.list_orders(mailbox, CatalogReader(tx, context), rows)
+            for _purchase, order in spend.list_orders(tx, CatalogReader(tx, context), rows)
         ],
     )
     data = msgspec.msgpack.encode(archive)
@@ -375,7 +374,7 @@ def _import_history(tx: Transaction, context: NodeContext, account_id: int, arch
     for order, documents in archive.orders:
         if order.purchase in numbers:
             imported = msgspec.structs.replace(order, purchase=numbers[order.purchase], is_imported=True)
-            stored = spend.load_documents(MessageBox(tx, context), account_id, imported)  # an export may omit them
+            stored = spend.load_documents(tx, account_id, imported)  # an export may omit them
             tx.table(tables.CompanyTable).save_past_order(
                 account_id, order.thread_id, msgspec.json.encode(imported), msgspec.msgpack.encode(stored | documents)
             )

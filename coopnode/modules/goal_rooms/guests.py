@@ -60,9 +60,8 @@ def reset_guest_link(tx: Transaction, context: NodeContext, request: schemas.Res
     guest = _find_guest(tx, context, request.room, request.guest)
     room_id = bytes.fromhex(guest.room)
     token = seats.issue_guest_token(tx, context, room_id, guest.seat, guest.email)
-    mailbox = MessageBox(tx, context)
     if guest.email:
-        notifications.queue_notifications(mailbox, room_id, guest.seat, [notifications.RoomNotificationKind.LINK])
+        notifications.queue_notifications(tx, context, room_id, guest.seat, [notifications.RoomNotificationKind.LINK])
     return schemas.GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
 
 

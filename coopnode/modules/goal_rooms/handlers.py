@@ -23,7 +23,9 @@ from coopnode.modules.goal_rooms import (
 from coopnode.modules.goal_rooms.incoming_entry_limits import RoomMembership, get_room_membership
 from coopnode.modules.goal_rooms.service import LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -74,14 +76,16 @@ def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]
     was_removed = rooms.is_removed(room_id)
     is_removed = coop is RoomMembership.REMOVED
     rooms.set_removed(room_id, is_removed=is_removed)
-    notifications.update_summaries(mailbox, loaded, applied, was_removed=is_removed and not was_removed)
+    notifications.update_summaries(
+        mailbox.tx, mailbox.context, loaded, applied, was_removed=is_removed and not was_removed
+    )
     offers.withdraw_lapsed_offers(mailbox.tx, loaded)
     rooms.delete_file_parts(room_id, rooms.get_file_part_ids(room_id).difference(files.list_part_ids(loaded.room)))
-    reminders.schedule_reminders(mailbox, loaded)
+    reminders.schedule_reminders(mailbox.tx, mailbox.context, loaded)
     if is_removed:
         rooms.set_delivery_pending(room_id, is_pending=False)
         if not was_removed:
-            _cancel_deliveries(mailbox, room_id)
+            _cancel_deliveries(mailbox.tx, mailbox.context, room_id)
         return
     if coop is RoomMembership.NEVER_INVITED or not mailbox.can_send:
         rooms.set_delivery_pending(room_id)
@@ -165,19 +169,19 @@ def _get_invitations(loaded: LoadedRoom, member_id: bytes) -> list[RoomEntry]:
     ]
 
 
-def _cancel_deliveries(mailbox: MessageBox, room_id: bytes) -> None:
+def _cancel_deliveries(tx: Transaction, context: NodeContext, room_id: bytes) -> None:
     """Cancel our unsent messages about a goal room that we were removed from; no peer would accept them."""
-    for pending in mailbox.tx.messages.list_unacknowledged():
-        stored = mailbox.tx.messages.get(pending.message_id)
+    for pending in tx.messages.list_unacknowledged():
+        stored = tx.messages.get(pending.message_id)
         message = None if stored is None else messages.decode_direct_message(stored.data)
         if message is None or message.kind != ROOM_ENTRY_KIND or message.body["room"] != room_id:
             continue
-        if message.member_id != mailbox.context.member_id:
+        if message.member_id != context.member_id:
             continue  # This one is being returned to an author who lost it.
-        mailbox.tx.messages.mark_delivered(pending.message_id, pending.member_id, None)
+        tx.messages.mark_delivered(pending.message_id, pending.member_id, None)
         entry_ids = [entry.decode_entry(data).entry_id for data, _ in message.body.get("entries", ())]
         # Resend if invited again.
-        mailbox.tx.table(GoalRoomTable).mark_undelivered(room_id, pending.member_id, entry_ids)
+        tx.table(GoalRoomTable).mark_undelivered(room_id, pending.member_id, entry_ids)
 
 
 def _send_message(mailbox: MessageBox, room_id: bytes, member_id: bytes, body: dict[str, object]) -> None:
@@ -230,11 +234,11 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
             if part_id in files.list_missing_parts(mailbox.tx, service.load_room(mailbox.tx, room_id)[0]):
                 rooms.add_file_part(room_id, part_id, message.body["part"])
         if "entries" in message.body:
-            new.setdefault((room_id, sender), []).extend(_ingest_entries(mailbox, room_id, message))
+            new.setdefault((room_id, sender), []).extend(_ingest_entries(mailbox.tx, mailbox.context, room_id, message))
         if sender != mailbox.context.member_id and "want" in message.body and mailbox.can_send:
             _serve_entry_request(mailbox, room_id, sender, message.body["want"], message.body.get("have", ()))
     for (room_id, sender), entry_ids in new.items():
-        erasure.apply_erasure_request(mailbox, room_id)
+        erasure.apply_erasure_request(mailbox.tx, mailbox.context, room_id)
         if rooms.is_erased(room_id):
             continue
         if entry_ids:
@@ -243,13 +247,13 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         _request_missing_entries(mailbox, room_id, sender)
 
 
-def _ingest_entries(mailbox: MessageBox, room_id: bytes, message: DirectMessage) -> list[bytes]:
+def _ingest_entries(tx: Transaction, context: NodeContext, room_id: bytes, message: DirectMessage) -> list[bytes]:
     """Store the goal room log entries in a direct message and return the IDs of the new ones."""
     stored_ids = []
     new_ids = []
     for data, payload in message.body.get("entries", ()):
         try:
-            result = service.ingest_entry(mailbox, room_id, data, payload)
+            result = service.ingest_entry(tx, context, room_id, data, payload)
         except ProtocolError as error:
             log.warning("Rejected an entry of room %s: %s", room_id.hex(), error)
             continue
@@ -258,10 +262,10 @@ def _ingest_entries(mailbox: MessageBox, room_id: bytes, message: DirectMessage)
             stored_ids.append(room_entry.entry_id)
             new_ids += [room_entry.entry_id] if is_new else []
     if new_ids:
-        mailbox.tx.table(GoalRoomTable).add_room(room_id, mailbox.context.env.now_ms())
+        tx.table(GoalRoomTable).add_room(room_id, context.env.now_ms())
     # Our own messages are returned by their recipient.
-    peer = next(iter(message.recipients)) if message.member_id == mailbox.context.member_id else message.author
-    mailbox.tx.table(GoalRoomTable).mark_delivered(room_id, get_party_member_id(peer), stored_ids)
+    peer = next(iter(message.recipients)) if message.member_id == context.member_id else message.author
+    tx.table(GoalRoomTable).mark_delivered(room_id, get_party_member_id(peer), stored_ids)
     return new_ids
 
 
@@ -296,7 +300,7 @@ def _serve_entry_request(
         return
     own_id = mailbox.context.member_id
     thread_id = derive_thread_id(room_id, own_id, member_id, mailbox.context.env.now_ms())
-    if mailbox.load_thread(thread_id).next_numbers.get(make_party_id(own_id), 0) >= MAX_MESSAGES_PER_PERIOD:
+    if load_thread(mailbox.tx, thread_id).next_numbers.get(make_party_id(own_id), 0) >= MAX_MESSAGES_PER_PERIOD:
         return
     rooms = mailbox.tx.table(GoalRoomTable)
     for part_id in sorted(rooms.get_file_part_ids(room_id).intersection(requested_ids)):

@@ -18,6 +18,7 @@ from coopnode.modules.goal_rooms import service
 from coopnode.modules.goal_rooms.service import REDUCER_WORK, DecodedRoomEntry, LoadedRoom, load_room
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
 from coopnode.protocol.durations import DAY_MS, HOUR_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import entry
@@ -106,12 +107,12 @@ def charge_work_to(mailbox: MessageBox, member_id: bytes) -> Iterator[None]:
     finally:
         key = (mailbox.context.member_id, member_id)
         hour = mailbox.context.env.now_ms() // HOUR_MS
-        _work_by_member[key] = hour, _get_work_used(mailbox, member_id) + REDUCER_WORK.changes - before
+        _work_by_member[key] = hour, _get_work_used(mailbox.context, member_id) + REDUCER_WORK.changes - before
 
 
-def _get_work_used(mailbox: MessageBox, member_id: bytes) -> int:
-    hour, changes = _work_by_member.get((mailbox.context.member_id, member_id), (0, 0))
-    return changes if hour == mailbox.context.env.now_ms() // HOUR_MS else 0
+def _get_work_used(context: NodeContext, member_id: bytes) -> int:
+    hour, changes = _work_by_member.get((context.member_id, member_id), (0, 0))
+    return changes if hour == context.env.now_ms() // HOUR_MS else 0
 
 
 def admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
@@ -152,7 +153,7 @@ def _check_admission(mailbox: MessageBox, message: DirectMessage) -> None:
         decoded
         for decoded in offered
         if any(change.get("type") in (ChangeKind.INVITE, ChangeKind.REMOVE) for change in _decode_changes(decoded))
-        and _is_authentic(mailbox, decoded)
+        and _is_authentic(mailbox.context, decoded)
     ]
     if offered and get_room_membership(loaded, own_id, membership_entries) is RoomMembership.NEVER_INVITED:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "no one on this node was invited to this room")
@@ -161,7 +162,7 @@ def _check_admission(mailbox: MessageBox, message: DirectMessage) -> None:
         return
     if get_room_membership(loaded, sender, membership_entries) is not RoomMembership.ACTIVE:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "you are not in this room")
-    if _get_work_used(mailbox, sender) >= MAX_WORK_PER_HOUR:
+    if _get_work_used(mailbox.context, sender) >= MAX_WORK_PER_HOUR:
         raise ProtocolError(RejectionReason.QUOTA, "too many entries with old parents; retry in an hour")
     incoming = _count_changes_by_member(new)
     pending = _pending_changes.setdefault(mailbox, Counter())
@@ -190,9 +191,9 @@ def _decode_entries(message: DirectMessage) -> list[DecodedRoomEntry]:
     return entries
 
 
-def _is_authentic(mailbox: MessageBox, decoded: DecodedRoomEntry) -> bool:
+def _is_authentic(context: NodeContext, decoded: DecodedRoomEntry) -> bool:
     """Return whether a goal room log entry and its payload are validly signed by their author."""
-    coop = mailbox.context.require_coop()
+    coop = context.require_coop()
     identity = coop.get_identity(get_party_member_id(decoded.entry.author))
     try:
         if identity is None or decoded.payload is None:

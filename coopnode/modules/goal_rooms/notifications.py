@@ -12,7 +12,8 @@ from coopnode.modules.goal_rooms import seats
 from coopnode.modules.goal_rooms.open_items import get_pending_actions, iter_due_times
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomSummaryRow
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, FILE, OFFER, TASK, ChangeKind
 from coopnode.protocol.goal_rooms.models import (
     FIRST_STAFF_SEAT,
@@ -58,14 +59,13 @@ def get_notification_scope(seat: int) -> str:
 
 
 def update_summaries(
-    mailbox: MessageBox, loaded: LoadedRoom, new: Collection[bytes], *, was_removed: bool = False
+    tx: Transaction, context: NodeContext, loaded: LoadedRoom, new: Collection[bytes], *, was_removed: bool = False
 ) -> None:
     """Update each local participant's summary of a goal room, and notify them of the *new* log entries.
 
     Pass *was_removed* if all local participants were just removed from the room, since `loaded` may not show that yet.
     """
     room = loaded.room
-    context = mailbox.context
     changed_ms = min(
         max((record.entry.at_ms for record in room.history), default=room.created_at_ms), context.env.now_ms()
     )
@@ -75,12 +75,12 @@ def update_summaries(
             continue
         seat = get_party_seat(participant.party)
         kinds = [RoomNotificationKind.REMOVED] if was_removed else _list_notifications(room, participant, records)
-        queue_notifications(mailbox, loaded.room_id, seat, kinds)
+        queue_notifications(tx, context, loaded.room_id, seat, kinds)
         if seat >= FIRST_STAFF_SEAT:
             continue
-        is_active = participant.is_active and not mailbox.tx.table(GoalRoomTable).is_removed(loaded.room_id)
+        is_active = participant.is_active and not tx.table(GoalRoomTable).is_removed(loaded.room_id)
         state = "left" if not is_active else "closed" if room.outcome is not None else "open"
-        mailbox.tx.table(GoalRoomTable).save_summary(
+        tx.table(GoalRoomTable).save_summary(
             RoomSummaryRow(
                 loaded.room_id,
                 seat,
@@ -109,23 +109,25 @@ def _list_notifications(
     return [RoomNotificationKind.INVITED] if RoomNotificationKind.INVITED in kinds else list(kinds)
 
 
-def queue_notifications(mailbox: MessageBox, room_id: bytes, seat: int, kinds: Iterable[RoomNotificationKind]) -> None:
+def queue_notifications(
+    tx: Transaction, context: NodeContext, room_id: bytes, seat: int, kinds: Iterable[RoomNotificationKind]
+) -> None:
     """Queue notifications for a goal room participant, at most one of each kind until they view the room."""
     if seat >= FIRST_STAFF_SEAT:  # Staff share the member's notifications, which cover the other kinds.
         seat = MEMBER_SEAT
         kinds = [kind for kind in kinds if kind in ("task", "commitment", "handover", "due")]
-    notices = mailbox.tx.table(NotificationTable)
+    notices = tx.table(NotificationTable)
     scope = get_notification_scope(seat)
-    consent = mailbox.tx.table(EmailSubscriptionTable).get_consent(seats.get_subscription_id(room_id, seat))
+    consent = tx.table(EmailSubscriptionTable).get_consent(seats.get_subscription_id(room_id, seat))
     channels = order_notifications.get_notification_channels(
-        mailbox, is_guest=seat != MEMBER_SEAT, has_email=consent is EmailConsent.CONFIRMED
+        tx, context, is_guest=seat != MEMBER_SEAT, has_email=consent is EmailConsent.CONFIRMED
     )
     if seat != MEMBER_SEAT:
         channels |= {DeliveryChannel.WEB}  # Otherwise an absent guest would get an email for every message.
     for kind in kinds:
         if not notices.has_unseen(room_id, scope, kind):
-            now_ms = mailbox.context.env.now_ms()
-            allowed = limit_email(mailbox.tx, EmailTopic.ROOMS, channels, now_ms) if seat == MEMBER_SEAT else channels
+            now_ms = context.env.now_ms()
+            allowed = limit_email(tx, EmailTopic.ROOMS, channels, now_ms) if seat == MEMBER_SEAT else channels
             notices.add(room_id, scope, kind.value, now_ms, allowed)
 
 

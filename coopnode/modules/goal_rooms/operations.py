@@ -93,7 +93,7 @@ def create_room(tx: Transaction, context: NodeContext, request: schemas.CreateRo
         _check_guest_name(prospect, [name])
         fields["buyer"] = [messages.make_party_id(context.member_id, guest_seat), prospect]
     elif request.buyer:
-        fields["buyer"] = list(_identify_member(mailbox, request.buyer, [name]))
+        fields["buyer"] = list(_identify_member(tx, context, request.buyer, [name]))
     loaded = service.create_room(mailbox, fields | ({"rfq": request.rfq} if request.rfq else {}), seat=seat)
     token = guests.register_guest(tx, context, loaded.room_id, guest_seat, request.email) if prospect else ""
     for member in request.invite:
@@ -292,7 +292,7 @@ def _invite(mailbox: MessageBox, loaded: LoadedRoom, request: schemas.InviteToRo
         party = messages.make_party_id(context.member_id, seat)
         name = user
     else:
-        party, name = _identify_member(mailbox, request.member, names)
+        party, name = _identify_member(tx, context, request.member, names)
     access = RoomHistoryAccess.NO_CHAT if request.hide_chat_history else RoomHistoryAccess.ALL
     change = {"type": ChangeKind.INVITE, "party": party, "name": name, "role": role, "history_access": access}
     return service.append_entry(mailbox, loaded, change, seat=request.seat), token, seat
@@ -304,10 +304,10 @@ def _check_guest_name(name: str, taken_names: Iterable[str]) -> None:
         raise InvalidInputError("Someone in this room already has this name. Choose a different one.")
 
 
-def _identify_member(mailbox: MessageBox, text: str, taken_names: Iterable[str]) -> tuple[bytes, str]:
+def _identify_member(tx: Transaction, context: NodeContext, text: str, taken_names: Iterable[str]) -> tuple[bytes, str]:
     """Return a member's party ID and a name that no other participant has."""
-    member_id = resolve_current_member(mailbox.tx, mailbox.context, " ".join(text.split()))
-    name = CatalogReader(mailbox.tx, mailbox.context).get_member_name(member_id)
+    member_id = resolve_current_member(tx, context, " ".join(text.split()))
+    name = CatalogReader(tx, context).get_member_name(member_id)
     if name.casefold() in map(str.casefold, taken_names):  # Members choose their own names.
         name = f"{name} ({member_id.hex()[:ID_SUFFIX_LENGTH]})"
     return messages.make_party_id(member_id), name

@@ -12,6 +12,8 @@ from coopnode.modules.goal_rooms.open_items import iter_due_times
 from coopnode.modules.goal_rooms.service import LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
@@ -24,13 +26,13 @@ def list_reminder_times(room: GoalRoom, party: bytes) -> list[int]:
     return [due_ms - DAY_MS for due_ms in iter_due_times(room, party) if is_open]
 
 
-def schedule_reminders(mailbox: MessageBox, loaded: LoadedRoom) -> None:
+def schedule_reminders(tx: Transaction, context: NodeContext, loaded: LoadedRoom) -> None:
     """Schedule each local participant's next reminder in a goal room, unless an overdue one is still unsent."""
-    rooms = mailbox.tx.table(GoalRoomTable)
-    now_ms = mailbox.context.env.now_ms()
+    rooms = tx.table(GoalRoomTable)
+    now_ms = context.env.now_ms()
     room_id = loaded.room_id
     for party in loaded.room.participants:
-        is_local = get_party_member_id(party) == mailbox.context.member_id
+        is_local = get_party_member_id(party) == context.member_id
         if is_local and (rooms.get_reminder_ms(room_id, get_party_seat(party)) or now_ms) >= now_ms:
             times_ms = [] if rooms.is_removed(room_id) else list_reminder_times(loaded.room, party)
             upcoming = (at_ms for at_ms in times_ms if at_ms > now_ms)
@@ -47,5 +49,5 @@ def send_due_reminders(mailbox: MessageBox) -> None:
             continue
         party = messages.make_party_id(mailbox.context.member_id, seat)
         if any(since_ms <= at_ms <= now_ms for at_ms in list_reminder_times(loaded.room, party)):
-            queue_notifications(mailbox, room_id, seat, [RoomNotificationKind.DUE])
-        schedule_reminders(mailbox, loaded)
+            queue_notifications(mailbox.tx, mailbox.context, room_id, seat, [RoomNotificationKind.DUE])
+        schedule_reminders(mailbox.tx, mailbox.context, loaded)

@@ -298,7 +298,7 @@ def _unwrap_enum(value: Any) -> Any:
 
 
 def ingest_entry(
-    mailbox: MessageBox, room_id: bytes, data: bytes, payload: bytes | None
+    tx: Transaction, context: NodeContext, room_id: bytes, data: bytes, payload: bytes | None
 ) -> tuple[RoomEntry, bool] | None:
     """Store a received goal room log entry. Return (entry, whether the entry or its payload is new).
 
@@ -307,13 +307,13 @@ def ingest_entry(
     room_entry = entry.decode_entry(data)
     if room_entry.room_id != room_id:
         raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the entry belongs to another room")
-    if mailbox.tx.table(GoalRoomTable).has_entry_content(room_entry.entry_id):
+    if tx.table(GoalRoomTable).has_entry_content(room_entry.entry_id):
         return room_entry, False
-    identity = mailbox.context.require_coop().get_identity(get_party_member_id(room_entry.author))
+    identity = context.require_coop().get_identity(get_party_member_id(room_entry.author))
     if identity is None:
         return None  # It is requested again once another entry depends on it.
-    entry.verify_entry(room_entry, mailbox.context.require_coop().origin_id, identity)
+    entry.verify_entry(room_entry, context.require_coop().origin_id, identity)
     # The reducer validates the contents; others depend on the entry either way.
     entry.check_payload(room_entry, payload)
     stored = StoredRoomEntry(room_entry.entry_id, data, payload)
-    return room_entry, mailbox.tx.table(GoalRoomTable).add_entry(room_id, stored, mailbox.context.env.now_ms())
+    return room_entry, tx.table(GoalRoomTable).add_entry(room_id, stored, context.env.now_ms())

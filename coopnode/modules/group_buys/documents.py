@@ -98,7 +98,9 @@ def _render_pdf(
 
     profile = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id).get_profile()
     sender = [profile.get("name", mailbox.context.config.name)]
-    if address := prepare_customer(mailbox, get_own_delivery_details(mailbox)[1], is_guest=False).shipping_address:
+    if address := prepare_customer(
+        mailbox, get_own_delivery_details(mailbox.tx, mailbox.context)[1], is_guest=False
+    ).shipping_address:
         sender += filter(None, (*address.street.splitlines(), f"{address.postcode} {address.city}".strip()))
     facts = [(_("Date"), i18n.format_date(group_buy.closes_ms))]
     footer = [profile[name] for name in ("phone", "email") if name in profile]

@@ -25,7 +25,7 @@ def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: O
     if checkout_id not in (None, row.cart_id):
         tx.table(OrderTable).save(replace(row, cart_id=checkout_id))
     if row.side == OrderSide.BUYER and not row.for_guest and is_group_buy_share(local.order):
-        participation.report_purchase(local.mailbox, local.thread_id, local.order)
+        participation.report_purchase(local.mailbox.tx, local.mailbox.context, local.thread_id, local.order)
 
 
 @sales_hooks.take_over_sale.implement
@@ -49,7 +49,7 @@ def advance_order(tx: Transaction, local: LocalOrder) -> bool:
 def check_order_event(tx: Transaction, local: LocalOrder, kind: OrderEventKind) -> None:
     """Hold participants to their shares."""
     if local.side is OrderSide.BUYER and kind is OrderEventKind.CANCEL:
-        participation.check_can_withdraw(local.mailbox, local.order)
+        participation.check_can_withdraw(local.mailbox.tx, local.mailbox.context, local.order)
 
 
 @core_hooks.list_obligations.implement

@@ -52,7 +52,7 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: schemas.Cre
     context.require_member()
     mailbox = MessageBox(tx, context)
     catalog = CatalogReader(tx, context)
-    outside = price_lists.get_supplier(mailbox, request.member) or {}
+    outside = price_lists.get_supplier(tx, context, request.member) or {}
     try:
         supplier = context.member_id if outside else resolve_current_member(tx, context, request.member)
     except NotFoundError as error:
@@ -66,7 +66,7 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: schemas.Cre
     sku_count = len({row.sku for row in request.products})
     if not (0 if outside else 1) <= sku_count == len(request.products) <= schemas.MAX_CHOSEN_PRODUCTS:
         raise InvalidInputError("Choose 1 to {limit} different products.", limit=schemas.MAX_CHOSEN_PRODUCTS)
-    destination, customer = service.get_own_delivery_details(mailbox)
+    destination, customer = service.get_own_delivery_details(tx, context)
     address = customers.prepare_customer(mailbox, customer, is_guest=False).shipping_address
     if address is None:
         raise InvalidInputError("Add a delivery address to your shop profile first.")
@@ -75,7 +75,9 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: schemas.Cre
     name = outside.get("name", "")
     freight_bp = parse_percentage(request.max_freight or "0", "max_freight")
     freight_bp = min(BP_SCALE, freight_bp + _get_fee_bp(context)) if outside else 0
-    products = tuple(_build_product(mailbox, name or terms, row, destination, freight_bp) for row in request.products)
+    products = tuple(
+        _build_product(tx, context, name or terms, row, destination, freight_bp) for row in request.products
+    )
     currencies = [product.listing["currency"] for product in products] or [outside["currency"]]
     if len(set(currencies)) > 1:
         raise InvalidInputError("All products of a group buy must be priced in the same currency.")
@@ -99,7 +101,7 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: schemas.Cre
     )
     stem = slugify(group_buy.title).encode()[:50].decode(errors="ignore")
     key = slugify(stem, (context.env.random_bytes(2) + context.member_id[:4]).hex())
-    queries.publish_group_buy(mailbox, key, group_buy)
+    queries.publish_group_buy(tx, context, key, group_buy)
     return schemas.CreatedGroupBuy(
         get_publication_status(tx, context), get_group_buy(tx, context, schemas.GetGroupBuy(key))
     )
@@ -107,12 +109,11 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: schemas.Cre
 
 def list_group_buys(tx: Transaction, context: NodeContext, request: schemas.ListGroupBuys) -> schemas.GroupBuyList:
     """List all members' group buys: open ones first, by closing time."""
-    mailbox = MessageBox(tx, context)
     catalog = CatalogReader(tx, context)
     entries = sorted(queries.list_known_group_buys(tx, context), key=lambda entry: (entry.organizer, entry.key))
     entries.sort(key=lambda entry: (_STATUS_ORDER.index(entry.group_buy.status), entry.group_buy.closes_ms))
     return schemas.GroupBuyList(
-        [_build_view(mailbox, queries.load_products(tx, context, entry), catalog) for entry in entries]
+        [_build_view(tx, context, queries.load_products(tx, context, entry), catalog) for entry in entries]
     )
 
 
@@ -124,7 +125,7 @@ def get_group_buy(tx: Transaction, context: NodeContext, request: schemas.GetGro
     is_offered = entry.group_buy.offers_price_list and entry.group_buy.status is GroupBuyStatus.OPEN
     skus = price_lists.search(mailbox, entry, request.search) if is_offered else []
     start = max(0, request.page - 1) * schemas.PAGE_SIZE
-    view = _build_view(mailbox, entry, catalog, skus[start : start + schemas.PAGE_SIZE])
+    view = _build_view(tx, context, entry, catalog, skus[start : start + schemas.PAGE_SIZE])
     if is_offered:
         view.match_count = len(skus)
         if request.search or start:  # otherwise, what has been requested comes first
@@ -132,9 +133,9 @@ def get_group_buy(tx: Transaction, context: NodeContext, request: schemas.GetGro
                 product for product in view.products if product.sku in skus[start : start + schemas.PAGE_SIZE]
             ]
     if view.is_organizer:
-        view.supplier_email = (price_lists.get_supplier(mailbox, entry.group_buy.supplier) or {}).get("email", "")
+        view.supplier_email = (price_lists.get_supplier(tx, context, entry.group_buy.supplier) or {}).get("email", "")
         rows = tx.table(OrderTable).list_sales_by_cart(entry.checkout_id)
-        view.shares = [_build_share_view(mailbox, entry, row, catalog.get_named_member(row.member_id)) for row in rows]
+        view.shares = [_build_share_view(tx, entry, row, catalog.get_named_member(row.member_id)) for row in rows]
         view.notes = list(labels.iter_notes(entry.group_buy, rows, _get_fee_bp(context)))
         for product in view.products if view.status == GroupBuyStatus.BOUGHT else ():
             allotted = sum((share.allotted or {}).get(product.sku, 0) for share in view.shares)
@@ -147,12 +148,12 @@ def join_group_buy(tx: Transaction, context: NodeContext, request: schemas.JoinG
     context.require_member()
     mailbox = MessageBox(tx, context)
     entry = _find_group_buy(tx, context, request.group_buy)
-    for product in price_lists.add_products(mailbox, entry, request.shown_prices).products:
+    for product in price_lists.add_products(tx, context, entry, request.shown_prices).products:
         price = str(product.max_piece_price_minor)
         if request.pieces.get(product.sku) and request.shown_prices.get(product.sku, price) != price:
             raise InvalidInputError("The price of '{title}' has changed. Check it and try again.", title=product.title)
     participation.set_share(mailbox, entry, request.pieces)
-    return _reload_view(mailbox, entry)
+    return _reload_view(tx, context, entry)
 
 
 def leave_group_buy(tx: Transaction, context: NodeContext, request: schemas.LeaveGroupBuy) -> schemas.GroupBuyView:
@@ -163,7 +164,7 @@ def leave_group_buy(tx: Transaction, context: NodeContext, request: schemas.Leav
     if share is None or entry.organizer == context.member_id:
         raise NotFoundError("You have no share in this group buy.")
     order_operations.send_order_event(mailbox, share.thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})
-    return _build_view(mailbox, entry, CatalogReader(tx, context))
+    return _build_view(tx, context, entry, CatalogReader(tx, context))
 
 
 def close_group_buy(tx: Transaction, context: NodeContext, request: schemas.CloseGroupBuy) -> schemas.GroupBuyView:
@@ -176,7 +177,7 @@ def close_group_buy(tx: Transaction, context: NodeContext, request: schemas.Clos
             missing_pieces=missing,
         )
     service.close_and_purchase(mailbox, entry.key, entry.group_buy)
-    return _reload_view(mailbox, entry)
+    return _reload_view(tx, context, entry)
 
 
 def cancel_group_buy(tx: Transaction, context: NodeContext, request: schemas.CancelGroupBuy) -> schemas.GroupBuyView:
@@ -186,7 +187,7 @@ def cancel_group_buy(tx: Transaction, context: NodeContext, request: schemas.Can
     if entry.group_buy.sent_ms and not request.supplier_agreed:
         raise InvalidInputError("The supplier has your purchase order. Cancel it with them first, and confirm that.")
     service.cancel_group_buy(mailbox, entry.key, entry.group_buy, "by_organizer")
-    return _reload_view(mailbox, entry)
+    return _reload_view(tx, context, entry)
 
 
 def send_purchase_order(
@@ -201,13 +202,13 @@ def send_purchase_order(
     if not request.by_hand:
         if not context.config.smtp_server:
             raise InvalidInputError("Email is not set up. Download the purchase order and send it yourself.")
-        saved = price_lists.get_supplier(mailbox, entry.group_buy.supplier) or {}
+        saved = price_lists.get_supplier(tx, context, entry.group_buy.supplier) or {}
         address = parse_email(request.email or saved.get("email", ""), is_required=True)
         with use_locale(language := context.config.language):
             texts = f"{_('Purchase order')} {entry.key}", _("Please deliver the goods in the attached purchase order.")
         email = emails.QueuedEmail(address, language, *texts, purpose=EmailPurpose.BILLING, event_id="purchase_order")
         emails.queue_email(tx, context, email, key=f"purchase order {entry.key}", thread_id=entry.key.encode())
-    queries.publish_group_buy(mailbox, entry.key, replace(entry.group_buy, sent_ms=context.env.now_ms()))
+    queries.publish_group_buy(tx, context, entry.key, replace(entry.group_buy, sent_ms=context.env.now_ms()))
     return get_group_buy(tx, context, schemas.GetGroupBuy(entry.key))
 
 
@@ -218,7 +219,7 @@ def receive_delivery(tx: Transaction, context: NodeContext, request: schemas.Rec
     seller_automation.require_recovered(mailbox)
     group_buy = suppliers.apply_delivery(entry.group_buy, request)
     service.check_handed_out(mailbox, entry, group_buy)
-    queries.publish_group_buy(mailbox, entry.key, group_buy)
+    queries.publish_group_buy(tx, context, entry.key, group_buy)
     service.advance_group_buy(mailbox, entry.key, group_buy, is_received=True)
     return get_group_buy(tx, context, schemas.GetGroupBuy(entry.key))
 
@@ -278,16 +279,16 @@ def _find_group_buy(
 
 
 def _build_product(
-    mailbox: MessageBox,
+    tx: Transaction,
+    context: NodeContext,
     seller: SellerTerms | str,
     draft: schemas.GroupBuyProductDraft,
     destination: RequestBody,
     freight_bp: int,
 ) -> GroupBuyProduct:
     """Return a product of a member, or of the outside supplier of that name. Raises NodeError."""
-    context = mailbox.context
     if isinstance(seller, str):
-        listing = price_lists.get_listing(mailbox, context.member_id, seller, draft.sku)
+        listing = price_lists.get_listing(tx, context, context.member_id, seller, draft.sku)
     else:
         listing = seller.get_listing(draft.sku) if context.require_state().can_sell(seller.member_id) else None
     if listing is None or "price_minor" not in listing:
@@ -335,22 +336,22 @@ def _get_fee_bp(context: NodeContext) -> int:
     return scheduled_effects.get_fee_bp(context.require_state(), context.env.now_ms())
 
 
-def _reload_view(mailbox: MessageBox, entry: GroupBuyEntry) -> schemas.GroupBuyView:
-    if entry.organizer == mailbox.context.member_id:
-        saved = queries.get_own_group_buy(mailbox.tx, mailbox.context, entry.key)
+def _reload_view(tx: Transaction, context: NodeContext, entry: GroupBuyEntry) -> schemas.GroupBuyView:
+    if entry.organizer == context.member_id:
+        saved = queries.get_own_group_buy(tx, context, entry.key)
         entry = replace(entry, group_buy=saved or entry.group_buy)
-    return _build_view(mailbox, entry, CatalogReader(mailbox.tx, mailbox.context))
+    return _build_view(tx, context, entry, CatalogReader(tx, context))
 
 
 def _build_view(
-    mailbox: MessageBox, entry: GroupBuyEntry, catalog: CatalogReader, skus: Sequence[str] = ()
+    tx: Transaction, context: NodeContext, entry: GroupBuyEntry, catalog: CatalogReader, skus: Sequence[str] = ()
 ) -> schemas.GroupBuyView:
     group_buy = entry.group_buy
-    own_member_id = mailbox.context.member_id
+    own_member_id = context.member_id
     supplier = catalog.get_named_member(group_buy.seller)
     is_organizer = entry.organizer == own_member_id
-    row = None if is_organizer else participation.find_own_share(mailbox.tx, entry)
-    share = _build_share_view(mailbox, entry, row, catalog.get_named_member(own_member_id)) if row else None
+    row = None if is_organizer else participation.find_own_share(tx, entry)
+    share = _build_share_view(tx, entry, row, catalog.get_named_member(own_member_id)) if row else None
     pieces = {item.sku: item.organizer_pieces for item in group_buy.products if is_organizer}
     pieces |= share.pieces if share else {}
     if group_buy.supplier:
@@ -386,7 +387,7 @@ def _build_view(
                 tax_included=is_tax_included(product.listing),
                 hints=list(labels.iter_hints(group_buy, product, unit)),
             )
-            for product in price_lists.add_products(mailbox, entry, [*pieces, *skus]).products
+            for product in price_lists.add_products(tx, context, entry, [*pieces, *skus]).products
         ],
         participant_count=len(group_buy.shares),
         closes_ms=group_buy.closes_ms,
@@ -399,9 +400,9 @@ def _build_view(
 
 
 def _build_share_view(
-    mailbox: MessageBox, entry: GroupBuyEntry, row: OrderRow, participant: NamedMember
+    tx: Transaction, entry: GroupBuyEntry, row: OrderRow, participant: NamedMember
 ) -> schemas.GroupBuyShareView:
-    order = order_operations.load_order(mailbox, row.thread_id)
+    order = order_operations.load_order(tx, row.thread_id)
     latest = queries.list_requests(order)[-1]
     has_ended = order.status in (OrderStatus.REJECTED, OrderStatus.CANCELED)
     allotted = {} if has_ended else service.get_allotted(order)

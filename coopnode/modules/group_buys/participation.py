@@ -16,6 +16,7 @@ from coopnode.modules.group_buys import price_lists, queries, service
 from coopnode.modules.group_buys.queries import GroupBuyEntry, Pieces
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import SUPPLIER_PURCHASES
 from coopnode.protocol.decimals import Quantity, encode_decimal
@@ -53,10 +54,10 @@ def set_share(mailbox: MessageBox, entry: GroupBuyEntry, pieces: Mapping[str, Qu
     if not (is_open or (is_organizer and group_buy.is_unsent)):
         raise InvalidInputError("This group buy has closed.")
     row = None if is_organizer else find_own_share(mailbox.tx, entry)
-    order = None if row is None else load_order(mailbox, row.thread_id)
+    order = None if row is None else load_order(mailbox.tx, row.thread_id)
     before = queries.get_pieces(queries.list_requests(order)[-1] if order else None)
     counted = queries.get_pieces(queries.find_counted_request(order, group_buy) if order else None)
-    group_buy = price_lists.add_products(mailbox, entry, [*before, *pieces])
+    group_buy = price_lists.add_products(mailbox.tx, mailbox.context, entry, [*before, *pieces])
     products = {product.sku: product for product in group_buy.products}
     if unknown := sorted(pieces.keys() - products.keys()):
         raise InvalidInputError("This group buy has no product '{sku}'.", sku=truncate_input(unknown[0]))
@@ -83,7 +84,7 @@ def set_share(mailbox: MessageBox, entry: GroupBuyEntry, pieces: Mapping[str, Qu
         own = tuple(replace(product, organizer_pieces=after[sku]) for sku, product in products.items())
         service.update_claims(mailbox, entry.key, replace(group_buy, products=own), before, after)
     elif row is None or order is None:
-        customer = service.get_own_delivery_details(mailbox)[1]
+        customer = service.get_own_delivery_details(mailbox.tx, mailbox.context)[1]
         limit = PriceLimit(get_price_limit_minor(fields, after), group_buy.currency)
         buyer_automation.request_quote(
             mailbox, entry.organizer, items, fields, customer, entry.checkout_id, price_limit=limit
@@ -119,10 +120,8 @@ def find_own_share(tx: Transaction, entry: GroupBuyEntry) -> OrderRow | None:
     return next((row for row in rows if row.side == OrderSide.BUYER and row.status not in _ENDED_STATUSES), None)
 
 
-def report_purchase(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+def report_purchase(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> None:
     """Publish this member's own figure for a share, so that the organizer cannot take its part of a rebate."""
-    tx = mailbox.tx
-    context = mailbox.context
     key = f"share/{thread_id.hex()}".encode()
     organizer = get_party_member_id(order.seller)
     group_buy = queries.get_member_group_buy(tx, organizer, queries.get_initial_request(order)[GROUP_BUY])
@@ -140,7 +139,7 @@ def report_purchase(mailbox: MessageBox, thread_id: bytes, order: OrderState) ->
             own_records.publish_records(tx, context, [(SUPPLIER_PURCHASES, key, value)])
 
 
-def check_can_withdraw(mailbox: MessageBox, order: OrderState) -> None:
+def check_can_withdraw(tx: Transaction, context: NodeContext, order: OrderState) -> None:
     """Raise InvalidInputError if the order is a participant's part of a group buy and cannot be withdrawn."""
     key = queries.get_initial_request(order).get(GROUP_BUY)
     # A share that is still quoted was not ordered automatically, so it differs from the agreed terms.
@@ -149,10 +148,10 @@ def check_can_withdraw(mailbox: MessageBox, order: OrderState) -> None:
     if order.status is not OrderStatus.REQUESTED:
         raise InvalidInputError("Your share has already been bought. Ask the organizer to cancel it.")
     organizer = get_party_member_id(order.seller)
-    now_ms = mailbox.context.env.now_ms()
-    if not mailbox.context.require_state().can_sell(organizer):
+    now_ms = context.env.now_ms()
+    if not context.require_state().can_sell(organizer):
         return  # an organizer who cannot sell cannot complete the group buy
-    group_buy = queries.get_member_group_buy(mailbox.tx, organizer, key)
+    group_buy = queries.get_member_group_buy(tx, organizer, key)
     if group_buy is None or group_buy.status is GroupBuyStatus.CANCELED or now_ms > group_buy.closes_ms + COMMITMENT_MS:
         return
     if group_buy.status is not GroupBuyStatus.OPEN or now_ms > group_buy.closes_ms:

@@ -15,6 +15,8 @@ from coopnode.modules.group_buys import queries
 from coopnode.modules.group_buys.queries import GroupBuyEntry
 from coopnode.node.catalog.unit_prices import get_measure_unit, get_quantity_step
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import SUPPLIER, SUPPLIER_LISTING, decode_record
@@ -40,16 +42,16 @@ def make_key(supplier: str, sku: str = "") -> bytes:
     return hashlib.sha256(" ".join(supplier.casefold().split()).encode()).digest()[:8] + sku.encode()
 
 
-def get_supplier(mailbox: MessageBox, name: str) -> Any:
+def get_supplier(tx: Transaction, context: NodeContext, name: str) -> Any:
     """Return the record of one of this member's outside suppliers, or None."""
-    return queries.read_record(mailbox.tx, mailbox.context, mailbox.context.member_id, SUPPLIER, make_key(name))
+    return queries.read_record(tx, context, context.member_id, SUPPLIER, make_key(name))
 
 
-def get_listing(mailbox: MessageBox, organizer: bytes, supplier: str, sku: str) -> ListingRecord | None:
+def get_listing(
+    tx: Transaction, context: NodeContext, organizer: bytes, supplier: str, sku: str
+) -> ListingRecord | None:
     """Return a product of a price list."""
-    return (
-        queries.read_record(mailbox.tx, mailbox.context, organizer, SUPPLIER_LISTING, make_key(supplier, sku)) or None
-    )
+    return queries.read_record(tx, context, organizer, SUPPLIER_LISTING, make_key(supplier, sku)) or None
 
 
 def search(mailbox: MessageBox, entry: GroupBuyEntry, text: str) -> list[str]:
@@ -67,12 +69,12 @@ def search(mailbox: MessageBox, entry: GroupBuyEntry, text: str) -> list[str]:
     return [sku for _, sku in sorted(matches)]
 
 
-def add_products(mailbox: MessageBox, entry: GroupBuyEntry, skus: Iterable[str]) -> GroupBuy:
+def add_products(tx: Transaction, context: NodeContext, entry: GroupBuyEntry, skus: Iterable[str]) -> GroupBuy:
     """Return a group buy with those of the products that its price list offers in addition."""
     group_buy = entry.group_buy
     products = {product.sku: product for product in group_buy.products}
     for sku in skus if group_buy.offers_price_list else ():
-        listing = None if sku in products else get_listing(mailbox, entry.organizer, group_buy.supplier, sku)
+        listing = None if sku in products else get_listing(tx, context, entry.organizer, group_buy.supplier, sku)
         if listing and listing["currency"] == group_buy.currency:
             products[sku] = build_product(sku, listing, freight_bp=group_buy.max_freight_bp)
     return replace(group_buy, products=tuple(products.values()))

@@ -14,7 +14,6 @@ from dataclasses import dataclass, replace
 from itertools import islice
 from typing import Any, cast
 
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -146,10 +145,8 @@ def list_own_group_buys(tx: Transaction, context: NodeContext) -> dict[str, Grou
     return _parse_group_buys(own_records.get_own_records(tx, context, records.GROUP_BUY).items())
 
 
-def publish_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy | None) -> None:
+def publish_group_buy(tx: Transaction, context: NodeContext, key: str, group_buy: GroupBuy | None) -> None:
     """Publish the state of one of this member's group buys to all members; None deletes it."""
-    tx = mailbox.tx
-    context = mailbox.context
     changes = [(records.GROUP_BUY, key.encode(), None if group_buy is None else group_buy.to_record())]
     rows = [product.to_row() for product in group_buy.products] if group_buy else []
     for start in _PART_STARTS:

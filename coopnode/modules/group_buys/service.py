@@ -35,6 +35,8 @@ from coopnode.modules.group_buys import (
 from coopnode.modules.group_buys.queries import GroupBuyEntry, Pieces
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog import records
 from coopnode.protocol.decimals import Quantity, encode_decimal
@@ -135,8 +137,8 @@ def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
         latest = queries.list_requests(order)[-1]
         if group_buy is not None and group_buy.status is GroupBuyStatus.OPEN:
             entry = GroupBuyEntry(mailbox.context.member_id, key, group_buy)
-            group_buy = price_lists.add_products(mailbox, entry, queries.get_pieces(latest))
-        reason = _get_rejection_message(mailbox, latest, counted, group_buy)
+            group_buy = price_lists.add_products(mailbox.tx, mailbox.context, entry, queries.get_pieces(latest))
+        reason = _get_rejection_message(mailbox.tx, mailbox.context, latest, counted, group_buy)
         if group_buy is None or (reason and (counted is None or group_buy.status is GroupBuyStatus.CANCELED)):
             reject_order(mailbox, order, (reason or CLOSED_MESSAGE).id)
         elif group_buy.status is GroupBuyStatus.BOUGHT:  # a change crossed the quote
@@ -158,7 +160,7 @@ def update_claims(mailbox: MessageBox, key: str, group_buy: GroupBuy, before: Pi
         if (claimed := product.claimed_pieces - before[product.sku] + after[product.sku])
         or not group_buy.offers_price_list
     )
-    queries.publish_group_buy(mailbox, key, group_buy := replace(group_buy, products=products))
+    queries.publish_group_buy(mailbox.tx, mailbox.context, key, group_buy := replace(group_buy, products=products))
     advance_group_buy(mailbox, key, group_buy)
 
 
@@ -175,9 +177,9 @@ def advance_group_buys(mailbox: MessageBox) -> None:
     cutoff_ms = mailbox.context.env.now_ms() - RETENTION_MS
     for key, group_buy in queries.list_own_group_buys(mailbox.tx, mailbox.context).items():
         if group_buy.status in (GroupBuyStatus.BOUGHT, GroupBuyStatus.CANCELED) and group_buy.closes_ms < cutoff_ms:
-            rows = _list_sales(mailbox, key)
+            rows = _list_sales(mailbox.tx, mailbox.context, key)
             if all(row.updated_at_ms < cutoff_ms for row in rows):  # goods may come months after closing
-                queries.publish_group_buy(mailbox, key, None)
+                queries.publish_group_buy(mailbox.tx, mailbox.context, key, None)
         elif group_buy.status in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING):  # later, only messages change anything
             with mailbox.isolate(MODULE.name, part=f"group buy {key}"):
                 entry = GroupBuyEntry(mailbox.context.member_id, key, group_buy)
@@ -188,8 +190,8 @@ def advance_group_buy(
     mailbox: MessageBox, key: str, group_buy: GroupBuy, *, must_divide: bool = False, is_received: bool = False
 ) -> None:
     """Take the action that a group buy's status requires. *is_received*: a delivery has just been entered."""
-    purchase = _find_bulk_order(mailbox, key)
-    if group_buy.status is GroupBuyStatus.OPEN and _is_due_to_close(mailbox, key, group_buy):
+    purchase = _find_bulk_order(mailbox.tx, mailbox.context, key)
+    if group_buy.status is GroupBuyStatus.OPEN and _is_due_to_close(mailbox.tx, mailbox.context, key, group_buy):
         close_and_purchase(mailbox, key, group_buy)
     elif group_buy.supplier:
         if group_buy.status is GroupBuyStatus.BOUGHT:
@@ -198,7 +200,7 @@ def advance_group_buy(
     elif group_buy.status is GroupBuyStatus.BUYING:
         _track_bulk_order(mailbox, key, group_buy, purchase)
     elif group_buy.status is GroupBuyStatus.BOUGHT and purchase is not None:
-        order = load_order(mailbox, purchase.thread_id)
+        order = load_order(mailbox.tx, purchase.thread_id)
         if order.status is OrderStatus.CANCELED:
             cancel_group_buy(mailbox, key, group_buy, "rejected")
         elif order.number and (must_divide or any(event.kind in _CHANGE_EVENTS for event in order.history)):
@@ -231,8 +233,8 @@ def close_and_purchase(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> No
         cancel_group_buy(mailbox, key, group_buy, "not_selling")
     else:
         # Save first, because placing the order triggers handlers that read it.
-        queries.publish_group_buy(mailbox, key, group_buy)
-        if not group_buy.supplier and _find_bulk_order(mailbox, key) is None:
+        queries.publish_group_buy(tx, context, key, group_buy)
+        if not group_buy.supplier and _find_bulk_order(tx, context, key) is None:
             _request_bulk_order(mailbox, key, group_buy, items)
 
 
@@ -240,23 +242,23 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
     """Cancel a group buy and its orders. *reason* is a key of CANCELLATION_MESSAGES."""
     closes_ms = min(group_buy.closes_ms, mailbox.context.env.now_ms())
     canceled = replace(group_buy, status=GroupBuyStatus.CANCELED, closes_ms=closes_ms, cancel_reason=reason)
-    queries.publish_group_buy(mailbox, key, canceled)
-    purchase = _find_bulk_order(mailbox, key)
+    queries.publish_group_buy(mailbox.tx, mailbox.context, key, canceled)
+    purchase = _find_bulk_order(mailbox.tx, mailbox.context, key)
     if purchase is not None and purchase.status in (*_PENDING_STATUSES, OrderStatus.ACCEPTED):
-        order = load_order(mailbox, purchase.thread_id)
+        order = load_order(mailbox.tx, purchase.thread_id)
         body: EventBody = {"event": OrderEventKind.CANCEL.value, "reason": PURCHASE_CANCELED_MESSAGE.id}
         mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=purchase.thread_id, to=[order.seller])
-    for row in _list_sales(mailbox, key):
+    for row in _list_sales(mailbox.tx, mailbox.context, key):
         if row.status in _PENDING_STATUSES:
-            reject_order(mailbox, load_order(mailbox, row.thread_id), CANCELLATION_MESSAGES[reason].id)
+            reject_order(mailbox, load_order(mailbox.tx, row.thread_id), CANCELLATION_MESSAGES[reason].id)
         elif row.status == OrderStatus.ACCEPTED:
             body = {"event": OrderEventKind.CANCEL.value, "reason": CANCELLATION_MESSAGES[reason].id}
-            sending.send_event(mailbox, load_order(mailbox, row.thread_id), OrderSide.SELLER, body)
+            sending.send_event(mailbox, load_order(mailbox.tx, row.thread_id), OrderSide.SELLER, body)
 
 
-def get_own_delivery_details(mailbox: MessageBox) -> tuple[RequestBody, dict[str, Any]]:
+def get_own_delivery_details(tx: Transaction, context: NodeContext) -> tuple[RequestBody, dict[str, Any]]:
     """Return this member's location and contact details for an order, taken from their profile."""
-    profile = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id).get_profile()
+    profile = SellerTerms(tx, context, context.member_id).get_profile()
     contact: dict[str, Any] = {name: profile[name] for name in ("name", "phone") if name in profile}
     return cast("RequestBody", select_fields(profile, "country", "place")), contact
 
@@ -265,7 +267,7 @@ def get_own_delivery_details(mailbox: MessageBox) -> tuple[RequestBody, dict[str
 
 
 def _request_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, items: list[tuple[str, Quantity]]) -> None:
-    destination, customer = get_own_delivery_details(mailbox)
+    destination, customer = get_own_delivery_details(mailbox.tx, mailbox.context)
     fields: RequestBody = {**destination, FOR_GROUP_BUY: key}
     checkout_id = queries.derive_checkout_id(mailbox.context.member_id, key)
     try:
@@ -288,20 +290,22 @@ def _track_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, purcha
     elif purchase.status == OrderStatus.QUOTED:
         _review_quote(mailbox, key, group_buy, purchase.thread_id)
     else:
-        _divide(mailbox, key, group_buy, load_order(mailbox, purchase.thread_id))
+        _divide(mailbox, key, group_buy, load_order(mailbox.tx, purchase.thread_id))
 
 
 def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id: bytes) -> None:
     """Place the bulk order, or ask again without the products that are sold out or above their price limit."""
-    order = load_order(mailbox, thread_id)
+    order = load_order(mailbox.tx, thread_id)
     authorization = mailbox.tx.table(OrderTable).get_price_limit(thread_id)
     if order.status is not OrderStatus.QUOTED or order.request is None or order.quote is None:
         return
     if authorization is None:  # lost in a restore from backup
-        details = customers.prepare_customer(mailbox, get_own_delivery_details(mailbox)[1], is_guest=False)
+        details = customers.prepare_customer(
+            mailbox, get_own_delivery_details(mailbox.tx, mailbox.context)[1], is_guest=False
+        )
         checkout_id = queries.derive_checkout_id(mailbox.context.member_id, key)
         buyer_automation.save_authorization(
-            mailbox, thread_id, checkout_id, msgspec.to_builtins(details), PriceLimit(-1, "")
+            mailbox.tx, thread_id, checkout_id, msgspec.to_builtins(details), PriceLimit(-1, "")
         )
     method_index = buyer_automation.find_shipping_method(order, "") or 0
     costs = compute_costs(group_buy.products, compute_quote_total(order.quote, method_index))
@@ -342,23 +346,23 @@ def _divide(
         replace(row, bought_pieces=min(costs.get(row.sku, ProductCost()).pieces, 10**9)) for row in group_buy.products
     )
     if (bought := replace(group_buy, status=GroupBuyStatus.BOUGHT, products=products)) != group_buy:
-        queries.publish_group_buy(mailbox, key, bought)
+        queries.publish_group_buy(mailbox.tx, mailbox.context, key, bought)
     requested = [queries.get_pieces(share.request) for share in shares]
     divided = {
         row.sku: _divide_among_shares(row, costs.get(row.sku, ProductCost()), shares, requested) for row in products
     }
     for index, share in enumerate(shares, 1):
         parts = {sku: rows[index] for sku, rows in divided.items() if rows[index].pieces}
-        share = replace(share, order=load_order(mailbox, share.thread_id))
+        share = replace(share, order=load_order(mailbox.tx, share.thread_id))
         if share.order.number:
             _amend_share(mailbox, share, parts)
             if may_propose and parts:
-                _propose_costs(mailbox, load_order(mailbox, share.thread_id), parts)
+                _propose_costs(mailbox, load_order(mailbox.tx, share.thread_id), parts)
         elif share.order.status is not OrderStatus.ORDERED and not parts:
             reject_order(mailbox, share.order, SHORTAGE_MESSAGE.id)
         elif share.order.status is OrderStatus.REQUESTED or _awaits_consent(share):
             pieces = requested[index - 1]
-            body = _build_share_quote(mailbox, group_buy, total, parts, pieces)
+            body = _build_share_quote(mailbox.context, group_buy, total, parts, pieces)
             if purchase is not None:
                 body |= {"fee_bp": (purchase.quote or {}).get("fee_bp", 0), "fee_payer": group_buy.seller}
             if short := [sku for sku in pieces if parts.get(sku, ProductCost()).pieces < pieces[sku]]:
@@ -470,7 +474,7 @@ def _split_deposit(part: ProductCost) -> list[ProductCost]:
 
 
 def _build_share_quote(
-    mailbox: MessageBox, group_buy: GroupBuy, purchase: OrderTotal, parts: Mapping[str, ProductCost], requested: Pieces
+    context: NodeContext, group_buy: GroupBuy, purchase: OrderTotal, parts: Mapping[str, ProductCost], requested: Pieces
 ) -> QuoteBody:
     """Build the quote for one group buy participant. Prices include tax at the supplier's rate."""
     taxes = {
@@ -490,14 +494,14 @@ def _build_share_quote(
     method: QuotedShipping = {"name": PICKUP_METHOD_NAME, "kind": ShippingKind.PICKUP.value, "fee_minor": fee_minor}
     if group_buy.pickup_location:
         method["location"] = group_buy.pickup_location
-    state = mailbox.context.require_state()
+    state = context.require_state()
     return {
         "event": OrderEventKind.QUOTE.value,
         "currency": group_buy.currency,
         "lines": lines,
         "shipping_methods": [method],
-        "until_ms": mailbox.context.env.now_ms() + SHARE_QUOTE_TTL_MS,
-        "fee_bp": scheduled_effects.get_fee_bp(state, mailbox.context.env.now_ms()),
+        "until_ms": context.env.now_ms() + SHARE_QUOTE_TTL_MS,
+        "fee_bp": scheduled_effects.get_fee_bp(state, context.env.now_ms()),
         "block": state.slot,
         **({"on_statement": True} if statements.is_central_billing_enabled(state.policy) else {}),
     }
@@ -549,10 +553,10 @@ def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Sh
     """Return the participants' orders that have not ended, oldest first. Also rejects former members' requests."""
     state = mailbox.context.require_state()
     shares = []
-    for row in _list_sales(mailbox, key):
+    for row in _list_sales(mailbox.tx, mailbox.context, key):
         if row.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
             continue
-        order = load_order(mailbox, row.thread_id)
+        order = load_order(mailbox.tx, row.thread_id)
         if (request := queries.find_counted_request(order, group_buy)) is None:
             continue
         if order.status is not OrderStatus.REQUESTED or state.is_member(get_party_member_id(order.buyer)):
@@ -563,7 +567,11 @@ def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Sh
 
 
 def _get_rejection_message(
-    mailbox: MessageBox, request: DirectMessage, counted: DirectMessage | None, group_buy: GroupBuy | None
+    tx: Transaction,
+    context: NodeContext,
+    request: DirectMessage,
+    counted: DirectMessage | None,
+    group_buy: GroupBuy | None,
 ) -> Message | None:
     """Return why a request cannot join the group buy or replace the *counted* one, or None."""
     if group_buy is None or group_buy.status is not GroupBuyStatus.OPEN or request.sent_at_ms > group_buy.closes_ms:
@@ -581,7 +589,7 @@ def _get_rejection_message(
         or not (queries.covers(after, before) or group_buy.allows_withdrawal)
     ):
         return INVALID_SHARE_MESSAGE
-    if not mailbox.context.require_state().is_member(request.member_id):
+    if not context.require_state().is_member(request.member_id):
         return NOT_A_MEMBER_MESSAGE
     is_full = (counted is None and len(group_buy.shares) >= MAX_GROUP_BUY_SHARES) or any(
         row.claimed_pieces + after[row.sku] - before[row.sku] > (row.max_pieces or MAX_GROUP_BUY_PIECES)
@@ -590,23 +598,24 @@ def _get_rejection_message(
     if is_full or len(group_buy.products) > MAX_GROUP_BUY_PRODUCTS:
         return FULL_MESSAGE
     return (
-        None if queries.covers(before, after) or _is_within_limit(mailbox, request, group_buy) else LARGE_SHARE_MESSAGE
+        None
+        if queries.covers(before, after) or _is_within_limit(tx, context, request, group_buy)
+        else LARGE_SHARE_MESSAGE
     )
 
 
-def _is_within_limit(mailbox: MessageBox, request: DirectMessage, group_buy: GroupBuy) -> bool:
+def _is_within_limit(tx: Transaction, context: NodeContext, request: DirectMessage, group_buy: GroupBuy) -> bool:
     """Return whether a member's shares together leave room for others, or the member has a trade account."""
-    tx = mailbox.tx
-    own_id = mailbox.context.member_id
+    own_id = context.member_id
     account = customer_accounts.get_accounts(tx).find_terms(own_id, request.member_id)
     if account is not None and account.is_approved:
         return True
-    key = queries.get_initial_request(load_order(mailbox, request.thread_id))[GROUP_BUY]
+    key = queries.get_initial_request(load_order(tx, request.thread_id))[GROUP_BUY]
     others = [
         counted
-        for row in _list_sales(mailbox, key)
+        for row in _list_sales(tx, context, key)
         if row.member_id == request.member_id and row.thread_id != request.thread_id and row.status in _PENDING_STATUSES
-        if (counted := queries.find_counted_request(load_order(mailbox, row.thread_id), group_buy))
+        if (counted := queries.find_counted_request(load_order(tx, row.thread_id), group_buy))
     ]
     pieces = queries.get_pieces(request, *others)
     percent = max(MIN_MEMBER_PERCENT, load_limits(tx).stock_percent)
@@ -616,10 +625,10 @@ def _is_within_limit(mailbox: MessageBox, request: DirectMessage, group_buy: Gro
     )
 
 
-def _is_due_to_close(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> bool:
+def _is_due_to_close(tx: Transaction, context: NodeContext, key: str, group_buy: GroupBuy) -> bool:
     """Return whether a group buy is full, or past its deadline and grace period."""
-    meta = mailbox.tx.meta
-    now_ms = mailbox.context.env.now_ms()
+    meta = tx.meta
+    now_ms = context.env.now_ms()
     if group_buy.products and all(0 < product.max_pieces <= product.claimed_pieces for product in group_buy.products):
         return True
     if now_ms < group_buy.closes_ms:
@@ -634,11 +643,11 @@ def _deadline_key(key: str) -> str:
     return f"group_buy_deadline/{key}"
 
 
-def _list_sales(mailbox: MessageBox, key: str) -> list[OrderRow]:
-    return mailbox.tx.table(OrderTable).list_sales_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key))
+def _list_sales(tx: Transaction, context: NodeContext, key: str) -> list[OrderRow]:
+    return tx.table(OrderTable).list_sales_by_cart(queries.derive_checkout_id(context.member_id, key))
 
 
-def _find_bulk_order(mailbox: MessageBox, key: str) -> OrderRow | None:
+def _find_bulk_order(tx: Transaction, context: NodeContext, key: str) -> OrderRow | None:
     """Return the order placed with the supplier, if any."""
-    rows = mailbox.tx.table(OrderTable).list_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key))
+    rows = tx.table(OrderTable).list_by_cart(queries.derive_checkout_id(context.member_id, key))
     return next((row for row in rows if row.side == OrderSide.BUYER), None)

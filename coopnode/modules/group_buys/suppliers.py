@@ -21,7 +21,6 @@ from coopnode.modules.group_buys.rpc_schemas import (
 )
 from coopnode.node.catalog.schemas import ListingPriceSchema
 from coopnode.node.catalog.unit_prices import format_price
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -46,7 +45,6 @@ def import_price_list(tx: Transaction, context: NodeContext, request: ImportSupp
     """Publish what has changed in a price list."""
     context.require_member()
     own_records.check_disk_quota(context)
-    mailbox = MessageBox(tx, context)
     prefix = price_lists.make_key(request.supplier)
     listings = {sku: _parse_listing(sku, value, request.tax) for sku, value in request.listings.items()}
     currencies = {listing.get("currency") for listing in listings.values()}
@@ -54,19 +52,19 @@ def import_price_list(tx: Transaction, context: NodeContext, request: ImportSupp
         raise InvalidInputError(
             "A price list needs 1 to {limit} products with a current price, in one currency.", limit=MAX_LISTINGS
         )
-    supplier = price_lists.get_supplier(mailbox, request.supplier) or {"name": " ".join(request.supplier.split())}
+    supplier = price_lists.get_supplier(tx, context, request.supplier) or {"name": " ".join(request.supplier.split())}
     supplier |= own_records.omit_empty({"currency": currencies.pop(), "email": parse_email(request.email)})
     saved = own_records.get_own_records(tx, context, SUPPLIER_LISTING)
     old = {key: unpack(value) for key, value in saved.items() if key.startswith(prefix)}
     new = {prefix + sku.encode(): dict(listing) for sku, listing in listings.items()}
     changes = [(SUPPLIER_LISTING, key, new.get(key)) for key in old | new if old.get(key) != new.get(key)]
     own_records.publish_records(tx, context, [(SUPPLIER, prefix, supplier), *changes])
-    return ImportedSupplierList(len(listings), list(_reprice(mailbox, supplier["name"], listings)))
+    return ImportedSupplierList(len(listings), list(_reprice(tx, context, supplier["name"], listings)))
 
 
 def remove_price_list(tx: Transaction, context: NodeContext, request: RemoveSupplierList) -> OutsideSupplierList:
     """Delete a supplier and their listings. Closed group buys have their own copy of the terms."""
-    if (supplier := price_lists.get_supplier(MessageBox(tx, context), request.supplier)) is None:
+    if (supplier := price_lists.get_supplier(tx, context, request.supplier)) is None:
         raise NotFoundError("You have no price list of '{name}'.", name=truncate_input(request.supplier))
     for row in queries.list_own_group_buys(tx, context).values():
         if row.supplier == supplier["name"] and (row.status is GroupBuyStatus.OPEN or row.is_unsent):
@@ -89,12 +87,12 @@ def _parse_listing(sku: str, value: bytes, tax: str) -> ListingRecord:
     return listing
 
 
-def _reprice(mailbox: MessageBox, supplier: str, listings: dict[str, ListingRecord]) -> Iterator[str]:
+def _reprice(tx: Transaction, context: NodeContext, supplier: str, listings: dict[str, ListingRecord]) -> Iterator[str]:
     """Put new prices on the purchase orders that are not sent, and describe that. Members' limits stay as agreed."""
-    for key, listed in queries.list_own_group_buys(mailbox.tx, mailbox.context).items():
+    for key, listed in queries.list_own_group_buys(tx, context).items():
         if listed.supplier != supplier or not (listed.status is GroupBuyStatus.OPEN or listed.is_unsent):
             continue
-        products = list((queries.get_own_group_buy(mailbox.tx, mailbox.context, key) or listed).products)
+        products = list((queries.get_own_group_buy(tx, context, key) or listed).products)
         for index, product in enumerate(products):
             old = product.listing
             new = listings.get(product.sku, {})
@@ -109,7 +107,7 @@ def _reprice(mailbox: MessageBox, supplier: str, listings: dict[str, ListingReco
                 yield _(
                     "The price of '{title}' has changed. Members are asked before they pay more.", title=product.title
                 )
-        queries.publish_group_buy(mailbox, key, replace(listed, products=tuple(products)))
+        queries.publish_group_buy(tx, context, key, replace(listed, products=tuple(products)))
 
 
 def get_price(group_buy: GroupBuy, product: GroupBuyProduct) -> ListingPriceSchema:

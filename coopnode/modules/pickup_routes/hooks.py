@@ -5,7 +5,6 @@ from __future__ import annotations
 from coopnode.common.i18n import Message
 from coopnode.modules.pickup_routes import operations, route_tracking, service
 from coopnode.modules.pickup_routes.rpc_schemas import ListPickupRoutes
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import hooks as core_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -27,7 +26,7 @@ def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: O
         return
     if "collector" in (local.order.placement or {}) or previous.status != local.order.status:
         for sibling in tx.table(OrderTable).list_by_cart(row.cart_id):
-            if sibling.thread_id != row.thread_id and route_tracking.is_route(local.mailbox, sibling.thread_id):
+            if sibling.thread_id != row.thread_id and route_tracking.is_route(local.mailbox.tx, sibling.thread_id):
                 local.mailbox.dispatch(ORDER_MESSAGE_KIND, sibling.thread_id)
 
 
@@ -50,7 +49,7 @@ def advance_order(tx: Transaction, local: LocalOrder) -> bool:
         route_tracking.report_stops(mailbox, thread_id, order)
         route_tracking.order_route(mailbox, thread_id, order)
         return True
-    if body := route_tracking.build_carrier_event(mailbox, order):
+    if body := route_tracking.build_carrier_event(mailbox.tx, mailbox.context, order):
         sending.send_event(mailbox, order, OrderSide.SELLER, body)
     return body is not None
 
@@ -59,12 +58,11 @@ def advance_order(tx: Transaction, local: LocalOrder) -> bool:
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Name the routes on offer, and the open deliveries that this node carries or has asked for."""
     routes = operations.list_pickup_routes(tx, context, ListPickupRoutes()).pickup_routes
-    mailbox = MessageBox(tx, context)
     count = 0
     for side in (OrderSide.SELLER.value, OrderSide.BUYER.value, GUEST_SIDE):
         waiting = () if side == OrderSide.SELLER else (OrderStatus.QUOTED.value,)
         orders = OrderFilter(side, statuses=(*_OPEN_STATUSES, *waiting))
         rows = tx.table(OrderTable).search(orders, tx.table(OrderTable).count(orders))
-        count += sum(route_tracking.is_route(mailbox, row.thread_id) for row in rows)
+        count += sum(route_tracking.is_route(tx, row.thread_id) for row in rows)
     deliveries = [Message("Open deliveries: {count}", count=count)] if count else []
     return [*(Message("Pickup route: {name}", name=route.name) for route in routes), *deliveries]

@@ -74,7 +74,7 @@ def list_route_deliveries(
     order_filter = OrderFilter(OrderSide.SELLER, statuses=tuple(map(str, STATUS_FILTERS["open"])))
     rows = tx.table(OrderTable).search(order_filter, MAX_ORDER_ROWS, sort="date")
     return schemas.RouteDeliveryList(
-        [load_order_view(mailbox, row.thread_id, OrderSide.SELLER) for row in rows if is_route(mailbox, row.thread_id)]
+        [load_order_view(mailbox, row.thread_id, OrderSide.SELLER) for row in rows if is_route(tx, row.thread_id)]
     )
 
 

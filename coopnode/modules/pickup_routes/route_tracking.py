@@ -7,7 +7,9 @@ price and the status. These functions depend on state alone and are safe to repe
 from __future__ import annotations
 
 from coopnode.modules.pickup_routes import CARRIER_DROPPED, NOTHING_TO_COLLECT, STOP_DROPPED, service
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import decode_decimal, encode_decimal
 from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.messaging.messages import get_party_member_id, get_party_seat, is_guest_party
@@ -26,9 +28,9 @@ MAX_LISTED_GOODS = 20
 _ACTIVE = (OrderStatus.ORDERED, OrderStatus.ACCEPTED, OrderStatus.SHIPPED)
 
 
-def is_route(mailbox: MessageBox, thread_id: bytes) -> bool:
+def is_route(tx: Transaction, thread_id: bytes) -> bool:
     """Return whether an order is a consolidated delivery."""
-    first = mailbox.load_thread(thread_id).first_message
+    first = load_thread(tx, thread_id).first_message
     return first is not None and "stops" in first.body
 
 
@@ -60,7 +62,7 @@ def order_route(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
 
 def report_stops(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> None:
     """As the buyer, tell the carrier what has changed at the stops, and cancel the delivery if none is left."""
-    stops = _load_stop_orders(mailbox, thread_id, route)
+    stops = _load_stop_orders(mailbox.tx, thread_id, route)
     if route.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
         body: EventBody = {"event": OrderEventKind.COMMENT.value, "text": CARRIER_DROPPED.id}
         for stop_id, stop in stops.items():
@@ -76,14 +78,14 @@ def report_stops(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> No
         _send(mailbox, thread_id, route, {"event": OrderEventKind.UPDATE_PICKUPS.value, "pickups": pickups})
 
 
-def build_carrier_event(mailbox: MessageBox, route: OrderState) -> EventBody | None:
+def build_carrier_event(tx: Transaction, context: NodeContext, route: OrderState) -> EventBody | None:
     """Return the carrier's next automatic event: a lower price, the departure, or the completion of the delivery."""
     pickups = get_pickups(route)
     remaining = [row for row in pickups if row["status"] != PickupStatus.CANCELED]
     if not remaining or route.status not in (OrderStatus.ACCEPTED, OrderStatus.SHIPPED, OrderStatus.RECEIVED):
         return None
     if route.status is OrderStatus.ACCEPTED and len(remaining) < len(pickups):
-        price_minor = _compute_reduced_price(mailbox, route, {row["member"] for row in remaining})
+        price_minor = _compute_reduced_price(tx, context, route, {row["member"] for row in remaining})
         if price_minor < decode_decimal(route.lines[0].quoted["unit_price_minor"]) and not _has_discount(route):
             return drafts.build_event(
                 route, drafts.set_prices(route, {0: {"unit_price_minor": price_minor}}), STOP_DROPPED.id
@@ -101,14 +103,14 @@ def _has_discount(route: OrderState) -> bool:
     return "allowance_minor" in route.lines[0].quoted
 
 
-def _compute_reduced_price(mailbox: MessageBox, route: OrderState, members: set[bytes]) -> int:
+def _compute_reduced_price(tx: Transaction, context: NodeContext, route: OrderState, members: set[bytes]) -> int:
     """Return the agreed price less what the dropped stops cost, or its share by stops if the route is not offered."""
     request = route.request or {}
     quote = route.quote or {}
     agreed_minor = int(decode_decimal(quote["lines"][0]["unit_price_minor"]))
     stops = [stop for stop in request["stops"] if stop[0] in members]
     before, after = (
-        service.quote_pickup_route(mailbox.tx, mailbox.context, {**request, "stops": rows}).lines
+        service.quote_pickup_route(tx, context, {**request, "stops": rows}).lines
         for rows in (request["stops"], stops or request["stops"])
     )
     if not before or not after:
@@ -116,15 +118,15 @@ def _compute_reduced_price(mailbox: MessageBox, route: OrderState, members: set[
     return max(0, agreed_minor - int(before[0]["unit_price_minor"]) + int(after[0]["unit_price_minor"]))
 
 
-def _load_stop_orders(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> dict[bytes, OrderState]:
+def _load_stop_orders(tx: Transaction, thread_id: bytes, route: OrderState) -> dict[bytes, OrderState]:
     """Return the accepted orders of the same checkout that the carrier collects, by ID, in visiting order."""
-    row = mailbox.tx.table(OrderTable).get(thread_id, GUEST_SIDE if is_guest_party(route.buyer) else "buyer")
-    siblings = mailbox.tx.table(OrderTable).list_by_cart(row.cart_id) if row and row.cart_id else []
+    row = tx.table(OrderTable).get(thread_id, GUEST_SIDE if is_guest_party(route.buyer) else "buyer")
+    siblings = tx.table(OrderTable).list_by_cart(row.cart_id) if row and row.cart_id else []
     stops = {}
     for member_id, _ in (route.request or {})["stops"]:
         for sibling in siblings:
             if sibling.member_id == member_id and sibling.number:
-                order = loading.reduce_thread(mailbox.load_thread(sibling.thread_id))
+                order = loading.reduce_thread(load_thread(tx, sibling.thread_id))
                 if order and (order.placement or {}).get("collector") == get_party_member_id(route.seller):
                     stops[sibling.thread_id] = order
     return stops

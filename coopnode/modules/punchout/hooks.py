@@ -59,4 +59,4 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
     """Keep the procurement system informed."""
     if row.side == GUEST_SIDE and row.cart_id is not None:
-        notices.queue_notices(local.mailbox, local.thread_id, local.order, row.cart_id)
+        notices.queue_notices(local.mailbox.tx, local.mailbox.context, local.thread_id, local.order, row.cart_id)

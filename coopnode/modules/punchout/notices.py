@@ -20,7 +20,6 @@ from coopnode.modules.punchout import carts, cxml_reader, cxml_writer, purchase_
 from coopnode.modules.punchout.cxml_writer import DocumentStamp, LineStatus
 from coopnode.modules.punchout.models import PunchOutError, PunchOutItem, PurchaseOrder
 from coopnode.modules.punchout.tables import PunchOutDocumentRow, PunchOutTable
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.jobs import JobResult
 from coopnode.node.storage import Transaction
@@ -44,9 +43,8 @@ def create_stamp(context: NodeContext) -> DocumentStamp:
     return DocumentStamp(f"{now_ms}.{context.env.random_bytes(8).hex()}@{context.member_id.hex()[:16]}", now_ms)
 
 
-def queue_notices(mailbox: MessageBox, thread_id: bytes, order: OrderState, cart_id: bytes) -> None:
+def queue_notices(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, cart_id: bytes) -> None:
     """Queue what a procurement system has not yet been told about one seller's order."""
-    tx = mailbox.tx
     row = tx.table(PunchOutTable).get_order(cart_id)
     connection = None if row is None else tx.table(PunchOutTable).get_connection(row.account_id)
     if row is None or connection is None or not connection.outbound_url:
@@ -58,7 +56,7 @@ def queue_notices(mailbox: MessageBox, thread_id: bytes, order: OrderState, cart
         previous = latest.get(subject)
         if previous is not None and previous.digest == digest:
             continue
-        stamp = create_stamp(mailbox.context)
+        stamp = create_stamp(context)
         number = 1 + sum(document.number for document in tx.table(PunchOutTable).list_documents(row.account_id, 1))
         request = str(write(stamp, "" if previous is None else previous.payload_id))
         document = PunchOutDocumentRow(

@@ -238,7 +238,7 @@ def _list_live_orders(tx: Transaction, cart_id: bytes) -> list[OrderRow]:
 
 def _cancel(mailbox: MessageBox, cart_id: bytes) -> str:
     rows = _list_live_orders(mailbox.tx, cart_id)
-    if any(order_operations.load_order(mailbox, row.thread_id).shipments for row in rows):
+    if any(order_operations.load_order(mailbox.tx, row.thread_id).shipments for row in rows):
         raise PunchOutError(409, "Goods have already shipped, so nothing was canceled. Use the order's page instead.")
     for row in rows:
         order_operations.send_order_event(mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})

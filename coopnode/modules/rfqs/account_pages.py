@@ -15,7 +15,6 @@ from coopnode.modules.rfqs import company_requests, forms
 from coopnode.modules.rfqs import service as requests
 from coopnode.modules.rfqs.company_requests import RFQS_PATH
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
@@ -37,13 +36,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     def build_list(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, _request: web.Request) -> Json:
         sites = saved_details.list_addresses(tx, access.company.account_id)
         return {
-            "rfqs": requests.list_rfqs(MessageBox(tx, context), access.company.account_id),
+            "rfqs": requests.list_rfqs(tx, context, access.company.account_id),
             "sellers": forms.list_sellers(catalog),
             "sites": [(str(key), f"{site.name}, {site.street}, {site.city}") for key, site in sites.items()],
         }
 
     def build_comparison(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
-        rfq = requests.load_rfq(MessageBox(tx, context), access.company.account_id, request.match_info["id"])
+        rfq = requests.load_rfq(tx, context, access.company.account_id, request.match_info["id"])
         return {
             "rfq": rfq,
             "purchases": {

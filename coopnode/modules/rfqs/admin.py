@@ -17,7 +17,6 @@ from coopnode.modules.rfqs import forms, operations, service
 from coopnode.modules.rfqs import rpc_schemas as schemas
 from coopnode.modules.rfqs.service import MEMBER_ACCOUNT
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import loading, offers
@@ -57,10 +56,12 @@ def _create_buyer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Compare the quotes for one request, or list the requests with a form for a new one."""
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            mailbox = MessageBox(tx, admin.node.context)
             if "id" in request.match_info:
-                return {"rfq": service.load_rfq(mailbox, MEMBER_ACCOUNT, request.match_info["id"])}
-            listed = {"rfqs": service.list_rfqs(mailbox, MEMBER_ACCOUNT), "sellers": forms.list_sellers(catalog)}
+                return {"rfq": service.load_rfq(tx, admin.node.context, MEMBER_ACCOUNT, request.match_info["id"])}
+            listed = {
+                "rfqs": service.list_rfqs(tx, admin.node.context, MEMBER_ACCOUNT),
+                "sellers": forms.list_sellers(catalog),
+            }
             return {"rfq": None, **listed}
 
         return build
@@ -79,12 +80,11 @@ def _create_seller_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             context = admin.node.context
-            mailbox = MessageBox(tx, context)
             terms = SellerTerms(tx, context, context.member_id)
-            row, order = operations.find_received(mailbox, request.match_info["order"])
-            address = loading.load_customer_details(mailbox, order).shipping_address
+            row, order = operations.find_received(tx, request.match_info["order"])
+            address = loading.load_customer_details(tx, order).shipping_address
             return {
-                "rfq": service.build_view(mailbox, row.thread_id, [row]),
+                "rfq": service.build_view(tx, context, row.thread_id, [row]),
                 "customer": row.customer or catalog.get_member_name(row.member_id),
                 "destination": address and f"{address.postcode} {address.city}, {address.country}",
                 "form": form or forms.build_answer_form(terms, order, offers.find_offer(tx, order)),

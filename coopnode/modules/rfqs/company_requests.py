@@ -66,8 +66,7 @@ def accept_quote(
     Raises NodeError, with status 409 if the seller has replaced the quote or it has expired.
     """
     access = users.require_access(tx, user_id, CompanyRole.REQUESTER)
-    mailbox = MessageBox(tx, context)
-    answers = requests.load_rfq(mailbox, access.company.account_id, reference).answers
+    answers = requests.load_rfq(tx, context, access.company.account_id, reference).answers
     answer = next((row for row in answers if row.quote and row.quote.id == quote_id and row.status == "quoted"), None)
     if answer is None:
         raise NodeError("This quote has changed or expired. Nothing was ordered.", status=409, code="quote_changed")
@@ -75,7 +74,7 @@ def accept_quote(
     if (existing := find_purchase(tx, thread_id)) is not None:
         return existing
     sent = tx.table(SentRfqTable).get(thread_id)
-    quote = order_operations.load_order(mailbox, thread_id).quote
+    quote = order_operations.load_order(tx, thread_id).quote
     if sent is None or quote is None:
         raise NotFoundError("Order not found.")
     items = sum_by_sku((line["sku"], line["quantity"]) for line in quote["lines"] if not is_deposit(line))
@@ -84,7 +83,7 @@ def accept_quote(
     )
     request = PurchaseRequest(
         (SellerOrderDraft(bytes.fromhex(answer.member), tuple(items.items()), limit, offer_id=quote["offer"]),),
-        loading.load_guest_contact(mailbox, thread_id)[0].shipping_address,
+        loading.load_guest_contact(tx, context, thread_id)[0].shipping_address,
         cost_center,
         purchase_order_number,
         request_fields={"language": get_locale()},
@@ -106,16 +105,13 @@ def find_purchase(tx: Transaction, thread_id: bytes) -> PurchaseRow | None:
     return purchase if is_sold else None
 
 
-def notify_requester(mailbox: MessageBox, thread_id: bytes, order: OrderState, rfq_id: bytes) -> None:
+def notify_requester(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, rfq_id: bytes) -> None:
     """Email the user who sent an RFQ when a seller first quotes. Later quotes send nothing, so a seller cannot spam."""
-    tx = mailbox.tx
-    sent = mailbox.tx.table(SentRfqTable).get(thread_id) if order.status is OrderStatus.QUOTED else None
+    sent = tx.table(SentRfqTable).get(thread_id) if order.status is OrderStatus.QUOTED else None
     if sent is None or not sent.requester:
         return
     tx.table(SentRfqTable).save(replace(sent, requester=""))
     for user in users.list_active_users(tx, sent.account_id, CompanyRole.REQUESTER):
         if user.email == sent.requester:
             text = Message("A seller has answered your request “{title}”:", title=(order.request or {})["rfq"]["title"])
-            notifications.queue_email(
-                tx, mailbox.context, user, Message("New quote"), text, f"{RFQS_PATH}/{rfq_id.hex()}"
-            )
+            notifications.queue_email(tx, context, user, Message("New quote"), text, f"{RFQS_PATH}/{rfq_id.hex()}")

@@ -12,7 +12,7 @@ from coopnode.modules.rfqs import postings
 from coopnode.modules.rfqs.responses import has_open_room
 from coopnode.modules.rfqs.tables import RfqResponseRow, RfqResponseTable
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import rfq_response
@@ -69,7 +69,7 @@ def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     """Store the latest RFQ response in a message thread."""
-    thread_state = mailbox.load_thread(thread_id)
+    thread_state = load_thread(mailbox.tx, thread_id)
     if thread_state.first_message is None:
         return
     latest = thread_state.by_author[thread_state.first_message.author][-1]
@@ -83,7 +83,9 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     )
     if previous is None and requester_id == mailbox.context.member_id:
         # The admin pages list all open responses, so there is no seen state to track.
-        channels = order_notifications.get_notification_channels(mailbox, is_guest=False, has_email=False)
+        channels = order_notifications.get_notification_channels(
+            mailbox.tx, mailbox.context, is_guest=False, has_email=False
+        )
         channels -= {DeliveryChannel.WEB}
         mailbox.tx.table(NotificationTable).add(
             thread_id, NOTIFICATION_SCOPE, NOTIFICATION_KIND, mailbox.context.env.now_ms(), channels

@@ -56,7 +56,9 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
     """Tell a company's user of a quote."""
     if row.side == GUEST_SIDE and row.cart_id is not None:
-        company_requests.notify_requester(local.mailbox, local.thread_id, local.order, row.cart_id)
+        company_requests.notify_requester(
+            local.mailbox.tx, local.mailbox.context, local.thread_id, local.order, row.cart_id
+        )
 
 
 @core_hooks.list_tasks.implement

@@ -84,19 +84,18 @@ def send_rfq(tx: Transaction, context: NodeContext, request: schemas.SendRfq) ->
     sellers = [resolve_current_member(tx, context, name) for name in request.members]
     customer = {"shipping_address": msgspec.to_builtins(request.shipping_address)} if request.shipping_address else {}
     rfq_id = service.send_rfq(mailbox, request, sellers, customer)
-    return service.load_rfq(mailbox, MEMBER_ACCOUNT, rfq_id.hex())
+    return service.load_rfq(tx, context, MEMBER_ACCOUNT, rfq_id.hex())
 
 
 def close_rfq(tx: Transaction, context: NodeContext, request: schemas.CloseRfq) -> schemas.RfqView:
     """Close one of this member's RFQs."""
     mailbox = MessageBox(tx, context)
     service.close_rfq(mailbox, MEMBER_ACCOUNT, request.rfq)
-    return service.load_rfq(mailbox, MEMBER_ACCOUNT, request.rfq)
+    return service.load_rfq(tx, context, MEMBER_ACCOUNT, request.rfq)
 
 
 def list_quotes(tx: Transaction, context: NodeContext, _request: schemas.ListRfqQuotes) -> schemas.RfqQuoteList:
     """Return the RFQs that this member has sent, and the open ones that it has received."""
-    mailbox = MessageBox(tx, context)
     received = []
     for status in service.OPEN_STATUSES:
         for row in tx.table(OrderTable).search(
@@ -105,15 +104,15 @@ def list_quotes(tx: Transaction, context: NodeContext, _request: schemas.ListRfq
             is_candidate = (
                 status is OrderStatus.REQUESTED or tx.table(OfferTable).find_answer(row.thread_id) is not None
             )
-            if is_candidate and "rfq" in (order_operations.load_order(mailbox, row.thread_id).request or {}):
-                received.append(service.build_view(mailbox, row.thread_id, [row]))
-    return schemas.RfqQuoteList(service.list_rfqs(mailbox, MEMBER_ACCOUNT), received)
+            if is_candidate and "rfq" in (order_operations.load_order(tx, row.thread_id).request or {}):
+                received.append(service.build_view(tx, context, row.thread_id, [row]))
+    return schemas.RfqQuoteList(service.list_rfqs(tx, context, MEMBER_ACCOUNT), received)
 
 
-def find_received(mailbox: MessageBox, reference: str) -> tuple[OrderRow, OrderState]:
+def find_received(tx: Transaction, reference: str) -> tuple[OrderRow, OrderState]:
     """Return an RFQ that this member has received, by its order's ID or a prefix of it. Raises NotFoundError."""
-    row = order_operations.find_order(mailbox.tx, reference, OrderSide.SELLER)
-    order = order_operations.load_order(mailbox, row.thread_id)
+    row = order_operations.find_order(tx, reference, OrderSide.SELLER)
+    order = order_operations.load_order(tx, row.thread_id)
     if "rfq" not in (order.request or {}):
         raise NotFoundError("Request '{text}' does not exist.", text=truncate_input(reference))
     return row, order
@@ -123,7 +122,7 @@ def quote_rfq(tx: Transaction, context: NodeContext, request: schemas.QuoteRfq) 
     """Answer an RFQ with an offer, and withdraw any earlier one."""
     mailbox = MessageBox(tx, context)
     terms = SellerTerms(tx, context, context.member_id)
-    row, order = find_received(mailbox, request.order)
+    row, order = find_received(tx, request.order)
     if order.status not in service.OPEN_STATUSES:
         raise InvalidInputError("This request has been ordered or closed, and can no longer be quoted.")
     currencies = ((terms.get_listing(line.sku) or {}).get("currency", "") for line in request.lines)
@@ -148,13 +147,13 @@ def quote_rfq(tx: Transaction, context: NodeContext, request: schemas.QuoteRfq) 
     )
     positions = [[item.sku, line.item - 1] for item, line in zip(items, request.lines, strict=True)]
     seller_automation.send_quote(mailbox, row.thread_id, order, {"rfq_lines": positions})
-    quoted = order_operations.load_order(mailbox, row.thread_id)
+    quoted = order_operations.load_order(tx, row.thread_id)
     if quoted.status is not OrderStatus.QUOTED or (quoted.quote or {}).get("unavailable"):
         skus = [sku for sku, _reason in (quoted.quote or {}).get("unavailable", ())] or dict(offer.items)
         raise InvalidInputError(
             "You do not have enough stock of {skus}. Offer less, or update your stock first.", skus=", ".join(skus)
         )
-    return service.build_view(mailbox, row.thread_id, [row])
+    return service.build_view(tx, context, row.thread_id, [row])
 
 
 def _parse_line(order: OrderState, line: schemas.QuotedItemInput, currency: str) -> OfferItem:

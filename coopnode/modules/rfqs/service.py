@@ -17,6 +17,8 @@ from coopnode.modules.rfqs.tables import SentRfqRow, SentRfqTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
@@ -93,37 +95,37 @@ def _read_quantity(item: str) -> Quantity:
     return 1
 
 
-def list_rfqs(mailbox: MessageBox, account_id: int) -> list[RfqView]:
+def list_rfqs(tx: Transaction, context: NodeContext, account_id: int) -> list[RfqView]:
     """Return a buyer's latest RFQs."""
     return [
-        load_rfq(mailbox, account_id, rfq_id.hex())
-        for rfq_id in mailbox.tx.table(SentRfqTable).list_ids(account_id, MAX_LISTED_RFQS)
+        load_rfq(tx, context, account_id, rfq_id.hex())
+        for rfq_id in tx.table(SentRfqTable).list_ids(account_id, MAX_LISTED_RFQS)
     ]
 
 
-def load_rfq(mailbox: MessageBox, account_id: int, reference: str) -> RfqView:
+def load_rfq(tx: Transaction, context: NodeContext, account_id: int, reference: str) -> RfqView:
     """Return one of a buyer's RFQs by its ID in hex. Raises NotFoundError."""
     rfq_id = order_operations.parse_message_id(reference)
-    rows = mailbox.tx.table(OrderTable).list_by_cart(rfq_id)
-    sent = mailbox.tx.table(SentRfqTable).get(rows[0].thread_id) if rows else None
+    rows = tx.table(OrderTable).list_by_cart(rfq_id)
+    sent = tx.table(SentRfqTable).get(rows[0].thread_id) if rows else None
     if sent is None or sent.account_id != account_id:
         raise NotFoundError("Request '{text}' does not exist.", text=truncate_input(reference))
-    return build_view(mailbox, rfq_id, rows)
+    return build_view(tx, context, rfq_id, rows)
 
 
 def close_rfq(mailbox: MessageBox, account_id: int, reference: str) -> None:
     """Cancel an RFQ with all sellers who can still quote. Raises NotFoundError."""
-    for answer in load_rfq(mailbox, account_id, reference).answers:
+    for answer in load_rfq(mailbox.tx, mailbox.context, account_id, reference).answers:
         if answer.status in (*OPEN_STATUSES, EXPIRED):
             thread_id = bytes.fromhex(answer.order)
             order_operations.send_order_event(mailbox, thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})
 
 
-def build_view(mailbox: MessageBox, rfq_id: bytes, rows: Sequence[OrderRow]) -> RfqView:
+def build_view(tx: Transaction, context: NodeContext, rfq_id: bytes, rows: Sequence[OrderRow]) -> RfqView:
     """Return an RFQ with the answers in the order threads *rows*."""
-    catalog = CatalogReader(mailbox.tx, mailbox.context)
-    now_ms = mailbox.context.env.now_ms()
-    orders = [order_operations.load_order(mailbox, row.thread_id) for row in rows]
+    catalog = CatalogReader(tx, context)
+    now_ms = context.env.now_ms()
+    orders = [order_operations.load_order(tx, row.thread_id) for row in rows]
     request = orders[0].request or {}
     rfq = request["rfq"]
     answers = []

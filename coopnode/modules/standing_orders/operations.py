@@ -18,7 +18,6 @@ from coopnode.modules.standing_orders import models, views
 from coopnode.modules.standing_orders import rpc_schemas as schemas
 from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, Outcome, StandingOrder, StandingOrderOwner
 from coopnode.modules.standing_orders.tables import StandingOrderTable
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
@@ -250,7 +249,7 @@ def _build(
     tx: Transaction, context: NodeContext, checkout_id: bytes, request: schemas.CreateStandingOrder, user_id: int
 ) -> StandingOrder:
     owner = _find_owner(tx, checkout_id, user_id)
-    drafts, customer, fields = _read_checkout(MessageBox(tx, context), checkout_id)
+    drafts, customer, fields = _read_checkout(tx, context, checkout_id)
     cost_center = order_number = ""
     if (purchase := tx.table(CompanyTable).get_purchase(checkout_id)) is not None:
         requested = purchases.load_request(purchase)
@@ -305,19 +304,19 @@ def _select_destination(fields: dict[str, Any]) -> dict[str, Any]:
 
 
 def _read_checkout(
-    mailbox: MessageBox, checkout_id: bytes
+    tx: Transaction, context: NodeContext, checkout_id: bytes
 ) -> tuple[list[SellerOrderDraft], CustomerDetails, dict[str, Any]]:
     """Return what a checkout ordered or is about to order, for whom, and the fields of its quote requests."""
     drafts: list[SellerOrderDraft] = []
     customer: dict[str, Any] = {}
     fields: dict[str, Any] = {}
-    for row in mailbox.tx.table(OrderTable).list_by_cart(checkout_id):
-        order = order_operations.load_order(mailbox, row.thread_id)
-        pending = mailbox.tx.table(OrderTable).get_price_limit(row.thread_id)
+    for row in tx.table(OrderTable).list_by_cart(checkout_id):
+        order = order_operations.load_order(tx, row.thread_id)
+        pending = tx.table(OrderTable).get_price_limit(row.thread_id)
         is_group_buy = {GROUP_BUY, FOR_GROUP_BUY} & (order.request or {}).keys()
         if not is_group_buy and (draft := _build_draft(row.member_id, order, pending)) is not None:
             drafts.append(draft)
-            customer |= loading.load_guest_details(mailbox, row.thread_id, order)
+            customer |= loading.load_guest_details(tx, context, row.thread_id, order)
             fields |= order.request or {}
     return drafts, msgspec.convert(customer, CustomerDetails), fields
 

@@ -7,7 +7,9 @@ another node than the storefront's, the seller reports each change to the storef
 from __future__ import annotations
 
 from coopnode.modules.storefronts.tables import CommissionRow, StorefrontTable
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.commissions import (
@@ -22,14 +24,14 @@ from coopnode.protocol.treasury import sales
 from coopnode.shop.payments.status import iter_events
 
 
-def record_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+def record_commission(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> None:
     """Store an order's commission if this member earns or owes it, and count it for this member's storefront."""
     referrer = (order.request or {}).get("referrer")
-    if order.number and referrer is not None and referrer["member"] == mailbox.context.member_id:
-        mailbox.tx.table(StorefrontTable).add_order(thread_id, referrer["storefront"], mailbox.context.env.now_ms())
+    if order.number and referrer is not None and referrer["member"] == context.member_id:
+        tx.table(StorefrontTable).add_order(thread_id, referrer["storefront"], context.env.now_ms())
     commission = _get_commission(order, thread_id)
-    if commission is not None and mailbox.context.member_id in (commission.seller, commission.curator):
-        mailbox.tx.table(StorefrontTable).save_commission(commission)
+    if commission is not None and context.member_id in (commission.seller, commission.curator):
+        tx.table(StorefrontTable).save_commission(commission)
 
 
 def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
@@ -51,7 +53,7 @@ def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) 
         **({"unconfirmed_minor": commission.unconfirmed_minor} if commission.unconfirmed_minor else {}),
     }
     commission_thread_id = derive_commission_thread_id(thread_id, commission.seller, commission.curator)
-    sent = mailbox.load_thread(commission_thread_id).by_author.get(messages.make_party_id(commission.seller), ())
+    sent = load_thread(mailbox.tx, commission_thread_id).by_author.get(messages.make_party_id(commission.seller), ())
     if not sent or sent[-1].body != body:
         mailbox.send(COMMISSION, body, thread_id=commission_thread_id, to=[messages.make_party_id(commission.curator)])
 

@@ -5,7 +5,9 @@ from __future__ import annotations
 from itertools import takewhile
 
 from coopnode.modules.storefronts.tables import CommissionRow, LicenseRequestRow, LicenseRequestStatus, StorefrontTable
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
@@ -37,7 +39,7 @@ def _validate_license_message(message: DirectMessage, first: DirectMessage | Non
 
 def _handle_license_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     """Store the latest license request in a message thread, or its rejection if that came later."""
-    thread = mailbox.load_thread(thread_id)
+    thread = load_thread(mailbox.tx, thread_id)
     if thread.first_message is None:
         return
     curator = thread.first_message.author
@@ -59,23 +61,23 @@ def _handle_license_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         responses[-1].body["reason"] if is_rejected else "",
     )
     if mailbox.tx.table(StorefrontTable).save_license_request(request):
-        _notify(mailbox, request, responses[-1].sent_at_ms if is_rejected else request.at_ms)
+        _notify(mailbox.tx, mailbox.context, request, responses[-1].sent_at_ms if is_rejected else request.at_ms)
 
 
-def _notify(mailbox: MessageBox, request: LicenseRequestRow, at_ms: int) -> None:
+def _notify(tx: Transaction, context: NodeContext, request: LicenseRequestRow, at_ms: int) -> None:
     """Notify a seller of a storefront license request, or the requester of its rejection.
 
     No web notification is created, because the admin page already shows both.
     """
     event = REQUESTED if request.status is LicenseRequestStatus.OPEN else REJECTED
-    if mailbox.context.member_id == (request.seller if event == REQUESTED else request.curator):
-        channels = order_notifications.get_notification_channels(mailbox, is_guest=False, has_email=False)
+    if context.member_id == (request.seller if event == REQUESTED else request.curator):
+        channels = order_notifications.get_notification_channels(tx, context, is_guest=False, has_email=False)
         channels -= {DeliveryChannel.WEB}
-        now_ms = mailbox.context.env.now_ms()
+        now_ms = context.env.now_ms()
         sender = request.curator if event == REQUESTED else request.seller
-        channels = limit_email(mailbox.tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, sender)
-        mailbox.tx.table(NotificationTable).withdraw(request.thread_id, LICENSE_NOTIFICATION_SIDE, event)
-        mailbox.tx.table(NotificationTable).add(
+        channels = limit_email(tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, sender)
+        tx.table(NotificationTable).withdraw(request.thread_id, LICENSE_NOTIFICATION_SIDE, event)
+        tx.table(NotificationTable).add(
             request.thread_id, LICENSE_NOTIFICATION_SIDE, event, min(at_ms, now_ms), channels
         )
 
@@ -92,13 +94,15 @@ def _handle_commission_thread(mailbox: MessageBox, thread_id: bytes) -> None:
 
     Both nodes store any amounts that the co-op bills monthly. The storefront's node also stores the latest report.
     """
-    thread = mailbox.load_thread(thread_id)
+    thread = load_thread(mailbox.tx, thread_id)
     if thread.first_message is None:
         return
     messages = [
         message for message in thread.by_author.get(thread.first_message.author, ()) if message.kind == COMMISSION
     ]
-    treasury_reporting.save_sales(mailbox, thread_id, sales.derive_commission_sales(thread_id, messages))
+    treasury_reporting.save_sales(
+        mailbox.tx, mailbox.context, thread_id, sales.derive_commission_sales(thread_id, messages)
+    )
     if not messages or get_party_member_id(thread.first_message.recipients[0]) != mailbox.context.member_id:
         return
     latest = messages[-1]
@@ -124,7 +128,7 @@ def _handle_commission_thread(mailbox: MessageBox, thread_id: bytes) -> None:
 
 
 def _handle_dispute_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    for sent in filter(None, mailbox.load_thread(thread_id).by_author.values()):
+    for sent in filter(None, load_thread(mailbox.tx, thread_id).by_author.values()):
         mailbox.tx.table(StorefrontTable).save_dispute(thread_id, sent[-1].body["reason"])
 
 

@@ -22,7 +22,7 @@ from coopnode.shop.orders.tables.orders import OrderRow
 @sales_hooks.order_changed.implement
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
     """Record the order's commission."""
-    commissions.record_commission(local.mailbox, local.thread_id, local.order)
+    commissions.record_commission(local.mailbox.tx, local.mailbox.context, local.thread_id, local.order)
 
 
 @sales_hooks.advance_order.implement

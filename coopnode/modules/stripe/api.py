@@ -12,7 +12,6 @@ from aiohttp import web
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.modules.stripe import service
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.server.request_bodies import read_body
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
@@ -36,9 +35,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             raise NodeError("Invalid or expired signature. Check the webhook's signing secret.", status=401)
 
         def request_check(tx: Transaction) -> None:
-            mailbox = MessageBox(tx, node.context)
             if tx.table(OrderTable).get(bytes.fromhex(order_id), OrderSide.SELLER) is not None:
-                service.request_check(mailbox, bytes.fromhex(order_id))
+                service.request_check(tx, node.context, bytes.fromhex(order_id))
 
         if re.fullmatch("[0-9a-f]{32}", order_id):  # the account may also serve other shops
             await node.run_action(request_check)

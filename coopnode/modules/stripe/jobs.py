@@ -182,7 +182,7 @@ class StripeReconciler:
         if sum(refund.amount_minor for refund in own if refund.has_succeeded) < task.refund_minor:
             error = error or next((refund.failure for refund in own if refund.failure), "charge_already_refunded")
         await self._write(
-            lambda mailbox: update_task(mailbox, task.thread_id, refund_key="", refund_minor=0, refund_error=error)
+            lambda mailbox: update_task(mailbox.tx, task.thread_id, refund_key="", refund_minor=0, refund_error=error)
         )
 
     def _get_return_url(self, order: OrderState) -> str:
@@ -210,7 +210,7 @@ class StripeReconciler:
             mailbox = MessageBox(tx, self._host.context)
             if not mailbox.can_auto_reply:
                 raise NodeError("This node cannot send messages at the moment.")
-            return recording.load_sale(mailbox, task.thread_id)
+            return recording.load_sale(tx, self._host.context, task.thread_id)
 
         return await self._host.read(load)
 
@@ -231,7 +231,7 @@ def _is_pending(refund: StripeRefund) -> bool:
 
 def _report_test_payment(mailbox: MessageBox, thread_id: bytes, session_id: str) -> None:
     """Tell both sides once that the order's latest page was paid with test money."""
-    order = recording.load_sale(mailbox, thread_id)
+    order = recording.load_sale(mailbox.tx, mailbox.context, thread_id)
     if status.list_payment_links(order)[-1].payment_id == session_id and not status.has_test_payment(order):
         recording.send_seller_event(mailbox, order, {"event": OrderEventKind.COMMENT.value, "text": TEST_PAYMENT})
 
@@ -245,7 +245,7 @@ def _holds_test_money(order: OrderState) -> bool:
 
 def _reverse_test_payments(mailbox: MessageBox, thread_id: bytes) -> None:
     """Take back what is left of an order's test payments, with a correction that both sides see."""
-    order = recording.load_sale(mailbox, thread_id)
+    order = recording.load_sale(mailbox.tx, mailbox.context, thread_id)
     session_id = status.list_payment_links(order)[-1].payment_id
     amount_minor = -service.get_refundable_minor(order)
     reversal = ReportedTransaction(f"{session_id}/test", amount_minor, order.currency, PaymentKind.STRIPE.value)
@@ -261,16 +261,18 @@ def _record_refunds(mailbox: MessageBox, thread_id: bytes, refunds: Sequence[Str
         )
         if refund.has_succeeded:
             recording.record_refund(mailbox, thread_id, transaction)
-        elif refund.failure and payments.has_payment(recording.load_sale(mailbox, thread_id), refund.refund_id):
+        elif refund.failure and payments.has_payment(
+            recording.load_sale(mailbox.tx, mailbox.context, thread_id), refund.refund_id
+        ):
             reversal = replace(transaction, payment_id=f"{refund.refund_id}/failed", amount_minor=-refund.amount_minor)
             if recording.record_refund(mailbox, thread_id, reversal):
-                update_task(mailbox, thread_id, refund_error=refund.failure)
+                update_task(mailbox.tx, thread_id, refund_error=refund.failure)
 
 
 def _record_disputes(mailbox: MessageBox, thread_id: bytes, disputes: Sequence[StripeDispute]) -> None:
     """Record each chargeback as a reversed payment, and as a payment again once the seller has won."""
     for dispute in disputes:
-        order = recording.load_sale(mailbox, thread_id)
+        order = recording.load_sale(mailbox.tx, mailbox.context, thread_id)
         recorded = next((payment for payment in order.payments if payment.payment_id == dispute.dispute_id), None)
         if dispute.is_charged_back:
             # A bank may also take back what was already refunded, but an order cannot hold less than nothing.
@@ -287,7 +289,7 @@ def _record_disputes(mailbox: MessageBox, thread_id: bytes, disputes: Sequence[S
     task = service.get_task(mailbox.tx, thread_id)
     is_open = any(dispute.is_open for dispute in disputes)
     if is_open or task.refund_error == StripeFailure.DISPUTED:
-        update_task(mailbox, thread_id, refund_error=StripeFailure.DISPUTED if is_open else "")
+        update_task(mailbox.tx, thread_id, refund_error=StripeFailure.DISPUTED if is_open else "")
 
 
 def _stop_checking(tx: Transaction, job: JobRow) -> None:

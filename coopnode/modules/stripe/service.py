@@ -117,7 +117,7 @@ def save_credentials(mailbox: MessageBox, api_key: str, webhook_secret: str) -> 
     is_going_live = stored.is_test and not is_test  # the open test pages must then be replaced
     for job in _list_jobs(tx):
         if is_going_live or _describe_problem(job):
-            request_check(mailbox, job.subject_id)
+            request_check(tx, context, job.subject_id)
 
 
 def is_in_test_mode(tx: Transaction, context: NodeContext) -> bool:
@@ -144,13 +144,12 @@ def watch_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
     The queue thus follows from the orders' events, and refills itself when they are recovered after a restore.
     """
     if status.get_link_request(order) is not None or (status.list_payment_links(order) and has_credentials(mailbox.tx)):
-        request_check(mailbox, thread_id)
+        request_check(mailbox.tx, mailbox.context, thread_id)
 
 
-def request_check(mailbox: MessageBox, thread_id: bytes) -> None:
+def request_check(tx: Transaction, context: NodeContext, thread_id: bytes) -> None:
     """Have an order checked with Stripe right after the transaction commits."""
-    tx = mailbox.tx
-    now_ms = mailbox.context.env.now_ms()
+    now_ms = context.env.now_ms()
     payload = msgspec.json.encode(msgspec.structs.replace(get_task(tx, thread_id), changed_ms=now_ms))
     if job := tx.jobs.get(STRIPE_JOB, thread_id.hex()):  # the new revision keeps it due if it is running now
         tx.jobs.save(replace(job, payload=payload, due_ms=0, revision=job.revision + 1))
@@ -161,9 +160,9 @@ def request_check(mailbox: MessageBox, thread_id: bytes) -> None:
 
 def request_refund(mailbox: MessageBox, thread_id: bytes, amount_minor: int) -> None:
     """Have an amount paid back with the order's next check."""
-    request_check(mailbox, thread_id)
+    request_check(mailbox.tx, mailbox.context, thread_id)
     refund_key = mailbox.context.env.random_bytes(16).hex()
-    update_task(mailbox, thread_id, refund_key=refund_key, refund_minor=amount_minor, refund_error="")
+    update_task(mailbox.tx, thread_id, refund_key=refund_key, refund_minor=amount_minor, refund_error="")
 
 
 def get_task(tx: Transaction, thread_id: bytes) -> PaymentTask:
@@ -177,11 +176,11 @@ def decode_task(job: JobRow) -> PaymentTask:
     return msgspec.json.decode(job.payload, type=PaymentTask)
 
 
-def update_task(mailbox: MessageBox, thread_id: bytes, **changes: str | int) -> None:
+def update_task(tx: Transaction, thread_id: bytes, **changes: str | int) -> None:
     """Change fields of `PaymentTask` in an order's job."""
-    if job := mailbox.tx.jobs.get(STRIPE_JOB, thread_id.hex()):
+    if job := tx.jobs.get(STRIPE_JOB, thread_id.hex()):
         task = msgspec.structs.replace(decode_task(job), **changes)
-        mailbox.tx.jobs.save(replace(job, payload=msgspec.json.encode(task)))
+        tx.jobs.save(replace(job, payload=msgspec.json.encode(task)))
 
 
 def get_refundable_minor(order: OrderState) -> int:

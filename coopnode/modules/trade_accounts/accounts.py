@@ -14,6 +14,7 @@ from typing import Any
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.keys import derive_public_key
 from coopnode.protocol.errors import ProtocolError
@@ -63,7 +64,7 @@ def send_instruction(
     mailbox: MessageBox, account: TradeAccountRow, message_type: TradeMessageType, **fields: bytes
 ) -> None:
     """As a company's home node, send the seller a `confirm` or `close` message."""
-    body = _start_body(mailbox, message_type, account.customer_id, 0) | fields
+    body = _start_body(mailbox.context, message_type, account.customer_id, 0) | fields
     thread_id = mailbox.create_thread_id(TRADE_ACCOUNT, account.seller)
     mailbox.send(TRADE_ACCOUNT, body, thread_id=thread_id, to=[make_party_id(account.seller)], seat=1)
 
@@ -93,7 +94,7 @@ def send_to_customer(
     private: Mapping[str, Any] | None = None,
 ) -> None:
     """Send one of the seller's messages. Raises InvalidInputError."""
-    body = {**_start_body(mailbox, message_type, account.customer_id, previous_revision), **fields}
+    body = {**_start_body(mailbox.context, message_type, account.customer_id, previous_revision), **fields}
     thread_id = mailbox.create_thread_id(TRADE_ACCOUNT, get_party_member_id(account.party))
     try:
         mailbox.send(TRADE_ACCOUNT, body, thread_id=thread_id, to=[account.party], private=private)
@@ -115,9 +116,9 @@ def erase_account(tx: Transaction, account: TradeAccountRow) -> None:
 
 
 def _start_body(
-    mailbox: MessageBox, message_type: TradeMessageType, customer_id: bytes, previous_revision: int
+    context: NodeContext, message_type: TradeMessageType, customer_id: bytes, previous_revision: int
 ) -> dict[str, Any]:
-    revision = max(mailbox.context.env.now_ms(), previous_revision + 1)
+    revision = max(context.env.now_ms(), previous_revision + 1)
     return {"type": message_type.value, "customer": customer_id, "revision": revision}
 
 
@@ -131,7 +132,7 @@ def _send_to_seller(
 ) -> None:
     context = mailbox.context
     thread_id = mailbox.create_thread_id(TRADE_ACCOUNT, seller)
-    body = _start_body(mailbox, message_type, company.customer_id if company else context.member_id, previous_revision)
+    body = _start_body(context, message_type, company.customer_id if company else context.member_id, previous_revision)
     if company is not None:
         body |= {"sequence": company.sequence, "transfer_key": derive_public_key(company.transfer_seed)}
         for name, seed in (("signature", company.seed), ("transfer_signature", company.transfer_seed)):

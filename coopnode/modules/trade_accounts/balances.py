@@ -15,6 +15,7 @@ from coopnode.common.schemas import Json
 from coopnode.modules.trade_accounts import accounts
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable, TradeOrderRow
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -33,14 +34,14 @@ PREPAID_ID_PREFIX = "credit:"
 _STATEMENT_FIELDS = ("balance_minor", "prepaid_minor", "invoices")
 
 
-def index_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+def index_order(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> None:
     """Bring a sale's share of its customer's balance up to date. A new order is on hold until `grant_credit`."""
-    table = mailbox.tx.table(TradeAccountTable)
+    table = tx.table(TradeAccountTable)
     previous = table.get_order(thread_id)
     is_on_account = payment_status.is_on_account(order)
     customer_id = None if previous is None else previous.customer_id
     if customer_id is None and is_on_account:
-        customer_id = loading.get_customer_id(mailbox, order)
+        customer_id = loading.get_customer_id(context, order)
     if customer_id is None:
         return
     is_granted = previous is not None and not previous.is_held and previous.balance_minor != 0
@@ -53,7 +54,7 @@ def index_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
             thread_id,
             customer_id,
             # Strictly increasing, so that credit goes to orders in the sequence in which they were placed.
-            previous.created_at_ms if previous else _get_next_position(mailbox, customer_id),
+            previous.created_at_ms if previous else _get_next_position(tx, context, customer_id),
             int(is_on_account and order.status is OrderStatus.ORDERED and not is_granted),
             order.balance_due_minor if is_on_account else 0,
             _get_used_minor(order),
@@ -66,15 +67,14 @@ def index_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
             table.add_collective_order(reference, thread_id)
 
 
-def grant_credit(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+def grant_credit(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> bool:
     """Reserve credit for a placed order, and return False if it has to stay on hold."""
-    tx = mailbox.tx
     row = tx.table(TradeAccountTable).get_order(thread_id)
     if row is None or not row.is_held:
         return True
-    if find_order_terms(mailbox, order) is None or loading.get_customer_id(mailbox, order) != row.customer_id:
+    if find_order_terms(tx, context, order) is None or loading.get_customer_id(context, order) != row.customer_id:
         return False
-    account = tx.table(TradeAccountTable).get(mailbox.context.member_id, row.customer_id)
+    account = tx.table(TradeAccountTable).get(context.member_id, row.customer_id)
     if account is None or account.currency != order.currency or row.balance_minor > get_available_minor(tx, account):
         return False
     tx.table(TradeAccountTable).save_order(row._replace(is_held=0))
@@ -178,9 +178,9 @@ def _wake_orders(mailbox: MessageBox, account: TradeAccountRow) -> None:
             mailbox.dispatch(ORDER_MESSAGE_KIND, row.thread_id)
 
 
-def _get_next_position(mailbox: MessageBox, customer_id: bytes) -> int:
-    latest = mailbox.tx.table(TradeAccountTable).list_open_orders(customer_id)[-1:]
-    return max([mailbox.context.env.now_ms(), *(row.created_at_ms + 1 for row in latest)])
+def _get_next_position(tx: Transaction, context: NodeContext, customer_id: bytes) -> int:
+    latest = tx.table(TradeAccountTable).list_open_orders(customer_id)[-1:]
+    return max([context.env.now_ms(), *(row.created_at_ms + 1 for row in latest)])
 
 
 def _get_used_minor(order: OrderState) -> int:

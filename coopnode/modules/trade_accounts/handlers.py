@@ -13,7 +13,9 @@ from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_cus
 from coopnode.modules.trade_accounts.price_lists import handlers as delivery
 from coopnode.modules.trade_accounts.privacy import DECLINED_RETENTION_DAYS
 from coopnode.modules.trade_accounts.tables import CreditEntryRow, TradeAccountRow, TradeAccountTable
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -39,7 +41,7 @@ def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
 
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    message = mailbox.load_thread(thread_id).first_message
+    message = load_thread(mailbox.tx, thread_id).first_message
     if message is None:
         return
     (seller, home) = trade_accounts.get_seller_and_home(message)
@@ -62,7 +64,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     elif body["type"] == TradeMessageType.TERMS:
         _apply_terms(mailbox, message, account, previous)
     elif body["type"] == TradeMessageType.STATEMENT:
-        _apply_statement(mailbox, message, account)
+        _apply_statement(mailbox.tx, message, account)
     elif is_seller:
         fields = (body["revision"], body["amount_minor"], body["currency"], body.get("reference", ""))
         _add_credit(mailbox.tx.table(TradeAccountTable), CreditEntryRow(thread_id, account.customer_id, *fields))
@@ -99,8 +101,8 @@ def _apply_customer_message(
         account = reviewed
     is_application = body["type"] == TradeMessageType.APPLICATION
     if is_application and _is_new_application(account, body["revision"]):
-        _supersede(mailbox, account.application_thread)
-        details = _load_private_part(mailbox, message)
+        _supersede(tx, account.application_thread)
+        details = _load_private_part(tx, message)
         is_open = body["revision"] > account.answered_revision and account.status == AccountStatus.DECLINED
         account = account._replace(
             name=details.get("name", ""),
@@ -112,17 +114,17 @@ def _apply_customer_message(
         )
         is_pending = account.status == AccountStatus.PENDING
         if is_pending and is_seller and blocklist.is_applicant_refused(tx, account.customer_id, account.home):
-            account = _decline(mailbox, account)
+            account = _decline(mailbox.context, account)
             needs_terms = True
         elif is_pending:
-            notify_seller(mailbox, account, TradeEvent.APPLIED)
+            notify_seller(tx, mailbox.context, account, TradeEvent.APPLIED)
             notify_customer(mailbox, account, TradeEvent.APPLIED)
     elif is_application and is_seller and account.application_thread != message.thread_id:
         tx.messages.delete_thread(message.thread_id)
         needs_terms = True  # a node that knew them would not apply
     elif not is_application and is_seller and previous is None:
         # The account was erased here. Declining lets the company apply again.
-        account = _decline(mailbox, account)._replace(
+        account = _decline(mailbox.context, account)._replace(
             application_thread=message.thread_id,  # so that the message is erased with the account
         )
         needs_terms = True
@@ -132,8 +134,8 @@ def _apply_customer_message(
         balances.send_statement(mailbox, account, is_forced=True)
 
 
-def _decline(mailbox: MessageBox, account: TradeAccountRow) -> TradeAccountRow:
-    currency = account.currency or mailbox.context.config.currency or "XXX"
+def _decline(context: NodeContext, account: TradeAccountRow) -> TradeAccountRow:
+    currency = account.currency or context.config.currency or "XXX"
     return account._replace(status=AccountStatus.DECLINED.value, currency=currency)
 
 
@@ -151,14 +153,14 @@ def _apply_terms(
     body = message.body
     if body["revision"] <= account.terms_revision:
         return
-    _supersede(mailbox, account.terms_thread)
+    _supersede(mailbox.tx, account.terms_thread)
     is_reopened = body["status"] == AccountStatus.DECLINED and account.application_revision > body["application"]
     terms = {
         "status": AccountStatus.PENDING.value if is_reopened else body["status"],
         **{name: body[name] for name in ("currency", "credit_limit_minor", "payment_days")},
         **{name: body.get(name, "") for name in ("exemption_reason", "price_list")},
         **{name: int(body.get(name, False)) for name in ("monthly_invoice", "vat_id_verified")},
-        "note": _load_private_part(mailbox, message).get("text", ""),
+        "note": _load_private_part(mailbox.tx, message).get("text", ""),
     }
     has_changed = account._replace(**terms) != account
     account = account._replace(
@@ -177,21 +179,21 @@ def _apply_terms(
         balances.review_account(mailbox, account)
 
 
-def _apply_statement(mailbox: MessageBox, message: DirectMessage, account: TradeAccountRow) -> None:
+def _apply_statement(tx: Transaction, message: DirectMessage, account: TradeAccountRow) -> None:
     if message.body["revision"] > account.statement_revision:
-        balances.save_statement(mailbox.tx, account, message.body, message.thread_id)
+        balances.save_statement(tx, account, message.body, message.thread_id)
     elif message.thread_id != account.statement_thread:
-        _supersede(mailbox, message.thread_id)
+        _supersede(tx, message.thread_id)
 
 
-def _supersede(mailbox: MessageBox, thread_id: bytes) -> None:
+def _supersede(tx: Transaction, thread_id: bytes) -> None:
     if thread_id:
-        mailbox.tx.messages.delete_thread(thread_id)
+        tx.messages.delete_thread(thread_id)
 
 
-def _load_private_part(mailbox: MessageBox, message: DirectMessage) -> dict[str, Any]:
+def _load_private_part(tx: Transaction, message: DirectMessage) -> dict[str, Any]:
     """Return a message's private part without unknown or malformed fields, which another node may send."""
-    stored = mailbox.tx.messages.get(message.message_id)
+    stored = tx.messages.get(message.message_id)
     fields = {}
     for name, value in ({} if stored is None else decode_private_part(message, stored.private)).items():
         with suppress(ProtocolError):

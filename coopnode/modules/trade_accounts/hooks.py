@@ -22,7 +22,7 @@ from coopnode.shop.orders.tables.orders import OrderRow
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
     """Keep the customer's balance up to date."""
     if local.side is OrderSide.SELLER:
-        balances.index_order(local.mailbox, local.thread_id, local.order)
+        balances.index_order(local.mailbox.tx, local.mailbox.context, local.thread_id, local.order)
 
 
 @sales_hooks.advance_order.implement

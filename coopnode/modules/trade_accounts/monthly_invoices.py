@@ -19,7 +19,9 @@ from coopnode.common.i18n import Message
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_seller
 from coopnode.modules.trade_accounts.rpc_schemas import InvoiceRunResult
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.messages import MAX_INT64
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
@@ -68,7 +70,7 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
                 log.warning("A monthly invoice is incomplete: %s", problems[0])
                 tx.meta.set_int(key, now_ms // DAY_MS)
                 if (account := table.get(context.member_id, customer_id)) is not None:
-                    notify_seller(mailbox, account, TradeEvent.INVOICE_FAILED)
+                    notify_seller(tx, context, account, TradeEvent.INVOICE_FAILED)
             return
 
 
@@ -80,7 +82,7 @@ def issue_invoices(mailbox: MessageBox, customer_id: bytes, shipped_before_ms: i
         if row.customer_id != customer_id:
             continue
         try:
-            part = _draft_part(mailbox, row.thread_id)
+            part = _draft_part(mailbox.tx, mailbox.context, row.thread_id)
         except NodeError as error:
             order_row = mailbox.tx.table(OrderTable).get(row.thread_id, "seller")
             number = "" if order_row is None else order_row.number
@@ -93,7 +95,9 @@ def issue_invoices(mailbox: MessageBox, customer_id: bytes, shipped_before_ms: i
         parts = chunks.popleft()
         try:
             # Drafted again, because an earlier invoice of this run may have taken the number.
-            current = [_draft_part(mailbox, part.thread_id) for part in parts] if run.numbers else parts
+            current = (
+                [_draft_part(mailbox.tx, mailbox.context, part.thread_id) for part in parts] if run.numbers else parts
+            )
             run.numbers.append(_issue(mailbox, current))
         except NodeError as error:
             if len(parts) == 1:
@@ -103,15 +107,15 @@ def issue_invoices(mailbox: MessageBox, customer_id: bytes, shipped_before_ms: i
     return run
 
 
-def _draft_part(mailbox: MessageBox, thread_id: bytes) -> _Part:
+def _draft_part(tx: Transaction, context: NodeContext, thread_id: bytes) -> _Part:
     """Draft one order's share of the invoice. Raises NodeError."""
-    order = recording.load_sale(mailbox, thread_id)
-    if mailbox.load_thread(thread_id).next_numbers[order.seller] >= MAX_MESSAGES_PER_SIDE:
+    order = recording.load_sale(tx, context, thread_id)
+    if load_thread(tx, thread_id).next_numbers[order.seller] >= MAX_MESSAGES_PER_SIDE:
         raise InvalidInputError("This order was changed too often. Place a new one.")
     fields = (issuing.get_uninvoiced_fields(order) or {}) | {"receipt": False}
     try:
         draft, _left_for_next_run = issuing.draft_first_invoice(
-            mailbox, thread_id, order, OrderEventKind.INVOICE, fields
+            tx, context, thread_id, order, OrderEventKind.INVOICE, fields
         )
     except ProtocolError as error:
         raise InvalidInputError("This action is not possible now: {detail}.", detail=error.detail) from error
@@ -137,7 +141,7 @@ def _issue(mailbox: MessageBox, parts: Sequence[_Part]) -> str:
     reference = references.derive_payment_reference(first.thread_id + shared["number"].encode())
     if "account" in first.draft.body:
         shared["account"] = {**first.draft.body["account"], "reference": reference}
-    with i18n.use_locale(issuing.get_language(mailbox, first.order)):
+    with i18n.use_locale(issuing.get_language(mailbox.context, first.order)):
         invoice = collective.merge_invoices([part.draft.invoice for part in parts], reference)
         files = issuing.render_files(invoice)
     allocate_number(mailbox.tx, INVOICE_SERIES, first.draft.drafted_ms, mailbox.context.config.zone)

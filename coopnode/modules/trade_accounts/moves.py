@@ -115,7 +115,7 @@ def _save_home(mailbox: MessageBox, account: TradeAccountRow, previous: TradeAcc
         is_reported = any(row.home == account.home for row in known)
     else:
         return
-    notify_seller(mailbox, account, event)
+    notify_seller(tx, context, account, event)
     company = find_local_company(mailbox, account.customer_id)
     if company is not None and account.home == context.member_id and company.transfer_key != account.transfer_key:
         with suppress(NodeError):  # the key was replaced while the seller did not yet listen to this node

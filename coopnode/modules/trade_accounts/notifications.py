@@ -9,6 +9,8 @@ from coopnode.modules.trade_accounts.local_companies import find_local_company
 from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.guests.email_limits import EmailTopic, limit_email
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
 from coopnode.shop.orders.notifications import get_notification_channels
@@ -41,10 +43,10 @@ def describe_for_customer(event: TradeEvent, name: str) -> Message:
     }[event]
 
 
-def notify_seller(mailbox: MessageBox, account: TradeAccountRow, event: TradeEvent) -> None:
+def notify_seller(tx: Transaction, context: NodeContext, account: TradeAccountRow, event: TradeEvent) -> None:
     """Notify the operator if this member is the account's seller."""
-    if account.seller == mailbox.context.member_id:
-        _notify_operator(mailbox, account, SELLER_SCOPE, event)
+    if account.seller == context.member_id:
+        _notify_operator(tx, context, account, SELLER_SCOPE, event)
 
 
 def notify_customer(mailbox: MessageBox, account: TradeAccountRow, event: TradeEvent) -> None:
@@ -52,16 +54,17 @@ def notify_customer(mailbox: MessageBox, account: TradeAccountRow, event: TradeE
     tx = mailbox.tx
     context = mailbox.context
     if account.customer_id == context.member_id:
-        _notify_operator(mailbox, account, CUSTOMER_SCOPE, event)
+        _notify_operator(tx, context, account, CUSTOMER_SCOPE, event)
     elif account.home == context.member_id and (company := find_local_company(mailbox, account.customer_id)):
         company.report_terms(describe_for_customer(event, CatalogReader(tx, context).get_member_name(account.seller)))
 
 
-def _notify_operator(mailbox: MessageBox, account: TradeAccountRow, scope: str, event: TradeEvent) -> None:
-    tx = mailbox.tx
-    now_ms = mailbox.context.env.now_ms()
+def _notify_operator(
+    tx: Transaction, context: NodeContext, account: TradeAccountRow, scope: str, event: TradeEvent
+) -> None:
+    now_ms = context.env.now_ms()
     key = account.seller + account.customer_id
-    channels = get_notification_channels(mailbox, is_guest=False, has_email=False) - {DeliveryChannel.WEB}
+    channels = get_notification_channels(tx, context, is_guest=False, has_email=False) - {DeliveryChannel.WEB}
     tx.table(NotificationTable).withdraw(key, scope, event.value)
     tx.table(NotificationTable).add(
         key, scope, event.value, now_ms, limit_email(tx, EmailTopic.TRADE_ACCOUNTS, channels, now_ms)

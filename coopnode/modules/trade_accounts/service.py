@@ -58,7 +58,7 @@ class _TradeAccounts(CustomerAccounts):
         return {seller: PriceListContract(self._tx, rows, customer_id, now_ms) for seller, rows in lists.items()}
 
     def grant_credit(self, mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
-        return balances.grant_credit(mailbox, thread_id, order)
+        return balances.grant_credit(mailbox.tx, mailbox.context, thread_id, order)
 
     def is_credit_granted(self, thread_id: bytes) -> bool:
         row = self._table.get_order(thread_id)

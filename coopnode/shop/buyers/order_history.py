@@ -8,7 +8,6 @@ from contextlib import suppress
 from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers import saved_details
@@ -37,7 +36,7 @@ def add_checkouts(
             first = checkout.list_checkout_orders(tx, token, guests_only=True)[0]
         except NotFoundError:
             continue
-        customer, _language = loading.load_guest_contact(MessageBox(tx, context), first.thread_id)
+        customer, _language = loading.load_guest_contact(tx, context, first.thread_id)
         is_own = customer.email.lower() == user.email
         if only_own and not is_own:
             left_out.append(token)

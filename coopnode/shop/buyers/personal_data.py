@@ -102,7 +102,7 @@ def erase_guest_by_email(tx: Transaction, context: NodeContext, request: EraseGu
             tx.table(OrderTable).list_by_cart, tx.table(OrderTable).list_guest_checkout_ids() if email else ()
         )
         if not guest_hooks.find_business_checkout.run_until_result(tx, orders[0].cart_id)
-        and any(loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold() == email for row in orders)
+        and any(loading.load_guest_contact(tx, context, row.thread_id)[0].email.casefold() == email for row in orders)
     ]
     report_ids = [
         report_id for report_id, address in tx.table(ListingReportTable).list_emails() if address.casefold() == email

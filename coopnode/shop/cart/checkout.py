@@ -260,7 +260,7 @@ def build_checkout_views(
     mailbox = MessageBox(tx, context)
     views = []
     for row in list_checkout_orders(tx, access_token, guests_only=guests_only):
-        order = order_operations.load_order(mailbox, row.thread_id)
+        order = order_operations.load_order(tx, row.thread_id)
         limit = tx.table(OrderTable).get_price_limit(row.thread_id)
         has_lapsed = buyer_automation.has_limit_lapsed(order, limit, context.env.now_ms())
         is_waiting_for_stops = limit is not None and buyer_automation.is_waiting_for_stops(order, limit)
@@ -281,7 +281,7 @@ def build_checkout_views(
 def find_referral(tx: Transaction, context: NodeContext, access_token: str) -> StorefrontReferral | None:
     """Return the first storefront through which any order of a checkout came. Raises NotFoundError."""
     for row in list_checkout_orders(tx, access_token):
-        order = order_operations.load_order(MessageBox(tx, context), row.thread_id)
+        order = order_operations.load_order(tx, row.thread_id)
         if referrer := (order.request or {}).get("referrer"):
             return StorefrontReferral(referrer["member"], referrer["storefront"])
     return None
@@ -289,9 +289,8 @@ def find_referral(tx: Transaction, context: NodeContext, access_token: str) -> S
 
 def is_payment_expected(tx: Transaction, context: NodeContext, access_token: str) -> bool:
     """Return whether the buyer has chosen to pay any order of a checkout in advance. Raises NotFoundError."""
-    mailbox = MessageBox(tx, context)
     for row in list_checkout_orders(tx, access_token):
-        kinds: list[str | None] = [get_payment_kind(order_operations.load_order(mailbox, row.thread_id))]
+        kinds: list[str | None] = [get_payment_kind(order_operations.load_order(tx, row.thread_id))]
         if (
             pending := tx.table(OrderTable).get_price_limit(row.thread_id)
         ) is not None:  # the seller may not have quoted yet
@@ -304,9 +303,8 @@ def is_payment_expected(tx: Transaction, context: NodeContext, access_token: str
 
 def is_link_expected(tx: Transaction, context: NodeContext, access_token: str) -> bool:
     """Return whether any order of a checkout awaits a payment link. Raises NotFoundError."""
-    mailbox = MessageBox(tx, context)
     rows = list_checkout_orders(tx, access_token)
-    return any(get_link_request(order_operations.load_order(mailbox, row.thread_id)) for row in rows)
+    return any(get_link_request(order_operations.load_order(tx, row.thread_id)) for row in rows)
 
 
 def submit_buyer_event(
@@ -335,7 +333,7 @@ def submit_buyer_event(
         if unknown := fields.keys() - {"lines"}:  # a typo must not turn into a withdrawal from the whole order
             raise InvalidInputError("Invalid input: unknown field '{name}'.", name=min(unknown)[:40])
         customer = loading.load_guest_details(
-            mailbox, row.thread_id, order_operations.load_order(mailbox, row.thread_id)
+            tx, context, row.thread_id, order_operations.load_order(tx, row.thread_id)
         )
         withdrawals.submit_withdrawal(
             mailbox, row, customer.get("name", ""), customer.get("email", ""), fields.get("lines")
@@ -344,10 +342,10 @@ def submit_buyer_event(
     if kind not in order_operations.MANUAL_EVENTS:
         raise InvalidInputError("This order action is not allowed.")
     if kind in _REPEATABLE_EVENTS:
-        _check_turn(order_operations.load_order(mailbox, row.thread_id))
+        _check_turn(order_operations.load_order(tx, row.thread_id))
     if kind is OrderEventKind.PLACE_ORDER:
         fields = {**fields, "quote": order_operations.parse_message_id(fields.get("quote"))}
-        placement = order_operations.load_order(mailbox, row.thread_id).placement
+        placement = order_operations.load_order(tx, row.thread_id).placement
         if placement is not None and placement["quote"] == fields["quote"]:  # double submission
             return
     order_operations.send_order_event(

@@ -19,7 +19,6 @@ from coopnode.common.i18n import Message
 from coopnode.node.catalog.models import SearchLocation
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.headers import download_response
 from coopnode.node.server.middleware.rate_limit import ClientRateLimiter, get_client_key
@@ -229,9 +228,7 @@ async def respond_with_transfer_file(
     def build(tx: Transaction) -> str:
         thread_ids = [row.thread_id for row in list_checkout_orders(tx, access_token, guests_only=guests_only)]
         debtor = transfers.parse_party(account.account_holder, account.iban, account.bic)
-        return transfers.build_transfer_file(
-            MessageBox(tx, node.context), thread_ids, debtor, account.execution_date
-        ).xml
+        return transfers.build_transfer_file(tx, node.context, thread_ids, debtor, account.execution_date).xml
 
     return download_response(await node.read(build), "transfers.xml", pain.MEDIA_TYPE)
 

@@ -18,7 +18,6 @@ from msgspec.structs import replace
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_money
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -179,7 +178,9 @@ def is_use_missing(tx: Transaction, thread_id: bytes, order: OrderState) -> bool
     return own is None or own.terms.is_used_up
 
 
-def update_use(mailbox: MessageBox, thread_id: bytes, order: OrderState, can_hold: Callable[[], bool]) -> bool:
+def update_use(
+    tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, can_hold: Callable[[], bool]
+) -> bool:
     """Count a placed sale toward its code's limit, or give its use back.
 
     Returns False if it needs one and none is left. A sale that is not accepted yet gets one only if it *can_hold*
@@ -187,7 +188,6 @@ def update_use(mailbox: MessageBox, thread_id: bytes, order: OrderState, can_hol
     """
     if not any("discount_code" in event.body for event in order.history):
         return True
-    tx = mailbox.tx
     status = get_shown_status(order)
     is_placed = status is OrderStatus.ORDERED or (order.number and status is not OrderStatus.CANCELED)
     # The quote decides, since a buyer can change their request while it is on its way.
@@ -202,5 +202,5 @@ def update_use(mailbox: MessageBox, thread_id: bytes, order: OrderState, can_hol
             code = ""
     tx.table(OrderTable).set_discount_use(thread_id, code)
     for changed in filter(None, (load_code(tx, code), load_code(tx, previous))):
-        save_code(tx, mailbox.context, changed)
+        save_code(tx, context, changed)
     return True

@@ -14,7 +14,8 @@ from typing import Any
 import msgspec
 
 from coopnode.common.errors import NotFoundError
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.orders.models import OrderInvoice, OrderState
 from coopnode.shop.invoices import files, settings
@@ -32,9 +33,9 @@ def render_private_part(invoice: Invoice) -> dict[str, bytes]:
     return {key: zlib.compress(data) for key, data in {**rendered, MODEL_KEY: msgspec.json.encode(invoice)}.items()}
 
 
-def load_file(mailbox: MessageBox, issued: OrderInvoice, key: str) -> bytes:
+def load_file(tx: Transaction, issued: OrderInvoice, key: str) -> bytes:
     """Return one of the files of an invoice or credit note. Raises NotFoundError if it was erased or never sent."""
-    private = _load_private_part(mailbox, issued)
+    private = _load_private_part(tx, issued)
     if key not in private and private.keys() == {MODEL_KEY, DocumentFormat.PDF}:
         raise NotFoundError("A receipt exists only as a PDF. For an e-invoice, it must be replaced with an invoice.")
     if not (data := unpack_file(private, key)):
@@ -52,13 +53,13 @@ def unpack_file(private: dict[str, Any], key: str) -> bytes:
     return data if decompressor.eof else b""
 
 
-def load_invoice(mailbox: MessageBox, issued: OrderInvoice) -> Invoice:
+def load_invoice(tx: Transaction, issued: OrderInvoice) -> Invoice:
     """Return the model of an invoice or credit note as it was issued.
 
     Raises NotFoundError if it is not stored, or if its number or total is not that of the signed event.
     """
     try:
-        invoice = msgspec.json.decode(load_file(mailbox, issued, MODEL_KEY), type=Invoice)
+        invoice = msgspec.json.decode(load_file(tx, issued, MODEL_KEY), type=Invoice)
     except (msgspec.DecodeError, RecursionError):
         raise _not_stored_error(issued) from None
     if (invoice.number, invoice.totals.total_minor) != (issued.number, issued.document_total_minor):
@@ -68,34 +69,34 @@ def load_invoice(mailbox: MessageBox, issued: OrderInvoice) -> Invoice:
     return invoice
 
 
-def find_invoice(mailbox: MessageBox, issued: OrderInvoice) -> Invoice | None:
+def find_invoice(tx: Transaction, issued: OrderInvoice) -> Invoice | None:
     """Like `load_invoice`, but return None instead of raising."""
     try:
-        return load_invoice(mailbox, issued)
+        return load_invoice(tx, issued)
     except NotFoundError:
         return None
 
 
-def list_retained(mailbox: MessageBox, order: OrderState) -> dict[bytes, int]:
+def list_retained(tx: Transaction, context: NodeContext, order: OrderState) -> dict[bytes, int]:
     """Return when the retention period ends, by message ID, for each invoice and credit note that is still in it.
 
     The period starts at the end of the year of issue.
     """
-    now_ms = mailbox.context.env.now_ms()
-    years = settings.load_invoice_settings(mailbox.tx).retention_years
+    now_ms = context.env.now_ms()
+    years = settings.load_invoice_settings(tx).retention_years
     retained = {}
     for issued in (*order.invoices, *order.credit_notes):
-        year = datetime.fromtimestamp(min(issued.issued_ms, now_ms) / 1_000, mailbox.context.config.zone).year
+        year = datetime.fromtimestamp(min(issued.issued_ms, now_ms) / 1_000, context.config.zone).year
         until_ms = int(datetime(year + years + 1, 1, 1, tzinfo=UTC).timestamp()) * 1_000
         if until_ms > now_ms:
             retained[issued.message_id] = until_ms
     return retained
 
 
-def _load_private_part(mailbox: MessageBox, issued: OrderInvoice) -> dict[str, Any]:
+def _load_private_part(tx: Transaction, issued: OrderInvoice) -> dict[str, Any]:
     """Return the private part with a document's files. Those of a collective invoice are with its first order."""
     collective = {} if issued.credited_invoice else issued.body.get("collective", {})
-    own, stored = map(mailbox.tx.messages.get, (issued.message_id, collective.get("document", issued.message_id)))
+    own, stored = map(tx.messages.get, (issued.message_id, collective.get("document", issued.message_id)))
     if own is None or stored is None:
         return {}
     event = messages.decode_direct_message(own.data)

@@ -9,7 +9,9 @@ from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
 from coopnode.common.features import Providers
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
@@ -27,7 +29,7 @@ ATTACHMENTS = Providers[Callable[[MessageBox, bytes], list[tuple[str, bytes]]]](
 
 
 def queue_billing_email(
-    mailbox: MessageBox, order: OrderState, event: OrderEvent, address: str | None, path: str = ""
+    tx: Transaction, context: NodeContext, order: OrderState, event: OrderEvent, address: str | None, path: str = ""
 ) -> None:
     """Queue the email for a seller's event, if it concerns billing. The *address* None is the operator's."""
     if event.reason is not None or event.kind is None or event.kind not in BILLING_EVENTS:
@@ -35,15 +37,15 @@ def queue_billing_email(
     if event.kind is OrderEventKind.INVOICE and "document" in event.body.get("collective", ()):
         return  # sent with its first order
     message = event.message
-    language = issuing.get_language(mailbox, order)
-    name = CatalogReader(mailbox.tx, mailbox.context).get_member_name(message.member_id)
+    language = issuing.get_language(context, order)
+    name = CatalogReader(tx, context).get_member_name(message.member_id)
     with i18n.use_locale(language):
         text = descriptions.format_notification(event.kind, OrderSide.BUYER, number=order.number, name=name)
     event_id = message.message_id.hex()
     email = emails.QueuedEmail(
         address, language, text, text, path, EmailPurpose.BILLING, message.member_id.hex(), event_id
     )
-    emails.queue_email(mailbox.tx, mailbox.context, email, key=f"billing {event_id}", thread_id=message.thread_id)
+    emails.queue_email(tx, context, email, key=f"billing {event_id}", thread_id=message.thread_id)
 
 
 def iter_attachments(mailbox: MessageBox, thread_id: bytes, event_id: str) -> Iterator[tuple[str, bytes]]:
@@ -51,13 +53,13 @@ def iter_attachments(mailbox: MessageBox, thread_id: bytes, event_id: str) -> It
     if load := ATTACHMENTS.find(event_id):
         yield from (file for file in load(mailbox, thread_id) if len(file[1]) <= MAX_ATTACHED_BYTES)
         return
-    if not event_id or (order := loading.reduce_thread(mailbox.load_thread(thread_id))) is None:
+    if not event_id or (order := loading.reduce_thread(load_thread(mailbox.tx, thread_id))) is None:
         return
     documents = [issued for issued in (*order.invoices, *order.credit_notes) if issued.message_id.hex() == event_id]
     size = 0
     for issued in documents or [invoice for invoice, _open_minor in list_open_invoices(order)]:
         with suppress(NotFoundError):
-            content = archive.load_file(mailbox, issued, DocumentFormat.PDF)
+            content = archive.load_file(mailbox.tx, issued, DocumentFormat.PDF)
             if (size := size + len(content)) > MAX_ATTACHED_BYTES or not content.startswith(b"%PDF-"):
                 return  # another member wrote it
             kind = DocumentKind.CREDIT_NOTE if issued.credited_invoice else DocumentKind.INVOICE

@@ -14,6 +14,7 @@ from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.durations import DAY_MS
@@ -56,7 +57,8 @@ class InvoiceDraft(msgspec.Struct, frozen=True):
 
 
 def draft_invoice(
-    mailbox: MessageBox,
+    tx: Transaction,
+    context: NodeContext,
     thread_id: bytes,
     order: OrderState,
     kind: OrderEventKind,
@@ -68,10 +70,10 @@ def draft_invoice(
     *fields* override the event's defaults, and *billing* the buyer's details. Raises InvalidInputError, or
     ProtocolError if the order would reject the event.
     """
-    settings = load_confirmed_settings(mailbox.tx)
-    now_ms = mailbox.context.env.now_ms()
-    issuer = get_issuer(mailbox.tx, mailbox.context, settings)
-    body = {**_get_default_fields(mailbox, order, kind, settings, issuer, now_ms), **fields, "event": kind.value}
+    settings = load_confirmed_settings(tx)
+    now_ms = context.env.now_ms()
+    issuer = get_issuer(tx, context, settings)
+    body = {**_get_default_fields(tx, context, order, kind, settings, issuer, now_ms), **fields, "event": kind.value}
     try:
         updated = order_reducer.validate_event(order, OrderSide.SELLER, body)
     except ProtocolError as error:
@@ -93,11 +95,11 @@ def draft_invoice(
     issued = (updated.invoices if kind is OrderEventKind.INVOICE else updated.credit_notes)[-1]
     if settings.exemption_reason and kind is OrderEventKind.INVOICE:
         _check_no_tax(updated)
-    seller = parties.parse_party(asdict(issuer), member=mailbox.context.member_id.hex())
-    document_parties = _get_parties(mailbox, order, seller, issued.credited_invoice, billing)
-    with i18n.use_locale(get_language(mailbox, order)):
+    seller = parties.parse_party(asdict(issuer), member=context.member_id.hex())
+    document_parties = _get_parties(tx, context, order, seller, issued.credited_invoice, billing)
+    with i18n.use_locale(get_language(context, order)):
         invoice = builder.build_invoice(updated, thread_id, issued, document_parties)
-    invoice = replace(invoice, time_zone=mailbox.context.config.time_zone)
+    invoice = replace(invoice, time_zone=context.config.time_zone)
     if kind is OrderEventKind.CREDIT_NOTE:
         is_receipt = issued.credited_invoice in list_open_receipts(order)
     else:
@@ -111,7 +113,8 @@ def draft_invoice(
 
 
 def draft_first_invoice(
-    mailbox: MessageBox,
+    tx: Transaction,
+    context: NodeContext,
     thread_id: bytes,
     order: OrderState,
     kind: OrderEventKind,
@@ -119,7 +122,7 @@ def draft_first_invoice(
     billing: schemas.BillingDetails | None = None,
 ) -> tuple[InvoiceDraft, dict[int, Quantity]]:
     """Like `draft_invoice`, but leave out and return the lines that need an invoice of their own (BR-O-11)."""
-    draft = draft_invoice(mailbox, thread_id, order, kind, fields, billing)
+    draft = draft_invoice(tx, context, thread_id, order, kind, fields, billing)
     rest = {}
     if kind is OrderEventKind.INVOICE and len(draft.invoice.taxes) > 1 and "number" not in fields:
         lines = {line.number - 1: line.quantity for line in draft.invoice.lines if line.sku}
@@ -132,7 +135,7 @@ def draft_first_invoice(
             has_fee = bool(lines and draft.invoice.charges)
             lines, rest = (lines, rest) if lines else (rest, {})
             selected = {"lines": encode_lines(lines), "includes_shipping": has_fee}
-            draft = draft_invoice(mailbox, thread_id, order, kind, {**fields, **selected}, billing)
+            draft = draft_invoice(tx, context, thread_id, order, kind, {**fields, **selected}, billing)
     return draft, dict(rest)
 
 
@@ -155,19 +158,19 @@ def issue_invoice(
         raise InvalidInputError("The number {number} is already in use, or looks like an order number.", number=number)
     is_whole = kind is OrderEventKind.INVOICE and not fields.keys() & {"lines", "includes_shipping", "receipt"}
     receipts = list_open_receipts(order) if is_whole else []
-    if receipts and (_is_entered(billing) or parties.load_parties(mailbox, order).buyer.address):
+    if receipts and (_is_entered(billing) or parties.load_parties(mailbox.tx, mailbox.context, order).buyer.address):
         for receipt in receipts:
             issue_invoice(mailbox, thread_id, order, OrderEventKind.CREDIT_NOTE, build_full_credit_note(order, receipt))
-            order = load_sale(mailbox, thread_id)
-    draft, rest = draft_first_invoice(mailbox, thread_id, order, kind, fields, billing)
+            order = load_sale(mailbox.tx, mailbox.context, thread_id)
+    draft, rest = draft_first_invoice(mailbox.tx, mailbox.context, thread_id, order, kind, fields, billing)
     requirements.require_complete(draft.gaps)
-    with i18n.use_locale(get_language(mailbox, order)):
+    with i18n.use_locale(get_language(mailbox.context, order)):
         private = render_files(draft.invoice)
     if "number" not in fields:
         allocate_number(mailbox.tx, INVOICE_SERIES, draft.drafted_ms, mailbox.context.config.zone)
     message = sending.send_event(mailbox, order, OrderSide.SELLER, draft.body, private)
     if rest:
-        order = load_sale(mailbox, thread_id)  # automatic invoicing may have taken some
+        order = load_sale(mailbox.tx, mailbox.context, thread_id)  # automatic invoicing may have taken some
         if rows := encode_lines({n: min(quantity, order.lines[n].uninvoiced) for n, quantity in rest.items()}):
             issue_invoice(
                 mailbox, thread_id, order, kind, {**omit_fields(fields, "taxes", "includes_shipping"), "lines": rows}
@@ -253,14 +256,15 @@ def get_uninvoiced_fields(order: OrderState) -> Json | None:
 
 
 def _get_default_fields(
-    mailbox: MessageBox,
+    tx: Transaction,
+    context: NodeContext,
     order: OrderState,
     kind: OrderEventKind,
     settings: schemas.InvoiceSettings,
     issuer: schemas.InvoiceIssuer,
     now_ms: int,
 ) -> Json:
-    serial = get_next_number(mailbox.tx, INVOICE_SERIES, now_ms, mailbox.context.config.zone)
+    serial = get_next_number(tx, INVOICE_SERIES, now_ms, context.config.zone)
     fields: Json = {"number": (settings.prefix or DEFAULT_PREFIX) + serial, "issued_ms": now_ms}
     if issuer.name:
         fields["seller"] = {name: value for name, value in asdict(issuer).items() if value}
@@ -278,7 +282,7 @@ def _get_default_fields(
         ]
     if order.is_centrally_billed:  # the buyer pays the co-op and must not pay twice
         return fields
-    return fields | _get_payment_fields(mailbox, order, settings, issuer, now_ms)
+    return fields | _get_payment_fields(tx, context, order, settings, issuer, now_ms)
 
 
 def list_untaxed_lines(order: OrderState) -> list[int]:
@@ -288,7 +292,8 @@ def list_untaxed_lines(order: OrderState) -> list[int]:
 
 
 def _get_payment_fields(
-    mailbox: MessageBox,
+    tx: Transaction,
+    context: NodeContext,
     order: OrderState,
     settings: schemas.InvoiceSettings,
     issuer: schemas.InvoiceIssuer,
@@ -300,10 +305,10 @@ def _get_payment_fields(
     is_on_terms = method["kind"] in (PaymentKind.INVOICE, PaymentKind.PICKUP)
     days = method.get("due_days", settings.payment_days or None) if is_on_terms else None
     fields: Json = {} if days is None else {"due_ms": now_ms + days * DAY_MS}
-    account = (find_withheld_offer(mailbox.tx, mailbox.context, order) or method).get("account")
-    if account is not None and is_suspect_account(mailbox, order, account["iban"]):
+    account = (find_withheld_offer(tx, context, order) or method).get("account")
+    if account is not None and is_suspect_account(tx, order, account["iban"]):
         account = None
-    if account is not None and is_detail_paused(mailbox.tx, "iban", account["iban"]):
+    if account is not None and is_detail_paused(tx, "iban", account["iban"]):
         account = None
     if account is None and settings.iban and (is_on_terms or method["kind"] == PaymentKind.TRANSFER):
         account = build_account(settings.account_holder or issuer.name or "-", settings.iban, settings.bic)
@@ -327,7 +332,12 @@ def _check_no_tax(order: OrderState) -> None:
 
 
 def _get_parties(
-    mailbox: MessageBox, order: OrderState, seller: DocumentParty, credited: str, billing: schemas.BillingDetails | None
+    tx: Transaction,
+    context: NodeContext,
+    order: OrderState,
+    seller: DocumentParty,
+    credited: str,
+    billing: schemas.BillingDetails | None,
 ) -> DocumentParties:
     """Return the parties of a new document.
 
@@ -336,11 +346,11 @@ def _get_parties(
     """
     sources = (issued for issued in reversed(order.invoices) if credited or not issued.body.get("receipt"))
     previous = next((issued for issued in sources if credited in ("", issued.number)), None)
-    source = (previous and archive.find_invoice(mailbox, previous)) or parties.load_parties(mailbox, order)
+    source = (previous and archive.find_invoice(tx, previous)) or parties.load_parties(tx, context, order)
     buyer = source.buyer
     deliver_to = source.deliver_to
     if previous and previous.total.subtotals[0].tax.category is TaxCategory.OUT_OF_SCOPE:  # it omits VAT IDs
-        buyer = replace(buyer, vat_id=loading.get_buyer_vat_id(mailbox, order))
+        buyer = replace(buyer, vat_id=loading.get_buyer_vat_id(tx, order))
     # The buyer's node may have checked nothing. What the seller cannot correct must not block the invoice.
     buyer = replace(
         buyer,
@@ -373,7 +383,7 @@ def add_peppol_id(party: DocumentParty) -> DocumentParty:
     return replace(party, peppol=party.peppol or tax_ids.derive_peppol_id(party.vat_id))
 
 
-def get_language(mailbox: MessageBox, order: OrderState) -> str:
+def get_language(context: NodeContext, order: OrderState) -> str:
     """Return the language in which the buyer ordered, or else this node's."""
     tag = str((order.request or {}).get("language", ""))
-    return i18n.find_supported_locale([tag.partition("-")[0].lower()]) or mailbox.context.config.language
+    return i18n.find_supported_locale([tag.partition("-")[0].lower()]) or context.config.language

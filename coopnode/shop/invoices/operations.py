@@ -58,14 +58,13 @@ def set_invoice_settings(
 def check_invoice(tx: Transaction, context: NodeContext, request: schemas.CheckInvoice) -> schemas.InvoiceCheck:
     """Return what an order's next invoice still needs. Raises InvalidInputError if there is nothing to invoice."""
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
-    mailbox = MessageBox(tx, context)
-    order = order_operations.load_order(mailbox, thread_id)
+    order = order_operations.load_order(tx, thread_id)
     with sending.checking_event():
         for number in issuing.list_open_receipts(order):  # which the invoice would replace
             void = {"event": OrderEventKind.CREDIT_NOTE.value, "number": f"-{number}", "issued_ms": 0}
             order = validate_event(order, OrderSide.SELLER, void | issuing.build_full_credit_note(order, number))
         draft, _rest = issuing.draft_first_invoice(
-            mailbox, thread_id, order, OrderEventKind.INVOICE, {"receipt": False}
+            tx, context, thread_id, order, OrderEventKind.INVOICE, {"receipt": False}
         )
     buyer = draft.invoice.buyer
     billing = schemas.BillingDetails(parties.to_postal_address(buyer), buyer.vat_id)
@@ -78,7 +77,7 @@ def issue_invoice(tx: Transaction, context: NodeContext, request: schemas.IssueI
     mailbox = MessageBox(tx, context)
     fields = dict(request.data)
     if request.taxes:
-        fields["taxes"] = _resolve_taxes(order_operations.load_order(mailbox, thread_id), request)
+        fields["taxes"] = _resolve_taxes(order_operations.load_order(tx, thread_id), request)
     order_operations.send_order_event(
         mailbox, thread_id, OrderSide.SELLER, OrderEventKind.INVOICE, fields, billing=request.billing
     )
@@ -109,7 +108,7 @@ def void_invoice(tx: Transaction, context: NodeContext, request: schemas.VoidInv
     """Issue a credit note for everything that remains on an invoice."""
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     mailbox = MessageBox(tx, context)
-    fields = issuing.build_full_credit_note(order_operations.load_order(mailbox, thread_id), request.invoice)
+    fields = issuing.build_full_credit_note(order_operations.load_order(tx, thread_id), request.invoice)
     if request.text:
         fields["text"] = request.text
     order_operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CREDIT_NOTE, fields)
@@ -121,24 +120,26 @@ def export_document(
 ) -> schemas.OrderDocumentFile:
     """Return an invoice or other order document as a file."""
     row = order_operations.find_order(tx, request.order, request.side)
-    return load_document_file(MessageBox(tx, context), row.thread_id, request.kind, request.number, request.format)
+    return load_document_file(tx, context, row.thread_id, request.kind, request.number, request.format)
 
 
-def load_document(mailbox: MessageBox, thread_id: bytes, kind_name: str, number: str = "") -> OrderDocument:
+def load_document(
+    tx: Transaction, context: NodeContext, thread_id: bytes, kind_name: str, number: str = ""
+) -> OrderDocument:
     """Return an order's document; without *number*, the latest of its kind.
 
     Raises NotFoundError, or InvalidInputError for an unknown kind.
     """
-    order, kind, number, issued = _find_document(mailbox, thread_id, kind_name, number)
+    order, kind, number, issued = _find_document(tx, thread_id, kind_name, number)
     if issued is not None:
-        return archive.load_invoice(mailbox, issued)
-    document_parties = parties.name_anonymous_buyer(parties.load_parties(mailbox, order))
+        return archive.load_invoice(tx, issued)
+    document_parties = parties.name_anonymous_buyer(parties.load_parties(tx, context, order))
     document = builder.build_document(order, thread_id, kind, number, document_parties)
-    return replace(document, time_zone=mailbox.context.config.time_zone)
+    return replace(document, time_zone=context.config.time_zone)
 
 
 def load_document_file(
-    mailbox: MessageBox, thread_id: bytes, kind_name: str, number: str, format_name: str
+    tx: Transaction, context: NodeContext, thread_id: bytes, kind_name: str, number: str, format_name: str
 ) -> schemas.OrderDocumentFile:
     """Like `load_document`, but return a file. That of an invoice or credit note has the bytes that were issued."""
     formats = {file_format.value: file_format for file_format in DocumentFormat} | {
@@ -151,13 +152,13 @@ def load_document_file(
             choices=", ".join(formats),
         )
     file_format = formats[format_name]
-    order, kind, number, issued = _find_document(mailbox, thread_id, kind_name, number)
+    order, kind, number, issued = _find_document(tx, thread_id, kind_name, number)
     if issued is None:
-        content = files.render_file(load_document(mailbox, thread_id, kind, number), file_format)
+        content = files.render_file(load_document(tx, context, thread_id, kind, number), file_format)
     else:
-        content = archive.load_file(mailbox, issued, file_format)
+        content = archive.load_file(tx, issued, file_format)
         if format_name == schemas.PEPPOL_FORMAT:
-            _require_peppol(archive.load_invoice(mailbox, issued))
+            _require_peppol(archive.load_invoice(tx, issued))
     order_number = order.number or thread_id.hex()[:8]
     media_type = "application/pdf" if file_format is DocumentFormat.PDF else "application/xml"
     return schemas.OrderDocumentFile(
@@ -178,7 +179,7 @@ def _require_peppol(invoice: Invoice) -> None:
 
 
 def _find_document(
-    mailbox: MessageBox, thread_id: bytes, kind_name: str, number: str
+    tx: Transaction, thread_id: bytes, kind_name: str, number: str
 ) -> tuple[OrderState, DocumentKind, str, OrderInvoice | None]:
     """Return the order, the document's kind and number, and the issued invoice or credit note if it is one."""
     if kind_name not in set(DocumentKind):
@@ -187,7 +188,7 @@ def _find_document(
             kind=kind_name[:40],
             choices=", ".join(DocumentKind),
         )
-    order = order_operations.load_order(mailbox, thread_id)
+    order = order_operations.load_order(tx, thread_id)
     kind = DocumentKind(kind_name)
     documents = builder.list_documents(order)
     numbers = [listed for listed_kind, listed in documents if listed_kind is kind and number in ("", listed)]

@@ -13,7 +13,7 @@ from markupsafe import Markup
 
 from coopnode.common import i18n
 from coopnode.common.schemas import Json
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.headers import download_response, mark_no_store
 from coopnode.node.storage import Transaction
@@ -49,14 +49,13 @@ async def render_document(
         with i18n.use_locale(locale):
             mailbox = MessageBox(tx, node.context)
             return invoice_operations.load_document_file(
-                mailbox, find_thread_id(tx), kind, number, request.query["format"]
+                mailbox.tx, mailbox.context, find_thread_id(tx), kind, number, request.query["format"]
             )
 
     def build_context(tx: Transaction, _: object) -> Json:
-        mailbox = MessageBox(tx, node.context)
         thread_id = find_thread_id(tx)
-        document = invoice_operations.load_document(mailbox, thread_id, kind, number)
-        order = loading.reduce_thread(mailbox.load_thread(thread_id))
+        document = invoice_operations.load_document(tx, node.context, thread_id, kind, number)
+        order = loading.reduce_thread(load_thread(tx, thread_id))
         is_settled = document.kind is DocumentKind.INVOICE and order is not None and order.balance_due_minor <= 0
         qr = bank_details.make_payment_qr(document) if isinstance(document, Invoice) and not is_settled else None
         is_collective = isinstance(document, Invoice) and len(document.orders) > 1

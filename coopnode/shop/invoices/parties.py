@@ -9,7 +9,8 @@ from msgspec.structs import asdict, replace
 
 from coopnode.common.i18n import _
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.cart.pricing_inputs import SellerTerms
@@ -40,15 +41,15 @@ def to_postal_address(party: DocumentParty) -> PostalAddress:
     )
 
 
-def load_parties(mailbox: MessageBox, order: OrderState) -> DocumentParties:
+def load_parties(tx: Transaction, context: NodeContext, order: OrderState) -> DocumentParties:
     """Return the parties according to the order's customer data and the members' profiles.
 
     Without a billing address, a member is billed at the address in their profile, and otherwise the customer is billed
     at the shipping address. The recipient of the goods never becomes the buyer.
     """
-    customer = loading.load_customer_details(mailbox, order)
+    customer = loading.load_customer_details(tx, order)
     is_guest = is_guest_party(order.buyer)
-    default = DocumentParty(customer.name) if is_guest else _load_member(mailbox, order.buyer)
+    default = DocumentParty(customer.name) if is_guest else _load_member(tx, context, order.buyer)
     shipping = None if customer.shipping_address is None else parse_party(asdict(customer.shipping_address))
     if customer.billing_address is not None:
         buyer = parse_party(asdict(customer.billing_address))
@@ -63,7 +64,7 @@ def load_parties(mailbox: MessageBox, order: OrderState) -> DocumentParties:
         peppol=customer.peppol,
         member=default.member,
     )
-    return DocumentParties(_load_member(mailbox, order.seller), buyer, shipping)
+    return DocumentParties(_load_member(tx, context, order.seller), buyer, shipping)
 
 
 def name_anonymous_buyer(parties: DocumentParties) -> DocumentParties:
@@ -71,8 +72,8 @@ def name_anonymous_buyer(parties: DocumentParties) -> DocumentParties:
     return parties._replace(buyer=replace(parties.buyer, name=parties.buyer.name or _("Guest")))
 
 
-def _load_member(mailbox: MessageBox, party_id: bytes) -> DocumentParty:
+def _load_member(tx: Transaction, context: NodeContext, party_id: bytes) -> DocumentParty:
     member_id = get_party_member_id(party_id)
-    name = CatalogReader(mailbox.tx, mailbox.context).get_member_name(member_id)
-    profile = SellerTerms(mailbox.tx, mailbox.context, member_id).get_profile()
+    name = CatalogReader(tx, context).get_member_name(member_id)
+    profile = SellerTerms(tx, context, member_id).get_profile()
     return parse_party({"name": name} | profile, member=member_id.hex())

@@ -13,7 +13,6 @@ from typing import Any
 
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -85,16 +84,15 @@ def build_private_part(texts: Iterable[LegalText], request: RequestBody) -> dict
     return {"legal": missing} if missing else None
 
 
-def archive_quoted_texts(mailbox: MessageBox, order: OrderState) -> None:
+def archive_quoted_texts(tx: Transaction, context: NodeContext, order: OrderState) -> None:
     """Archive the texts of an order's quote that this node lacks: from the quote itself, or else from the catalog."""
-    tx = mailbox.tx
     seller_id = get_party_member_id(order.seller)
     for kind, language, digest in (order.quote or {}).get("legal", ()):
         if tx.table(LegalTextTable).get(seller_id, kind, digest) is not None:
             continue
         quote = next(event for event in order.history if event.message.message_id == order.quote_id)
-        attached = loading.load_private_part(mailbox, quote).get("legal")
-        candidates = [text.text for text in load_texts(tx, mailbox.context, seller_id)]
+        attached = loading.load_private_part(tx, quote).get("legal")
+        candidates = [text.text for text in load_texts(tx, context, seller_id)]
         with suppress(ProtocolError):
             validation.check_fields(attached, {kind: _validate_text}, allow_extra=True)
             candidates.append((attached or {})[kind])

@@ -14,7 +14,7 @@ from typing import Any
 from coopnode.common.email_addresses import normalize_email, parse_email
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import format_number
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity, decode_decimal
@@ -53,13 +53,13 @@ def can_withdraw(order: OrderState) -> bool:
     )
 
 
-def find_guest_orders(mailbox: MessageBox, number: str, email: str) -> list[OrderRow]:
+def find_guest_orders(tx: Transaction, context: NodeContext, number: str, email: str) -> list[OrderRow]:
     """Return the guest orders placed on this node with this order number and email address."""
     email = normalize_email(email)
     return [
         row
-        for row in (mailbox.tx.table(OrderTable).list_guest_orders_by_number(number) if number and email else ())
-        if loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold() == email.casefold()
+        for row in (tx.table(OrderTable).list_guest_orders_by_number(number) if number and email else ())
+        if loading.load_guest_contact(tx, context, row.thread_id)[0].email.casefold() == email.casefold()
     ]
 
 
@@ -82,7 +82,7 @@ def submit_withdrawal(
     *lines* are (line number, encoded quantity) of an accepted order; by default the statement covers all of it. Raises
     InvalidInputError.
     """
-    thread = mailbox.load_thread(row.thread_id)
+    thread = load_thread(mailbox.tx, row.thread_id)
     order = loading.reduce_thread(thread)
     if order is None or thread.has_gaps:
         raise InvalidInputError(
@@ -100,7 +100,7 @@ def submit_withdrawal(
     with sending.checking_input():
         events.validate_private_fields(private)
         reducer.validate_event(order, OrderSide.BUYER, body)
-        body["acknowledged"] = _reserve_receipt(mailbox, row, email)
+        body["acknowledged"] = _reserve_receipt(mailbox.tx, mailbox.context, row, email)
         sent = sending.send_event(mailbox, order, OrderSide.BUYER, body, private)
     if body["acknowledged"]:
         kind = RECEIPT_EVENT_PREFIX + sent.message_id.hex()
@@ -109,36 +109,38 @@ def submit_withdrawal(
         )
 
 
-def _reserve_receipt(mailbox: MessageBox, row: OrderRow, email: str) -> bool:
+def _reserve_receipt(tx: Transaction, context: NodeContext, row: OrderRow, email: str) -> bool:
     """Return whether an acknowledgment can be emailed. An address that the guest has not confirmed is rate-limited."""
-    if not email or not mailbox.context.config.smtp_server:
+    if not email or not context.config.smtp_server:
         return False
-    return is_confirmed_address(mailbox, row, email) or email_quotas.try_reserve(
-        mailbox.tx, mailbox.context, EmailPurpose.WITHDRAWAL, email
+    return is_confirmed_address(tx, context, row, email) or email_quotas.try_reserve(
+        tx, context, EmailPurpose.WITHDRAWAL, email
     )
 
 
-def is_confirmed_address(mailbox: MessageBox, row: OrderRow, email: str) -> bool:
+def is_confirmed_address(tx: Transaction, context: NodeContext, row: OrderRow, email: str) -> bool:
     """Return whether *email* is the address of a guest's order, and its owner has confirmed it."""
-    consent = mailbox.tx.table(EmailSubscriptionTable).get_consent(row.cart_id)
+    consent = tx.table(EmailSubscriptionTable).get_consent(row.cart_id)
     is_confirmed = consent in (EmailConsent.CONFIRMED, EmailConsent.WITHDRAWN)
-    return is_confirmed and email.casefold() == loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold()
+    return (
+        is_confirmed and email.casefold() == loading.load_guest_contact(tx, context, row.thread_id)[0].email.casefold()
+    )
 
 
-def list_withdrawals(mailbox: MessageBox, order: OrderState) -> list[WithdrawalView]:
+def list_withdrawals(tx: Transaction, order: OrderState) -> list[WithdrawalView]:
     """Return an order's statements of withdrawal, oldest first, including any that found it already ended."""
     return [
-        _build_view(mailbox, order, event)
+        _build_view(tx, order, event)
         for event in order.history
         if event.side is OrderSide.BUYER and event.kind is OrderEventKind.WITHDRAW
     ]
 
 
-def _build_view(mailbox: MessageBox, order: OrderState, event: OrderEvent) -> WithdrawalView:
+def _build_view(tx: Transaction, order: OrderState, event: OrderEvent) -> WithdrawalView:
     body = event.body
     private = {}
     with suppress(ProtocolError):  # another node may send anything
-        events.validate_private_fields(candidate := loading.load_private_part(mailbox, event))
+        events.validate_private_fields(candidate := loading.load_private_part(tx, event))
         private = candidate
     return WithdrawalView(
         message_id=event.message.message_id.hex(),

@@ -16,7 +16,6 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, 
 from coopnode.common.i18n import get_locale
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.visibility import load_visibility
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
@@ -93,7 +92,7 @@ def submit_report(tx: Transaction, context: NodeContext, draft: ReportDraft) -> 
         from coopnode.shop.buyers.guests import email_limits
         from coopnode.shop.orders import notifications
 
-        channels = notifications.get_notification_channels(MessageBox(tx, context), is_guest=False, has_email=False)
+        channels = notifications.get_notification_channels(tx, context, is_guest=False, has_email=False)
         channels = email_limits.limit_email(tx, email_limits.EmailTopic.REPORTS, channels, now_ms)
         tx.table(NotificationTable).add(report_id, OPERATOR_SCOPE, RECEIVED, now_ms, channels - {DeliveryChannel.WEB})
     tx.table(ListingReportTable).save(
@@ -188,9 +187,7 @@ def _decide(
     now_ms = context.env.now_ms()
     decided = structs.replace(row, status=status.value, decided_ms=now_ms, decision_reason=reason)
     tx.table(ListingReportTable).save(decided)
-    channels = notifications.get_notification_channels(
-        MessageBox(tx, context), is_guest=True, has_email=bool(row.email)
-    )
+    channels = notifications.get_notification_channels(tx, context, is_guest=True, has_email=bool(row.email))
     tx.table(NotificationTable).add(row.report_id, REPORTER_SCOPE, DECIDED, now_ms, channels)
     return decided
 

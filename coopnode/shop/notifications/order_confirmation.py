@@ -56,7 +56,7 @@ def build_confirmation(
     catalog = CatalogReader(tx, context)
     orders = [
         order_views.build_order_view(
-            mailbox, row.thread_id, order_operations.load_order(mailbox, row.thread_id), OrderSide.BUYER, catalog
+            mailbox, row.thread_id, order_operations.load_order(tx, row.thread_id), OrderSide.BUYER, catalog
         )
         for row in rows
     ]

@@ -77,7 +77,7 @@ def _build_guest_email(
     tx: Transaction, context: NodeContext, notice: NotificationRow, order_row: OrderRow, url: str
 ) -> OutgoingNotification | None:
     """Build an order confirmation or update. Returns None for a guest who may not be emailed."""
-    customer, language = order_loading.load_guest_contact(MessageBox(tx, context), notice.thread_id)
+    customer, language = order_loading.load_guest_contact(tx, context, notice.thread_id)
     checkout_id = order_row.cart_id or b""
     is_verified = notice.event_kind != CONSENT_REQUEST_EVENT
     rows = tx.table(OrderTable).list_by_cart(checkout_id) if notice.event_kind in _FIRST_EMAIL_EVENTS else [order_row]

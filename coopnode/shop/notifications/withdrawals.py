@@ -7,7 +7,7 @@ import re
 from coopnode.common import i18n
 from coopnode.common.i18n import Message, _
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -31,7 +31,7 @@ def build_link_email(
     row = tx.table(OrderTable).get(notice.thread_id, notice.side)
     if row is None:
         return None
-    customer, tag = loading.load_guest_contact(MessageBox(tx, context), row.thread_id)
+    customer, tag = loading.load_guest_contact(tx, context, row.thread_id)
     access_token = order_notifications.get_access_token(tx, context, row.cart_id)
     if not access_token or not customer.email:
         return None
@@ -57,16 +57,13 @@ def build_receipt(
     tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
 ) -> OutgoingNotification | None:
     """Build the acknowledgment in the language of the order. Returns None if the guest's data has been erased."""
-    mailbox = MessageBox(tx, context)
     message_id = notice.event_kind.removeprefix(withdrawals.RECEIPT_EVENT_PREFIX)
-    order = loading.reduce_thread(mailbox.load_thread(notice.thread_id))
+    order = loading.reduce_thread(load_thread(tx, notice.thread_id))
     if order is None:
         return None
     tag = (order.request or {}).get("language", "")
     with i18n.use_locale(i18n.find_supported_locale([tag.partition("-")[0].lower()]) or i18n.ENGLISH):
-        statement = next(
-            (row for row in withdrawals.list_withdrawals(mailbox, order) if row.message_id == message_id), None
-        )
+        statement = next((row for row in withdrawals.list_withdrawals(tx, order) if row.message_id == message_id), None)
         if statement is None or not statement.email:
             return None
         seller = CatalogReader(tx, context).get_member_name(get_party_member_id(order.seller))
@@ -90,6 +87,8 @@ def build_receipt(
         )
         row = tx.table(OrderTable).get(notice.thread_id, notice.side)
         purpose = (
-            None if row and withdrawals.is_confirmed_address(mailbox, row, statement.email) else EmailPurpose.WITHDRAWAL
+            None
+            if row and withdrawals.is_confirmed_address(tx, context, row, statement.email)
+            else EmailPurpose.WITHDRAWAL
         )
         return guest_email.address_unconfirmed(context, notification, statement.email, url, purpose)

@@ -16,6 +16,7 @@ import msgspec
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
@@ -132,7 +133,7 @@ def request_quote(
         home_id = mailbox.context.member_id
         coop_id = mailbox.context.require_coop().origin_id
         body["company"] = sign_company_proof(company_seed, coop_id, seller, home_id, thread_id)
-    save_authorization(mailbox, thread_id, checkout_id, private, price_limit or PriceLimit(-1, ""), payment_method)
+    save_authorization(mailbox.tx, thread_id, checkout_id, private, price_limit or PriceLimit(-1, ""), payment_method)
     if earlier:
         mailbox.dispatch(events.ORDER_MESSAGE_KIND, thread_id)
         return thread_id
@@ -152,7 +153,7 @@ def request_quote(
 
 
 def save_authorization(
-    mailbox: MessageBox,
+    tx: Transaction,
     thread_id: bytes,
     checkout_id: bytes,
     private: Mapping[str, Any],
@@ -173,7 +174,7 @@ def save_authorization(
         payment_method,
         price_limit.min_payment_days,
     )
-    mailbox.tx.table(OrderTable).save_price_limit(authorization)
+    tx.table(OrderTable).save_price_limit(authorization)
     return authorization
 
 

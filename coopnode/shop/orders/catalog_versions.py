@@ -7,7 +7,9 @@ already used. See protocol/spec/orders.md, section 2.7.
 from __future__ import annotations
 
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import RESTORED_AT_KEY
+from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.catalog.head import StreamId, StreamVersion, decode_head
 from coopnode.protocol.errors import ProtocolError
@@ -28,16 +30,15 @@ def build_event_fields(mailbox: MessageBox, seller: bytes) -> dict[str, list[int
     return {_FIELD: list(decode_head(replica.head).version)}
 
 
-def detect_rollback(mailbox: MessageBox, message: DirectMessage) -> None:
+def detect_rollback(tx: Transaction, context: NodeContext, message: DirectMessage) -> None:
     """Treat an incoming message as a report of lost data if it names a version of ours that this database lacks."""
-    if _FIELD not in message.body or message.member_id == mailbox.context.member_id:
+    if _FIELD not in message.body or message.member_id == context.member_id:
         return
     try:
         version = StreamVersion(*validation.check_row(message.body[_FIELD], _SHAPE))
     except ProtocolError:
         return  # The field is only a hint, and the order is valid without it.
-    tx = mailbox.tx
-    publisher = mailbox.context.publisher
+    publisher = context.publisher
     if publisher.has_version(tx, version):
         return
     if version.rev // 1_000 > tx.meta.get_int(RESTORED_AT_KEY):  # The last recovery has dealt with earlier ones.

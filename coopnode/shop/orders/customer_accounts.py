@@ -121,9 +121,9 @@ def get_accounts(tx: Transaction) -> CustomerAccounts:
     return next(iter(open_customer_accounts.run_with_disabled(tx)), CustomerAccounts())
 
 
-def find_order_terms(mailbox: MessageBox, order: OrderState) -> CustomerTerms | None:
+def find_order_terms(tx: Transaction, context: NodeContext, order: OrderState) -> CustomerTerms | None:
     """Return the buyer's terms with the seller. None unless the order is from the customer's home node."""
-    customer_id = loading.get_customer_id(mailbox, order)
+    customer_id = loading.get_customer_id(context, order)
     seller = get_party_member_id(order.seller)
-    terms = None if customer_id is None else get_accounts(mailbox.tx).find_terms(seller, customer_id)
+    terms = None if customer_id is None else get_accounts(tx).find_terms(seller, customer_id)
     return terms if terms is not None and terms.home == get_party_member_id(order.buyer) else None

@@ -21,6 +21,8 @@ from coopnode.node.catalog.models import SearchLocation
 from coopnode.node.catalog.search.seller_ranking_factors import compute_distance_m
 from coopnode.node.catalog.shipping_terms import normalize_postcode
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders.events import KINDS_WITHOUT_ADDRESS
 from coopnode.protocol.orders.models import OrderState
@@ -57,7 +59,7 @@ def prepare_customer(mailbox: MessageBox, fields: Mapping[str, Any], *, is_guest
     if customer.shipping_address is not None:
         _check_deliverable(customer, customer.shipping_address, is_guest=is_guest)
     if not is_guest:
-        _add_member_details(mailbox, customer)
+        _add_member_details(mailbox.tx, mailbox.context, customer)
     elif customer.billing_address is None and customer.shipping_address is not None and customer.vat_id:
         # A business needs its address on the invoice even if it ends up choosing pickup.
         customer.billing_address = replace(customer.shipping_address, name=customer.name)
@@ -129,11 +131,11 @@ def build_tax_destination(seller: SellerTerms, address: PostalAddress, *, is_pic
     return {name: value.upper() for name in ("country", *names) if (value := getattr(address, name))}
 
 
-def is_deliverable(mailbox: MessageBox, order: OrderState) -> bool:
+def is_deliverable(tx: Transaction, order: OrderState) -> bool:
     """Return whether a placed order needs no address, or has a usable address in the country that it was quoted for."""
     if order.shipping_method is None or order.shipping_method["kind"] in KINDS_WITHOUT_ADDRESS:
         return True
-    customer = loading.load_customer_details(mailbox, order, is_corrected=False)
+    customer = loading.load_customer_details(tx, order, is_corrected=False)
     address = customer.shipping_address
     if address is None or address.country not in ("", (order.request or {}).get("country")):
         return False
@@ -155,26 +157,28 @@ def is_deliverable(mailbox: MessageBox, order: OrderState) -> bool:
     return True
 
 
-def is_within_radius(mailbox: MessageBox, order: OrderState, address: PostalAddress | None = None) -> bool | None:
+def is_within_radius(
+    tx: Transaction, context: NodeContext, order: OrderState, address: PostalAddress | None = None
+) -> bool | None:
     """Return whether an address, by default the order's, is within its shipping method's radius, if that has one.
 
     The buyer's site may have had only the coordinates that the buyer typed. Returns None if this node cannot tell.
     """
     if not ("place" in (order.request or {}) or is_entered_by_seller(order)):
         return True
-    terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
+    terms = SellerTerms(tx, context, context.member_id)
     name = (order.shipping_method or {}).get("name")
     method = next((method for method in terms.list_shipping_methods() if method.name == name), None)
-    address = address or loading.load_customer_details(mailbox, order).shipping_address
+    address = address or loading.load_customer_details(tx, order).shipping_address
     profile = terms.get_profile()
     if method is None or not method.within_m or address is None or "place" not in profile:
         return True
     home = profile["place"]["lat_e7"], profile["place"]["lon_e7"]
-    if place := geocoding.find_imported_place(mailbox.tx, f"{address.postcode} {address.city}", home):
+    if place := geocoding.find_imported_place(tx, f"{address.postcode} {address.city}", home):
         return (
             compute_distance_m(SearchLocation(place.lat_e7, place.lon_e7), home) or 0
         ) <= method.within_m + RADIUS_TOLERANCE_M
-    was_located = mailbox.context.config.geocoder_url and not is_through_other_site(order)
+    was_located = context.config.geocoder_url and not is_through_other_site(order)
     return True if was_located or method.postcodes or address.postcode in profile.get("address", "").split() else None
 
 
@@ -204,12 +208,12 @@ def _check_deliverable(customer: CustomerDetails, address: PostalAddress, *, is_
         raise InvalidInputError("Enter an email address or a phone number, so that the shop can reach you.")
 
 
-def _add_member_details(mailbox: MessageBox, customer: CustomerDetails) -> None:
+def _add_member_details(tx: Transaction, context: NodeContext, customer: CustomerDetails) -> None:
     """Fill in what a member did not enter from their invoice settings, or else from their profile."""
-    settings = invoice_settings.load_invoice_settings(mailbox.tx)
-    business = invoice_settings.get_issuer(mailbox.tx, mailbox.context, settings)
-    profile = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id).get_profile()
-    name = business.name or profile.get("name", mailbox.context.config.name)
+    settings = invoice_settings.load_invoice_settings(tx)
+    business = invoice_settings.get_issuer(tx, context, settings)
+    profile = SellerTerms(tx, context, context.member_id).get_profile()
+    name = business.name or profile.get("name", context.config.name)
     own_address = PostalAddress(
         name=name, street=business.address, postcode=business.postcode, city=business.city, country=business.country
     )

@@ -13,7 +13,7 @@ from msgspec import convert
 from coopnode.common.money import format_amount, format_tax_rate
 from coopnode.common.text import escape_csv_formula
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import query
 from coopnode.node.storage import Transaction
@@ -43,7 +43,6 @@ SHIPPING_SKU, DISCOUNT_SKU = "shipping", "discount"
 
 def export_orders(tx: Transaction, context: NodeContext, request: schemas.ExportOrders) -> schemas.OrderCsvBatch:
     """Export one batch of orders as CSV, oldest first."""
-    mailbox = MessageBox(tx, context)
     catalog = CatalogReader(tx, context)
     filters = convert(request, schemas.ListOrders, from_attributes=True)
     order_filter = build_order_filter(tx, catalog, filters, context.env.now_ms())
@@ -55,7 +54,7 @@ def export_orders(tx: Transaction, context: NodeContext, request: schemas.Export
         output.write(UTF8_BOM)
         writer.writerow(EXPORT_COLUMNS)
     for order_row in order_rows:
-        order = load_order(mailbox, order_row.thread_id)
+        order = load_order(tx, order_row.thread_id)
         numbers = escape_csv_formula(" ".join(issued.number for issued in (*order.invoices, *order.credit_notes)))
         purchase_order = escape_csv_formula(order.purchase_order_number)
         payment = mark_overdue(order_row.payment_status, order_row.payment_due_ms, context.env.now_ms())
@@ -115,7 +114,6 @@ def _format_tax(tax: TaxRate, tax_included: bool) -> tuple[str, str]:
 
 def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPickList) -> schemas.PickList:
     """Return the quantity of each product still to be shipped, with the orders that need it, oldest first."""
-    mailbox = MessageBox(tx, context)
     catalog = CatalogReader(tx, context)
     order_filter = OrderFilter(OrderSide.SELLER, statuses=(OrderStatus.ACCEPTED.value,))
     rows = tx.table(OrderTable).search(order_filter, MAX_ORDER_ROWS, sort="date")
@@ -123,7 +121,7 @@ def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPic
     order_count = 0
     dates = set()
     for row in rows:
-        order = reduce_thread(mailbox.load_thread(row.thread_id))
+        order = reduce_thread(load_thread(tx, row.thread_id))
         if order is None or "stops" in (order.request or {}):
             continue
         day, _hours = get_delivery_day(order)

@@ -11,7 +11,8 @@ from collections.abc import Iterator
 from coopnode.common import features
 from coopnode.common.money import format_amount
 from coopnode.common.unicode import normalize_unicode
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
+from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -72,7 +73,7 @@ def validate_order_message(message: DirectMessage, first: DirectMessage | None) 
 def admit_order_message(mailbox: MessageBox, message: DirectMessage) -> None:
     """Check an incoming message against this node's clock and catalog. Raises ProtocolError to have it sent again."""
     treasury_reporting.check_message_date(mailbox, message)
-    catalog_versions.detect_rollback(mailbox, message)
+    catalog_versions.detect_rollback(mailbox.tx, mailbox.context, message)
 
 
 def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
@@ -83,7 +84,7 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     tx = mailbox.tx
     context = mailbox.context
     now_ms = mailbox.context.env.now_ms()
-    thread = mailbox.load_thread(thread_id)
+    thread = load_thread(mailbox.tx, thread_id)
     order = reduce_thread(thread)
     if order is None:
         tx.table(OrderTable).defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
@@ -95,16 +96,16 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     for side, member_id in sides:
         _enable_modules(tx, order, side)
         _index_order(mailbox, thread_id, order, side, member_id)
-    legal_texts.archive_quoted_texts(mailbox, order)
-    treasury_reporting.record_order_sales(mailbox, thread_id, order)
-    _set_timer(mailbox, thread_id, order)
+    legal_texts.archive_quoted_texts(tx, context, order)
+    treasury_reporting.record_order_sales(tx, context, thread_id, order)
+    _set_timer(tx, context, thread_id, order)
     is_seller = seller == context.member_id
     if thread.has_gaps or thread_id in mailbox.recovered_threads or not mailbox.can_auto_reply_in(thread_id):
         tx.table(OrderTable).defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
         return
     recovered = tx.table(OrderTable).pop_deferred(thread_id)
     if recovered is not None and is_seller:
-        reservations.reconcile_recovered_order(mailbox, thread_id, order, recovered)
+        reservations.reconcile_recovered_order(tx, context, thread_id, order, recovered)
         numbering.report_duplicates(tx, thread_id, order)
     for side, _ in sides:
         try:
@@ -127,19 +128,19 @@ def _enable_modules(tx: Transaction, order: OrderState, side: OrderSide) -> None
                 tx.modules.enable(module)
 
 
-def _set_timer(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+def _set_timer(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> None:
     """Have the order handled again when its fee accrues or, on the seller's node, when it expires."""
     deadlines_ms = sales.list_deadlines_ms(order)
-    now_ms = mailbox.context.env.now_ms()
-    is_seller = get_party_member_id(order.seller) == mailbox.context.member_id
-    if is_seller and (deadline := expiry.get_expiry(mailbox.tx, mailbox.context, order)) is not None:
+    now_ms = context.env.now_ms()
+    is_seller = get_party_member_id(order.seller) == context.member_id
+    if is_seller and (deadline := expiry.get_expiry(tx, context, order)) is not None:
         deadlines_ms.append(deadline.at_ms)
     if is_seller and limits.is_waiting(order):  # perhaps only for other buyers' quotes to lapse
         deadlines_ms.append(order.history[-1].message.sent_at_ms + reservations.RESERVATION_TTL_MS)
-    if versions.may_lack_blocks(mailbox.context.require_state(), mailbox.context.member_id):
+    if versions.may_lack_blocks(context.require_state(), context.member_id):
         deadlines_ms.append(now_ms + DAY_MS)  # The fee may have changed, so derive it again after the upgrade.
     next_ms = min((at_ms for at_ms in deadlines_ms if at_ms > now_ms), default=None)
-    mailbox.tx.messages.set_timer(thread_id, events.ORDER_MESSAGE_KIND, next_ms)
+    tx.messages.set_timer(thread_id, events.ORDER_MESSAGE_KIND, next_ms)
 
 
 def get_display_status(order: OrderState) -> str:
@@ -220,11 +221,17 @@ def _index_order(
             [order.request["rfq"]["title"]] if "rfq" in order.request else [sku for sku, _ in order.request["items"]]
         )
     notified_count = notifications.queue_order_notifications(
-        mailbox, thread_id, order, side_name, previous.notified_count if previous else 0, checkout_id=checkout_id
+        tx,
+        mailbox.context,
+        thread_id,
+        order,
+        side_name,
+        previous.notified_count if previous else 0,
+        checkout_id=checkout_id,
     )
     if side is OrderSide.SELLER:
-        integration_events.publish_sale_events(mailbox, thread_id, order, previous)
-    customer = loading.load_customer_details(mailbox, order) if side is OrderSide.SELLER else CustomerDetails()
+        integration_events.publish_sale_events(tx, mailbox.context, thread_id, order, previous)
+    customer = loading.load_customer_details(tx, order) if side is OrderSide.SELLER else CustomerDetails()
     row = OrderRow(
         thread_id,
         side_name,
@@ -262,16 +269,16 @@ def run_order_tasks(mailbox: MessageBox) -> None:
     """Run periodic order tasks: purge expired data, publish monthly sales totals and retry deferred orders."""
     guest_retention.purge_expired_guests(mailbox)
     mailbox.tx.messages.erase_expired_private_parts(mailbox.context.env.now_ms())
-    reservations.purge_cooldowns(mailbox)
+    reservations.purge_cooldowns(mailbox.tx, mailbox.context)
     mailbox.tx.table(OfferTable).delete_unused(mailbox.context.env.now_ms())
-    notifications.purge_notifications(mailbox)
+    notifications.purge_notifications(mailbox.tx, mailbox.context)
     if not mailbox.can_auto_reply:
         return
     with mailbox.isolate(events.ORDER_MESSAGE_KIND, part="sales totals"):
         treasury_reporting.publish_accounts(mailbox)
     cutoff_ms = mailbox.context.env.now_ms() - GAP_TIMEOUT_MS
     for deferred in mailbox.tx.table(OrderTable).list_deferred():
-        if deferred.since_ms < cutoff_ms and mailbox.load_thread(deferred.thread_id).has_gaps:
+        if deferred.since_ms < cutoff_ms and load_thread(mailbox.tx, deferred.thread_id).has_gaps:
             messages = map(messages_module.decode_direct_message, mailbox.tx.messages.list_thread(deferred.thread_id))
             authors = {get_party_member_id(message.author) for message in messages}
             for member_id in authors - {mailbox.context.member_id} or authors:

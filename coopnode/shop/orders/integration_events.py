@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
@@ -28,7 +29,9 @@ ORDER_EVENT_TYPES = {
 OTHER_ORDER_EVENT_TYPE = "order.updated"
 
 
-def publish_sale_events(mailbox: MessageBox, thread_id: bytes, order: OrderState, previous: OrderRow | None) -> None:
+def publish_sale_events(
+    tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, previous: OrderRow | None
+) -> None:
     """Queue webhooks for the events since *previous* was saved, and index the documents that they issued.
 
     Events before the order is placed are skipped, since few quotes become orders.
@@ -48,16 +51,14 @@ def publish_sale_events(mailbox: MessageBox, thread_id: bytes, order: OrderState
         # The ID stays the same if the message is recovered after a restore, so receivers can drop the repetition.
         event_id = f"msg_{event.message.message_id[:16].hex()}"
         event_type = ORDER_EVENT_TYPES.get(event.kind, OTHER_ORDER_EVENT_TYPE)
-        mailbox.tx.table(WebhookTable).publish(
-            WebhookEvent(event_id, event_type, mailbox.context.env.now_ms(), thread_id)
-        )
+        tx.table(WebhookTable).publish(WebhookEvent(event_id, event_type, context.env.now_ms(), thread_id))
         if event.kind in (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE):
-            _index_documents(mailbox, thread_id, order, event.kind)
+            _index_documents(tx, thread_id, order, event.kind)
 
 
-def _index_documents(mailbox: MessageBox, thread_id: bytes, order: OrderState, kind: OrderEventKind) -> None:
+def _index_documents(tx: Transaction, thread_id: bytes, order: OrderState, kind: OrderEventKind) -> None:
     for issued in order.invoices if kind is OrderEventKind.INVOICE else order.credit_notes:
-        mailbox.tx.table(IssuedInvoiceTable).add(
+        tx.table(IssuedInvoiceTable).add(
             IssuedInvoiceRow(
                 kind=kind.value,
                 number=issued.number,

@@ -13,7 +13,9 @@ from typing import Any
 import msgspec
 
 from coopnode.common.email_addresses import normalize_email
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread
+from coopnode.node.p2p.messaging.send_receive import MessageThread, load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.orders import customers, events
@@ -57,44 +59,44 @@ def replay_messages(messages: tuple[messages_module.DirectMessage, ...]) -> Orde
 _replay_cached = lru_cache(maxsize=256)(replay_messages)
 
 
-def get_customer_id(mailbox: MessageBox, order: OrderState) -> bytes | None:
+def get_customer_id(context: NodeContext, order: OrderState) -> bytes | None:
     """Return the buying member's ID or the buying company's verified key, or None for a guest."""
-    return customers.get_customer_id(order, mailbox.context.require_coop().origin_id)
+    return customers.get_customer_id(order, context.require_coop().origin_id)
 
 
-def load_guest_contact(mailbox: MessageBox, thread_id: bytes) -> tuple[CustomerDetails, str]:
+def load_guest_contact(tx: Transaction, context: NodeContext, thread_id: bytes) -> tuple[CustomerDetails, str]:
     """Return the details and the language tag that a guest of this node entered."""
-    order = reduce_thread(mailbox.load_thread(thread_id))
+    order = reduce_thread(load_thread(tx, thread_id))
     if order is None:
         return CustomerDetails(), ""
     language = str((order.request or {}).get("language", ""))
-    return _parse_customer(load_guest_details(mailbox, thread_id, order)), language
+    return _parse_customer(load_guest_details(tx, context, thread_id, order)), language
 
 
-def load_guest_details(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> dict[str, Any]:
+def load_guest_details(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> dict[str, Any]:
     """Return the customer data that a guest of this node entered, even if it has not been sent to the seller yet."""
-    price_limit = mailbox.tx.table(OrderTable).get_price_limit(thread_id)
+    price_limit = tx.table(OrderTable).get_price_limit(thread_id)
     entered: dict[str, Any] = {} if price_limit is None else json.loads(price_limit.private)
     # A seller could otherwise have this site email them the link to the guest's orders with other sellers.
-    return entered | load_customer(mailbox, order, is_corrected=find_own_checkout(mailbox, order) is not None)
+    return entered | load_customer(tx, order, is_corrected=find_own_checkout(tx, context, order) is not None)
 
 
-def find_own_checkout(mailbox: MessageBox, order: OrderState) -> bytes | None:
+def find_own_checkout(tx: Transaction, context: NodeContext, order: OrderState) -> bytes | None:
     """Return the ID of the checkout on this site that consists of just this sale of its own member, or None."""
-    row = mailbox.tx.table(OrderTable).get(order.history[0].message.thread_id, GUEST_SIDE)
-    if row is None or row.cart_id is None or row.member_id != mailbox.context.member_id:
+    row = tx.table(OrderTable).get(order.history[0].message.thread_id, GUEST_SIDE)
+    if row is None or row.cart_id is None or row.member_id != context.member_id:
         return None
-    return row.cart_id if len(mailbox.tx.table(OrderTable).list_by_cart(row.cart_id)) == 1 else None
+    return row.cart_id if len(tx.table(OrderTable).list_by_cart(row.cart_id)) == 1 else None
 
 
-def load_customer(mailbox: MessageBox, order: OrderState, *, is_corrected: bool = True) -> dict[str, Any]:
+def load_customer(tx: Transaction, order: OrderState, *, is_corrected: bool = True) -> dict[str, Any]:
     """Return the order's customer data, by default as corrected; {} if there is none or it was erased."""
     customer: dict[str, Any] = {}
     for event in order.history:
         if event.side is OrderSide.BUYER and event.kind in _CUSTOMER_EVENTS:
-            customer |= load_private_part(mailbox, event)
+            customer |= load_private_part(tx, event)
         elif is_corrected and event.kind is OrderEventKind.CORRECT_CUSTOMER and event.reason is None:
-            correction = load_private_part(mailbox, event)
+            correction = load_private_part(tx, event)
             customer |= select_fields(correction, *CORRECTABLE_FIELDS)
             if isinstance(removed := correction.get("removed"), list):
                 for name in filter(removed.__contains__, REMOVABLE_DETAILS):
@@ -104,9 +106,9 @@ def load_customer(mailbox: MessageBox, order: OrderState, *, is_corrected: bool 
     return customer
 
 
-def load_customer_details(mailbox: MessageBox, order: OrderState, *, is_corrected: bool = True) -> CustomerDetails:
+def load_customer_details(tx: Transaction, order: OrderState, *, is_corrected: bool = True) -> CustomerDetails:
     """Return the order's customer data without unknown or malformed fields, which another node may send."""
-    return _parse_customer(load_customer(mailbox, order, is_corrected=is_corrected))
+    return _parse_customer(load_customer(tx, order, is_corrected=is_corrected))
 
 
 def _parse_customer(customer: dict[str, Any]) -> CustomerDetails:
@@ -119,25 +121,25 @@ def _parse_customer(customer: dict[str, Any]) -> CustomerDetails:
     return CustomerDetails(**fields)
 
 
-def get_buyer_vat_id(mailbox: MessageBox, order: OrderState) -> str:
+def get_buyer_vat_id(tx: Transaction, order: OrderState) -> str:
     """Return the buyer's VAT ID from the order's customer data or else its quote request; "" if there is none."""
-    return str(load_customer(mailbox, order).get("vat_id", (order.request or {}).get("vat_id", "")))
+    return str(load_customer(tx, order).get("vat_id", (order.request or {}).get("vat_id", "")))
 
 
-def load_detached_text(mailbox: MessageBox, event: OrderEvent) -> str:
+def load_detached_text(tx: Transaction, event: OrderEvent) -> str:
     """Return the text in an event's private part, or "" if there is none or it was erased."""
     if events.DETACHED_TEXT not in (event.body.get("text"), event.body.get("reason")):
         return ""
-    text = load_private_part(mailbox, event).get("text")
+    text = load_private_part(tx, event).get("text")
     with suppress(ProtocolError):
         events.parse_event_kind({"event": events.OrderEventKind.COMMENT.value, "text": text})
         return str(text)
     return ""
 
 
-def load_private_part(mailbox: MessageBox, event: OrderEvent) -> dict[str, Any]:
+def load_private_part(tx: Transaction, event: OrderEvent) -> dict[str, Any]:
     """Return an event's private part, unvalidated; {} if it has none or it was erased."""
-    stored = None if event.message.private_hash is None else mailbox.tx.messages.get(event.message.message_id)
+    stored = None if event.message.private_hash is None else tx.messages.get(event.message.message_id)
     return {} if stored is None else messages_module.decode_private_part(event.message, stored.private)
 
 

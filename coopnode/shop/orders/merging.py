@@ -11,7 +11,7 @@ from contextlib import suppress
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread, load_thread
 from coopnode.node.runtime.backups import hooks
 from coopnode.node.state import fork_report
 from coopnode.node.state.context import NodeContext
@@ -57,7 +57,7 @@ def merge_orders(tx: Transaction, context: NodeContext, source: Transaction) -> 
 def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> bool:
     """Add an order's missing messages without acting on them, and return whether there were any."""
     tx = mailbox.tx
-    thread = source.load_thread(thread_id)
+    thread = load_thread(source.tx, thread_id)
     theirs = reduce_thread(thread)
     if theirs is None:
         return False
@@ -67,7 +67,7 @@ def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> b
     for message in missing:
         _verify(mailbox.context, message)
     is_new = not tx.messages.list_thread(thread_id)
-    if not _has_forked(mailbox, thread_id, theirs):
+    if not _has_forked(tx, thread_id, theirs):
         for message in missing:
             copy_message(tx, source.tx, message.message_id)
     elif _is_only_answered_twice(mailbox, source, thread_id, theirs):
@@ -79,12 +79,12 @@ def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> b
             return False  # The other member's copy decides, and they send it by themselves.
         numbering.advance_counters(tx, theirs)  # for a credit note that the replay may issue
         _replay_events(mailbox, source.tx, thread_id, missing)
-        _report_missing_documents(mailbox, thread_id, theirs)
+        _report_missing_documents(tx, mailbox.context, thread_id, theirs)
     if is_new:
         order_rows.copy_order_rows(tx, source.tx, thread_id)
     if get_party_member_id(theirs.seller) == mailbox.context.member_id:
         if not is_new:
-            reservations.record_as_deducted(mailbox, thread_id, _reduce_without(thread, missing), theirs)
+            reservations.record_as_deducted(tx, thread_id, _reduce_without(thread, missing), theirs)
         numbering.report_duplicates(tx, thread_id, theirs)
     return True
 
@@ -100,10 +100,10 @@ def _verify(context: NodeContext, message: DirectMessage) -> None:
         messages.verify_direct_message(message, coop.origin_id, identity)
 
 
-def _has_forked(mailbox: MessageBox, thread_id: bytes, theirs: OrderState) -> bool:
+def _has_forked(tx: Transaction, thread_id: bytes, theirs: OrderState) -> bool:
     """Return whether we hold a different message at the position of one of theirs."""
     return any(
-        mailbox.tx.messages.get_id_at(thread_id, message.author, message.number) not in (None, message.message_id)
+        tx.messages.get_id_at(thread_id, message.author, message.number) not in (None, message.message_id)
         for message in (event.message for event in theirs.history)
     )
 
@@ -117,15 +117,15 @@ def _is_only_answered_twice(mailbox: MessageBox, source: MessageBox, thread_id: 
     buyer_id = get_party_member_id(theirs.buyer)
     if buyer_id == mailbox.context.member_id:
         return False
-    their_thread = source.load_thread(thread_id)
-    our_messages = mailbox.load_thread(thread_id).by_author.get(theirs.seller, ())
+    their_thread = load_thread(source.tx, thread_id)
+    our_messages = load_thread(mailbox.tx, thread_id).by_author.get(theirs.seller, ())
     only_ours = [message for message in our_messages if not _has_message(source.tx, message)]
     only_theirs = [message for message in their_thread.by_author[theirs.seller] if not _has_message(tx, message)]
     if _has_reached(source.tx, only_theirs, buyer_id):
         return _are_automatic(only_ours)  # The buyer returns theirs, as after a restore.
     if _has_reached(tx, only_ours, buyer_id) and _are_automatic(only_theirs):
         # Stock that both copies have deducted goes back on the shelf.
-        reservations.record_as_deducted(mailbox, thread_id, _reduce_without(their_thread, only_theirs), theirs)
+        reservations.record_as_deducted(tx, thread_id, _reduce_without(their_thread, only_theirs), theirs)
         for message in only_theirs:
             tx.meta.set(_REPLAYED_PREFIX + message.message_id.hex(), b"1")
         mailbox.dispatch(ORDER_MESSAGE_KIND, thread_id)
@@ -150,7 +150,7 @@ def _replay_events(
     mailbox.paused_threads.add(thread_id)
     for message in missing:
         mailbox.tx.meta.set(_REPLAYED_PREFIX + message.message_id.hex(), b"1")
-        order = reduce_thread(mailbox.load_thread(thread_id))
+        order = reduce_thread(load_thread(mailbox.tx, thread_id))
         stored = source.messages.get(message.message_id)
         if order is None or stored is None or not handlers.should_resend(message):
             continue
@@ -187,7 +187,9 @@ def _void_competing_invoices(
             is_open = issued.open_items or issued.open_shipping
             if is_open and "collective" not in issued.body and source.messages.get(issued.message_id) is None:
                 fields = issuing.build_full_credit_note(order, issued.number)
-                draft = issuing.draft_invoice(mailbox, invoice.thread_id, order, OrderEventKind.CREDIT_NOTE, fields)
+                draft = issuing.draft_invoice(
+                    mailbox.tx, mailbox.context, invoice.thread_id, order, OrderEventKind.CREDIT_NOTE, fields
+                )
                 requirements.require_complete(draft.gaps)
                 body = draft.body | {"number": f"-{len(credit_notes)}"}  # The real numbers are drawn below.
                 voided = reducer.validate_event(voided, OrderSide.SELLER, body)
@@ -197,17 +199,17 @@ def _void_competing_invoices(
         return order
     for fields in credit_notes:
         issuing.issue_invoice(mailbox, invoice.thread_id, order, OrderEventKind.CREDIT_NOTE, fields)
-        order = load_sale(mailbox, invoice.thread_id)
+        order = load_sale(mailbox.tx, mailbox.context, invoice.thread_id)
         with fork_report.edit_report(mailbox.tx) as report:
             report.voided_invoices[fields["invoice"]] = invoice.body["number"]
     return order
 
 
-def _report_missing_documents(mailbox: MessageBox, thread_id: bytes, theirs: OrderState) -> None:
+def _report_missing_documents(tx: Transaction, context: NodeContext, thread_id: bytes, theirs: OrderState) -> None:
     """Report the other copy's invoices and credit notes that the order did not accept."""
-    ours = load_sale(mailbox, thread_id)
+    ours = load_sale(tx, context, thread_id)
     totals = {issued.number: issued.total.total_minor for issued in (*ours.invoices, *ours.credit_notes)}
-    with fork_report.edit_report(mailbox.tx) as report:
+    with fork_report.edit_report(tx) as report:
         for issued in (*theirs.invoices, *theirs.credit_notes):
             if totals.get(issued.number) != issued.total.total_minor:
                 report.unrecorded_invoices[issued.number] = thread_id.hex()

@@ -6,7 +6,7 @@ handled.
 
 from __future__ import annotations
 
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -35,7 +35,8 @@ _EMAIL_ONLY = frozenset({DeliveryChannel.EMAIL})
 
 
 def queue_order_notifications(
-    mailbox: MessageBox,
+    tx: Transaction,
+    context: NodeContext,
     thread_id: bytes,
     order: OrderState,
     recipient: str,
@@ -48,17 +49,16 @@ def queue_order_notifications(
     Return the new count. *recipient* is "seller", "buyer" or "guest". Guests are notified only if they opted in.
     """
     side = get_order_side(recipient)
-    notices = mailbox.tx.table(NotificationTable)
-    now_ms = mailbox.context.env.now_ms()
+    notices = tx.table(NotificationTable)
+    now_ms = context.env.now_ms()
     counterparty_events = [event for event in order.history if event.side is not side]
     is_opted_in = (
-        recipient == GUEST_SIDE
-        and mailbox.tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.CONFIRMED
+        recipient == GUEST_SIDE and tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.CONFIRMED
     )
     for event in counterparty_events[processed_count:]:
         if event.reason is not None or event.kind is None:
             continue
-        if is_opted_in and event.kind is OrderEventKind.ACCEPT and _is_first_email_queued(mailbox.tx, checkout_id):
+        if is_opted_in and event.kind is OrderEventKind.ACCEPT and _is_first_email_queued(tx, checkout_id):
             continue  # that email will report it
         if event.kind is OrderEventKind.UPDATE_PICKUPS and event is next(iter_events(order, event.kind), None):
             continue  # the first list belongs to the new order
@@ -69,26 +69,24 @@ def queue_order_notifications(
         if event.kind is OrderEventKind.REQUEST_QUOTE and "rfq" not in event.body:
             continue  # the node quotes a checkout by itself
         if event.kind in NOTIFIABLE_EVENTS[side]:
-            channels = get_notification_channels(mailbox, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in)
+            channels = get_notification_channels(tx, context, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in)
             if (
                 side is OrderSide.SELLER
                 and is_guest_party(order.buyer)
                 and event.kind is not OrderEventKind.PLACE_ORDER
             ):
                 topic = EmailTopic.ORDER_MESSAGES if event.kind is OrderEventKind.COMMENT else EmailTopic.ORDER_UPDATES
-                channels = limit_email(mailbox.tx, topic, channels, now_ms)
+                channels = limit_email(tx, topic, channels, now_ms)
             elif side is OrderSide.SELLER and event.kind is not OrderEventKind.PLACE_ORDER:
-                channels = limit_email(
-                    mailbox.tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, event.message.member_id
-                )
+                channels = limit_email(tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, event.message.member_id)
             kind = EXPIRY_EVENT if side is OrderSide.BUYER and expiry.is_expiry_event(event) else event.kind.value
             if event.kind in invoice_emails.BILLING_EVENTS and recipient == GUEST_SIDE:
                 kind += f" {event.message.message_id.hex()}"  # says which documents to attach
             elif event.kind in invoice_emails.BILLING_EVENTS and DeliveryChannel.EMAIL in channels:
-                address = load_confirmed_settings(mailbox.tx).email or None
+                address = load_confirmed_settings(tx).email or None
                 channels = channels - _EMAIL_ONLY
                 invoice_emails.queue_billing_email(
-                    mailbox, order, event, address, f"/admin/orders/{thread_id.hex()}?side=buyer"
+                    tx, context, order, event, address, f"/admin/orders/{thread_id.hex()}?side=buyer"
                 )
             is_proposal = event.is_proposal and not is_entered_by_seller(order)
             notices.add(thread_id, recipient, PROPOSAL_EVENT if is_proposal else kind, now_ms, channels)
@@ -97,23 +95,25 @@ def queue_order_notifications(
     return max(processed_count, len(counterparty_events))
 
 
-def queue_expiry_notification(mailbox: MessageBox, thread_id: bytes) -> None:
+def queue_expiry_notification(tx: Transaction, context: NodeContext, thread_id: bytes) -> None:
     """Notify the seller that an order has expired. The buyer is notified of the events that end it."""
-    channels = get_notification_channels(mailbox, is_guest=False, has_email=False)
-    now_ms = mailbox.context.env.now_ms()
-    channels = limit_email(mailbox.tx, EmailTopic.ORDER_UPDATES, channels, now_ms)
-    mailbox.tx.table(NotificationTable).add(thread_id, OrderSide.SELLER.value, EXPIRY_EVENT, now_ms, channels)
+    channels = get_notification_channels(tx, context, is_guest=False, has_email=False)
+    now_ms = context.env.now_ms()
+    channels = limit_email(tx, EmailTopic.ORDER_UPDATES, channels, now_ms)
+    tx.table(NotificationTable).add(thread_id, OrderSide.SELLER.value, EXPIRY_EVENT, now_ms, channels)
 
 
-def get_notification_channels(mailbox: MessageBox, *, is_guest: bool, has_email: bool) -> frozenset[DeliveryChannel]:
+def get_notification_channels(
+    tx: Transaction, context: NodeContext, *, is_guest: bool, has_email: bool
+) -> frozenset[DeliveryChannel]:
     """Return a member's configured channels, or email for a guest who opted in."""
-    config = mailbox.context.config
+    config = context.config
     can_mail = bool(config.smtp_server)
     if is_guest:
         return frozenset({DeliveryChannel.EMAIL} if can_mail and has_email else ())
     channels = {
         DeliveryChannel.WEB: True,
-        DeliveryChannel.WEBHOOK: bool(mailbox.tx.table(WebhookTable).list_subscribers(NOTIFICATION_EVENT)),
+        DeliveryChannel.WEBHOOK: bool(tx.table(WebhookTable).list_subscribers(NOTIFICATION_EVENT)),
         DeliveryChannel.EMAIL: can_mail and bool(config.email),
     }
     return frozenset(channel for channel, is_enabled in channels.items() if is_enabled)
@@ -124,11 +124,11 @@ def get_order_side(name: str) -> OrderSide:
     return OrderSide.BUYER if name == GUEST_SIDE else OrderSide(name)
 
 
-def purge_notifications(mailbox: MessageBox) -> None:
+def purge_notifications(tx: Transaction, context: NodeContext) -> None:
     """Delete old notifications and expired opt-in rate limit entries."""
-    now_ms = mailbox.context.env.now_ms()
-    mailbox.tx.table(NotificationTable).delete_before(now_ms - NOTIFICATION_RETENTION_MS)
-    email_consent.purge_expired(mailbox.tx, now_ms)
+    now_ms = context.env.now_ms()
+    tx.table(NotificationTable).delete_before(now_ms - NOTIFICATION_RETENTION_MS)
+    email_consent.purge_expired(tx, now_ms)
 
 
 # Email to guests
@@ -158,7 +158,7 @@ def queue_first_email(
 def queue_missed_confirmations(tx: Transaction, context: NodeContext, checkout_id: bytes) -> None:
     """Queue the confirmations of the orders that were accepted after the first email and before the opt-in."""
     for row in tx.table(OrderTable).list_by_cart(checkout_id):
-        order = loading.reduce_thread(MessageBox(tx, context).load_thread(row.thread_id))
+        order = loading.reduce_thread(load_thread(tx, row.thread_id))
         for event in () if order is None else order.history:
             is_late = event.message.sent_at_ms >= row.created_at_ms + FIRST_EMAIL_WAIT_MS
             if event.kind is OrderEventKind.ACCEPT and event.reason is None and is_late:

@@ -17,7 +17,7 @@ from coopnode.node.catalog import member_names
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state import destinations
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
@@ -197,9 +197,9 @@ def submit_order_action(tx: Transaction, context: NodeContext, request: schemas.
     side = get_order_side(row.side)
     kind = OrderEventKind(request.action)
     if request.expected_version is not None and kind is not OrderEventKind.COMMENT:
-        check_version(load_order(mailbox, row.thread_id), request.expected_version)
+        check_version(load_order(tx, row.thread_id), request.expected_version)
     if kind is OrderEventKind.SHIPMENT and side is OrderSide.SELLER and not request.ship_unpaid:
-        _require_payment(load_order(mailbox, row.thread_id), request.data.get("shipment"))
+        _require_payment(load_order(tx, row.thread_id), request.data.get("shipment"))
     send_order_event(mailbox, row.thread_id, side, kind, request.data, keep_price=request.keep_price)
     return load_order_view(mailbox, row.thread_id, side)
 
@@ -218,12 +218,11 @@ def erase_customer_data(
 ) -> schemas.CustomerErasure:
     """Erase an order's customer data from this node. Invoices and credit notes follow when their retention ends."""
     row = find_order(tx, request.order, "")
-    mailbox = MessageBox(tx, context)
-    order = handlers.reduce_thread(mailbox.load_thread(row.thread_id))
+    order = handlers.reduce_thread(load_thread(tx, row.thread_id))
     is_unfulfilled = row.side == OrderSide.SELLER and row.status in (OrderStatus.ORDERED, OrderStatus.ACCEPTED)
     if is_unfulfilled and not request.force:
         raise InvalidInputError("This order still needs the customer's address. Ship or cancel it first.")
-    retained = {} if order is None else archive.list_retained(mailbox, order)
+    retained = {} if order is None else archive.list_retained(tx, context, order)
     tx.table(OrderTable).erase_customer(row.thread_id)
     erased = tx.messages.erase_private_parts(row.thread_id, retained)
     until_ms = max(retained.values(), default=None)
@@ -271,9 +270,9 @@ def find_order(tx: Transaction, text: str, side: str) -> OrderRow:
     return min(matches, key=lambda row: row.side != OrderSide.SELLER)
 
 
-def load_order(mailbox: MessageBox, thread_id: bytes) -> OrderState:
+def load_order(tx: Transaction, thread_id: bytes) -> OrderState:
     """Return an order's current state. Raises NotFoundError."""
-    order = handlers.reduce_thread(mailbox.load_thread(thread_id))
+    order = handlers.reduce_thread(load_thread(tx, thread_id))
     if order is None:
         raise NotFoundError("This order's first message is missing. It will be recovered from the other party.")
     return order
@@ -291,7 +290,7 @@ def check_version(order: OrderState, expected_version: int | None) -> None:
 def load_order_view(mailbox: MessageBox, thread_id: bytes, side: OrderSide) -> schemas.OrderView:
     """Return an order as its buyer or seller currently sees it. Raises NotFoundError."""
     catalog = CatalogReader(mailbox.tx, mailbox.context)
-    return views.build_order_view(mailbox, thread_id, load_order(mailbox, thread_id), side, catalog)
+    return views.build_order_view(mailbox, thread_id, load_order(mailbox.tx, thread_id), side, catalog)
 
 
 def send_order_event(
@@ -310,8 +309,8 @@ def send_order_event(
     *billing* corrects the buyer's details on an invoice. *keep_price* is as in `SubmitOrderAction`. With
     *detach_text*, a message or reason is sent in the erasable private part (orders.md §2.2).
     """
-    thread = mailbox.load_thread(thread_id)
-    order = load_order(mailbox, thread_id)
+    thread = load_thread(mailbox.tx, thread_id)
+    order = load_order(mailbox.tx, thread_id)
     if thread.has_gaps:
         raise InvalidInputError(
             "This order's history is still being recovered after a restore from backup. Try again later."
@@ -322,7 +321,7 @@ def send_order_event(
             "This order is settled through the co-op's monthly statement. Do not pay it separately."
         )
     if kind is OrderEventKind.PAYMENT_REMINDER:
-        _check_reminder(mailbox, order)
+        _check_reminder(mailbox.tx, order)
     if kind is OrderEventKind.REQUEST_PAYMENT_LINK and payment_status.get_link_request(order) is not None:
         return  # double submission
     if kind is OrderEventKind.SHIPMENT and order.pending_amendment is not None and "shipment" not in fields:
@@ -341,7 +340,11 @@ def send_order_event(
         elif kind in (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE):
             message = issuing.issue_invoice(mailbox, thread_id, order, kind, fields, billing)
         else:
-            body = {**_get_default_fields(mailbox, order, kind, fields), **fields, "event": kind.value}
+            body = {
+                **_get_default_fields(mailbox.tx, mailbox.context, order, kind, fields),
+                **fields,
+                "event": kind.value,
+            }
             events.parse_event_kind(body)
             if kind is OrderEventKind.REFUND and not keep_price:
                 recording.discount_refund(mailbox, order, body)
@@ -353,7 +356,7 @@ def send_order_event(
         ) from error
     event = next(
         candidate
-        for candidate in load_order(mailbox, thread_id).history
+        for candidate in load_order(mailbox.tx, thread_id).history
         if candidate.message.message_id == message.message_id
     )
     if event.reason is not None:
@@ -364,17 +367,17 @@ def send_order_event(
         )
 
 
-def _check_reminder(mailbox: MessageBox, order: OrderState) -> None:
+def _check_reminder(tx: Transaction, order: OrderState) -> None:
     if not payment_status.get_amount_due_minor(order):
         raise InvalidInputError("The customer owes nothing on this order.")
-    if (account := get_payee_account(order)) and is_suspect_account(mailbox, order, account["iban"]):
+    if (account := get_payee_account(order)) and is_suspect_account(tx, order, account["iban"]):
         raise InvalidInputError(
             "The customer would be asked to pay into {iban}, which is not your account. Issue a new invoice with the "
             "IBAN in your invoice settings first.",
             iban=account["iban"],
         )
     if account:
-        destinations.require_confirmed(mailbox.tx, get_detail_key("iban", account["iban"]))
+        destinations.require_confirmed(tx, get_detail_key("iban", account["iban"]))
 
 
 def _check_payment_date(context: NodeContext, fields: Mapping[str, Any]) -> None:
@@ -427,13 +430,13 @@ def _validate_fields(fields: Mapping[str, Any], shapes: Mapping[str, validation.
 
 
 def _get_default_fields(
-    mailbox: MessageBox, order: OrderState, kind: OrderEventKind, fields: Mapping[str, Any]
+    tx: Transaction, context: NodeContext, order: OrderState, kind: OrderEventKind, fields: Mapping[str, Any]
 ) -> dict[str, Any]:
     """Return the fields of an order event that are filled in automatically, such as the order number."""
-    now_ms = mailbox.context.env.now_ms()
+    now_ms = context.env.now_ms()
     match kind:
         case OrderEventKind.ACCEPT:
-            return {"number": allocate_number(mailbox.tx, ORDER_SERIES, now_ms, mailbox.context.config.zone)}
+            return {"number": allocate_number(tx, ORDER_SERIES, now_ms, context.config.zone)}
         case OrderEventKind.SHIPMENT:
             return {"shipment": len(order.shipments) + 1, "status": events.ShipmentStatus.SHIPPED.value}
         case OrderEventKind.REPORT_PAYMENT | OrderEventKind.CONFIRM_PAYMENT | OrderEventKind.REFUND if (

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 from coopnode.protocol.orders.models import OrderState
@@ -14,22 +15,24 @@ from coopnode.shop.payments.status import is_entered_by_seller
 
 
 def price_request(
-    mailbox: MessageBox, terms: SellerTerms, order: OrderState, get_available: AvailabilityLookup
+    tx: Transaction, context: NodeContext, terms: SellerTerms, order: OrderState, get_available: AvailabilityLookup
 ) -> QuoteDraft:
     """Return the quote for an order's request under the seller's current terms."""
     assert order.request is not None, "an order always starts with a request"
     terms.buyer_site = get_party_member_id(order.buyer)
     terms.is_for_staff = is_entered_by_seller(order)
-    draft = compute_quote(terms, order.request, get_available, _get_discount_buyer(mailbox, terms, order))
-    if (offer := offers.find_offer(mailbox.tx, order)) is not None:
+    draft = compute_quote(terms, order.request, get_available, _get_discount_buyer(tx, context, terms, order))
+    if (offer := offers.find_offer(tx, order)) is not None:
         draft = offers.apply_offer(terms, order, offer, draft, get_available)
-    request = order.request | {"vat_id": loading.get_buyer_vat_id(mailbox, order)}
-    return tax_exemptions.apply_tax_to_quote(terms, request, draft, find_order_terms(mailbox, order))
+    request = order.request | {"vat_id": loading.get_buyer_vat_id(tx, order)}
+    return tax_exemptions.apply_tax_to_quote(terms, request, draft, find_order_terms(tx, context, order))
 
 
-def _get_discount_buyer(mailbox: MessageBox, terms: SellerTerms, order: OrderState) -> DiscountBuyer | None:
+def _get_discount_buyer(
+    tx: Transaction, context: NodeContext, terms: SellerTerms, order: OrderState
+) -> DiscountBuyer | None:
     """Return the buyer whose discounts and contract prices apply: a member, or a company at its current home node."""
     if not is_guest_party(order.buyer):
         return terms.get_discount_buyer(get_party_member_id(order.buyer))
-    customer_id = loading.get_customer_id(mailbox, order) if find_order_terms(mailbox, order) else None
+    customer_id = loading.get_customer_id(context, order) if find_order_terms(tx, context, order) else None
     return None if customer_id is None else terms.get_discount_buyer(customer_id)

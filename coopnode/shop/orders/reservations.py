@@ -13,7 +13,7 @@ from types import MappingProxyType
 
 from coopnode.common.schemas import Json
 from coopnode.node.inventory.hooks import find_stock_source
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state import catalog_merge, fork_report, own_records
 from coopnode.node.state.catalog_history import StockMovement
 from coopnode.node.state.context import NodeContext
@@ -104,53 +104,54 @@ def reserve_for_quote(
     return expires_at_ms
 
 
-def can_hold(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:
+def can_hold(tx: Transaction, context: NodeContext, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:
     """Return whether a placed order may hold its goods, day and discount code, and be accepted without review."""
     return (
-        not guest_limits.is_unsecured(mailbox.tx, thread_id, order)
-        or any(row.expires_at_ms == MAX_TIME_MS for row in mailbox.tx.table(OrderTable).list_reservations(thread_id))
+        not guest_limits.is_unsecured(tx, thread_id, order)
+        or any(row.expires_at_ms == MAX_TIME_MS for row in tx.table(OrderTable).list_reservations(thread_id))
         or (
-            guest_limits.is_within_limit(mailbox.tx, terms, thread_id, _get_quoted_quantities(order))
-            and delivery_days.is_within_limit(mailbox, thread_id, order)
-            and codes.is_within_limit(mailbox.tx, thread_id, order)
+            guest_limits.is_within_limit(tx, terms, thread_id, _get_quoted_quantities(order))
+            and delivery_days.is_within_limit(tx, context, thread_id, order)
+            and codes.is_within_limit(tx, thread_id, order)
         )
     )
 
 
-def has_quote_reservations(mailbox: MessageBox, skus: Iterable[str]) -> bool:
+def has_quote_reservations(tx: Transaction, context: NodeContext, skus: Iterable[str]) -> bool:
     """Return whether quotes are temporarily reserving any of these SKUs."""
-    now_ms = mailbox.context.env.now_ms()
+    now_ms = context.env.now_ms()
     return any(
-        mailbox.tx.table(OrderTable).get_reserved_milli(
+        tx.table(OrderTable).get_reserved_milli(
             sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=b"", before_ms=MAX_TIME_MS
         )
         for sku in skus
     )
 
 
-def clear_cooldown(mailbox: MessageBox, order: OrderState) -> None:
+def clear_cooldown(tx: Transaction, order: OrderState) -> None:
     """Lift the anti-hoarding cooldown once a buyer orders, so that they can reserve the same SKUs again."""
     for sku in _get_quoted_quantities(order):
-        mailbox.tx.table(OrderTable).set_quote_reservation_expiry(_get_requester(order), sku, None)
+        tx.table(OrderTable).set_quote_reservation_expiry(_get_requester(order), sku, None)
 
 
-def purge_cooldowns(mailbox: MessageBox) -> None:
+def purge_cooldowns(tx: Transaction, context: NodeContext) -> None:
     """Delete expired cooldowns, which stop a buyer from repeatedly reserving a SKU without ordering."""
-    mailbox.tx.table(OrderTable).prune_quote_reservations(mailbox.context.env.now_ms() - RESERVATION_COOLDOWN_MS)
+    tx.table(OrderTable).prune_quote_reservations(context.env.now_ms() - RESERVATION_COOLDOWN_MS)
 
 
 def _get_requester(order: OrderState) -> bytes:
     return GUEST_REQUESTER if is_guest_party(order.buyer) else order.buyer
 
 
-def reconcile_recovered_order(mailbox: MessageBox, thread_id: bytes, order: OrderState, first_seq: int) -> None:
+def reconcile_recovered_order(
+    tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, first_seq: int
+) -> None:
     """Account for the goods of an order whose messages a lost copy or a thief handled, and peers have sent back.
 
     *first_seq* is the local sequence number of the first of them. The stock reflects those that precede the last
     merged head of that copy. The rest are applied now, because its later heads may be lost or shut out.
     """
-    tx = mailbox.tx
-    thread = mailbox.load_thread(thread_id)
+    thread = load_thread(tx, thread_id)
     restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
     merged_ms = catalog_merge.get_stock_merged_until_ms(tx)
     newer = {message_id for message_id, at_ms in tx.messages.get_times_ms(thread_id).items() if at_ms >= restored_ms}
@@ -160,22 +161,20 @@ def reconcile_recovered_order(mailbox: MessageBox, thread_id: bytes, order: Orde
         later = {message_id for message_id, at_ms in recovered.items() if at_ms > until_ms}
         return reduce_thread(thread.without(newer | later))
 
-    record_as_deducted(mailbox, thread_id, replay_until(-1), replay_until(restored_ms))
+    record_as_deducted(tx, thread_id, replay_until(-1), replay_until(restored_ms))
     unmerged: defaultdict[str, list[StockMovement]] = defaultdict(list)
     for at_ms in sorted({at_ms for at_ms in recovered.values() if merged_ms < at_ms < restored_ms}):
         for sku, sold_milli in _compare_sold(replay_until(at_ms - 1), replay_until(at_ms)).items():
             unmerged[sku].append(StockMovement(records.make_stock_key(sku), -sold_milli, thread_id, repeats_ms=at_ms))
     if unmerged:
-        sync_order_stock(mailbox, thread_id, order, unmerged)
+        sync_order_stock(tx, context, thread_id, order, unmerged)
 
 
-def record_as_deducted(
-    mailbox: MessageBox, thread_id: bytes, before: OrderState | None, after: OrderState | None
-) -> None:
+def record_as_deducted(tx: Transaction, thread_id: bytes, before: OrderState | None, after: OrderState | None) -> None:
     """Record that another copy has deducted what an order sold between two of its states. Changes no stock level."""
-    deducted = Counter(_load_deducted(mailbox.tx, thread_id))
+    deducted = Counter(_load_deducted(tx, thread_id))
     deducted.update(_compare_sold(before, after))
-    mailbox.tx.table(OrderTable).set_reservations(thread_id, _build_rows(deducted, 0))
+    tx.table(OrderTable).set_reservations(thread_id, _build_rows(deducted, 0))
 
 
 def _compare_sold(before: OrderState | None, after: OrderState | None) -> dict[str, int]:
@@ -186,7 +185,8 @@ def _compare_sold(before: OrderState | None, after: OrderState | None) -> dict[s
 
 
 def sync_order_stock(
-    mailbox: MessageBox,
+    tx: Transaction,
+    context: NodeContext,
     thread_id: bytes,
     order: OrderState,
     unmerged: Mapping[str, Sequence[StockMovement]] = MappingProxyType({}),
@@ -197,11 +197,9 @@ def sync_order_stock(
     """
     if is_group_buy_share(order):  # its SKUs and its goods are the supplier's
         return
-    tx = mailbox.tx
-    context = mailbox.context
     terms = SellerTerms(tx, context, context.member_id)
     sold = _get_sold_quantities(order)
-    expires_at_ms = _get_reservation_expiry(mailbox, terms, thread_id, order)
+    expires_at_ms = _get_reservation_expiry(tx, context, terms, thread_id, order)
     deducted = _load_deducted(tx, thread_id)
     levels: dict[bytes, Json] = {}
     movements: list[StockMovement] = []
@@ -283,9 +281,11 @@ def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
     return _get_committed_quantities(order) - Counter(_sum_quantities_milli(restocked))
 
 
-def _get_reservation_expiry(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> int:
+def _get_reservation_expiry(
+    tx: Transaction, context: NodeContext, terms: SellerTerms, thread_id: bytes, order: OrderState
+) -> int:
     """Return the expiry time of an order's stock reservation; 0 if there is none or the goods are sold."""
-    if order.status is OrderStatus.ORDERED and can_hold(mailbox, terms, thread_id, order):
+    if order.status is OrderStatus.ORDERED and can_hold(tx, context, terms, thread_id, order):
         return MAX_TIME_MS  # until the seller responds
     if order.status not in (OrderStatus.QUOTED, OrderStatus.ORDERED) or order.quote is None:
         return 0

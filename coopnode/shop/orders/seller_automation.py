@@ -11,6 +11,7 @@ from dataclasses import replace
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.p2p.messaging.send_receive import MessageBox, require_can_send
+from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -68,31 +69,37 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     if revocation.revoke_foreign_details(mailbox, thread_id, order) or withheld_details.send_details(mailbox, order):
         return
     terms = SellerTerms(mailbox.tx, context, context.member_id)
-    if not codes.update_use(mailbox, thread_id, order, lambda: reservations.can_hold(mailbox, terms, thread_id, order)):
+    if not codes.update_use(
+        mailbox.tx,
+        context,
+        thread_id,
+        order,
+        lambda: reservations.can_hold(mailbox.tx, context, terms, thread_id, order),
+    ):
         send_quote(mailbox, thread_id, order)
         return
     if order.status is OrderStatus.REQUESTED:
         if "rfq" not in (order.request or {}):  # a person answers those
             send_quote(mailbox, thread_id, order)
         return  # sending the quote triggers this handler again
-    is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox, terms, thread_id, order)
+    is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox.tx, context, terms, thread_id, order)
     if order.status is OrderStatus.ORDERED and not is_waiting:
-        is_near = customers.is_within_radius(mailbox, order)
-        if is_near is False or not customers.is_deliverable(mailbox, order):
+        is_near = customers.is_within_radius(mailbox.tx, context, order)
+        if is_near is False or not customers.is_deliverable(mailbox.tx, order):
             reject_order(
                 mailbox, order, automatic_texts.OUT_OF_AREA if is_near is False else automatic_texts.UNDELIVERABLE
             )
             return
-        if not _can_honor_quote(mailbox, terms, thread_id, order) or not delivery_days.has_place(
-            mailbox, thread_id, order
+        if not _can_honor_quote(mailbox.tx, context, terms, thread_id, order) or not delivery_days.has_place(
+            mailbox.tx, context, thread_id, order
         ):
             send_quote(mailbox, thread_id, order)
             return
         has_credit = not is_on_account(order) or customer_accounts.get_accounts(mailbox.tx).grant_credit(
             mailbox, thread_id, order
         )
-        if can_hold := reservations.can_hold(mailbox, terms, thread_id, order):
-            reservations.clear_cooldown(mailbox, order)
+        if can_hold := reservations.can_hold(mailbox.tx, context, terms, thread_id, order):
+            reservations.clear_cooldown(mailbox.tx, order)
             delivery_days.take_place(mailbox.tx, thread_id, order)
         if not has_credit:
             _explain_review(mailbox, order, automatic_texts.CREDIT_HOLD)
@@ -100,7 +107,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
             _explain_review(mailbox, order, automatic_texts.NOT_RESERVED)
         elif not is_near and not is_entered_by_seller(order):
             _explain_review(mailbox, order, automatic_texts.CHECKING_AREA)
-        elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox, order):
+        elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox.tx, context, order):
             number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms(), context.config.zone)
             sending.send_event(
                 mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number}
@@ -109,17 +116,17 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     if body := repricing.reprice_after_cancellation(mailbox, order):
         sending.send_event(mailbox, order, OrderSide.SELLER, body)
         return
-    reservations.sync_order_stock(mailbox, thread_id, order)
-    delivery_days.publish_full_days(mailbox, order)
+    reservations.sync_order_stock(mailbox.tx, context, thread_id, order)
+    delivery_days.publish_full_days(mailbox.tx, context, order)
     if hooks.advance_order.run_until_result(mailbox.tx, sale):
         return
     issuing.issue_automatic_invoice(mailbox, thread_id, order)
-    details_email.queue_details(mailbox, thread_id, order)
+    details_email.queue_details(mailbox.tx, context, thread_id, order)
 
 
 def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
     """End an order that has expired, was quoted too often or comes from a blocked buyer, and return whether it did."""
-    is_refused = blocklist.is_refused(mailbox, order)
+    is_refused = blocklist.is_refused(mailbox.tx, mailbox.context, order)
     quote_count = sum(event.kind is OrderEventKind.QUOTE and event.side is OrderSide.SELLER for event in order.history)
     if is_refused or (
         quote_count >= MAX_QUOTES_PER_ORDER and order.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED)
@@ -132,18 +139,18 @@ def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool
         return False
     for body in expiry.build_expiry_events(order, deadline.message):
         sending.send_event(mailbox, order, OrderSide.SELLER, body)
-    notifications.queue_expiry_notification(mailbox, thread_id)
+    notifications.queue_expiry_notification(mailbox.tx, mailbox.context, thread_id)
     return True
 
 
-def _needs_vat_id_check(mailbox: MessageBox, order: OrderState) -> bool:
+def _needs_vat_id_check(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
     """Return whether an order is tax-free under a VAT ID that the seller has not verified."""
     if "tax_exemption" not in (order.quote or {}):
         return False
-    account = customer_accounts.find_order_terms(mailbox, order)
+    account = customer_accounts.find_order_terms(tx, context, order)
     if account is None or not account.is_approved:
         return True
-    return account.verified_vat_id != loading.get_buyer_vat_id(mailbox, order)
+    return account.verified_vat_id != loading.get_buyer_vat_id(tx, order)
 
 
 def _explain_review(mailbox: MessageBox, order: OrderState, text: str) -> None:
@@ -173,11 +180,15 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
         draft = hooks.quote_sale.run_until_result(tx, sale) or QuoteDraft("", (), (), ())
     else:
         draft = pricing.price_request(
-            mailbox, terms, order, lambda sku: reservations.get_available_quantity(tx, context, terms, sku, thread_id)
+            tx,
+            context,
+            terms,
+            order,
+            lambda sku: reservations.get_available_quantity(tx, context, terms, sku, thread_id),
         )
     if not draft.lines or not context.require_state().can_sell(context.member_id):
         is_reserved = reservations.has_quote_reservations(
-            mailbox, (sku for sku, reason in draft.unavailable if reason == SOLD_OUT)
+            tx, context, (sku for sku, reason in draft.unavailable if reason == SOLD_OUT)
         )
         reject_order(mailbox, order, automatic_texts.RESERVED if is_reserved else automatic_texts.UNAVAILABLE)
         return
@@ -230,7 +241,7 @@ def check_can_accept(
     *quantities* gives the quantity to accept for each order line; {} accepts everything.
     """
     require_recovered(mailbox, thread_id)
-    if not delivery_days.has_place(mailbox, thread_id, order):
+    if not delivery_days.has_place(mailbox.tx, mailbox.context, thread_id, order):
         raise InvalidInputError("This order's day is fully booked or closed. Change your delivery days, or reject it.")
     if codes.is_use_missing(mailbox.tx, thread_id, order):
         raise InvalidInputError("This order's discount code has been used up. Raise its limit, or reject the order.")
@@ -261,10 +272,10 @@ def require_recovered(mailbox: MessageBox, thread_id: bytes | None = None) -> No
         )
 
 
-def _can_honor_quote(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:
+def _can_honor_quote(
+    tx: Transaction, context: NodeContext, terms: SellerTerms, thread_id: bytes, order: OrderState
+) -> bool:
     """Return whether the goods and payment method are available and, if the quote has expired, its terms still hold."""
-    tx = mailbox.tx
-    context = mailbox.context
     assert order.quote is not None, "an order can be placed only after a quote"
     if not payment_methods.is_still_offered(tx, context, order):
         return False
@@ -276,7 +287,7 @@ def _can_honor_quote(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, 
         return offers.claim_offer(tx, thread_id, order, context.env.now_ms())
     if context.env.now_ms() <= int(order.quote["until_ms"]):
         return True
-    current = pricing.price_request(mailbox, terms, order, lambda _: None)
+    current = pricing.price_request(tx, context, terms, order, lambda _: None)
     has_same_lines = list(current.lines) == order.quote["lines"]
     return has_same_lines and list(current.shipping_methods) == order.quote["shipping_methods"]
 

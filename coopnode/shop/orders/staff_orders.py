@@ -82,7 +82,7 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
     # Kept even without an email address, for the link to the order if one is added later.
     notifications.save_access_token(tx, context, checkout.hash_access_token(access_token), access_token)
     _place_order(mailbox, thread_id, request)
-    order = operations.load_order(mailbox, thread_id)
+    order = operations.load_order(tx, thread_id)
     if order.status is OrderStatus.REJECTED:
         raise InvalidInputError("{reason}", reason=descriptions.get_event_text(order.history[-1]))
     if not order.number:
@@ -119,7 +119,7 @@ def _build_draft(tx: Transaction, context: NodeContext, request: CreateOrder) ->
 
 def _place_order(mailbox: MessageBox, thread_id: bytes, request: CreateOrder) -> None:
     """Order the quote that this node has just given itself. Raises InvalidInputError if it is not what was entered."""
-    order = operations.load_order(mailbox, thread_id)
+    order = operations.load_order(mailbox.tx, thread_id)
     if (quote := order.quote) is None:
         raise InvalidInputError("{reason}", reason=descriptions.get_event_text(order.history[-1]))
     for sku, reason in quote.get("unavailable", ()):
@@ -147,15 +147,15 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
     """Replace some of a sale's customer details. Raises InvalidInputError."""
     mailbox = MessageBox(tx, context)
     thread_id = operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
-    order = operations.load_order(mailbox, thread_id)
+    order = operations.load_order(tx, thread_id)
     if request.customer.vat_id or request.customer.peppol:
         raise InvalidInputError("Enter a VAT ID or Peppol ID with the billing details of the invoice.")
-    before = loading.load_customer_details(mailbox, order)
+    before = loading.load_customer_details(tx, order)
     kept = msgspec.structs.replace(before, **{name: getattr(CustomerDetails(), name) for name in request.remove})
     after = customers.correct_details(kept, request.customer)
     _check_destination(SellerTerms(tx, context, context.member_id), order, before, after)
     has_moved = after.shipping_address != before.shipping_address
-    if has_moved and customers.is_within_radius(mailbox, order, after.shipping_address) is False:
+    if has_moved and customers.is_within_radius(tx, context, order, after.shipping_address) is False:
         raise InvalidInputError("This address is outside the delivery radius.")
     if changed := [name for name in loading.CORRECTABLE_FIELDS if getattr(before, name) != getattr(after, name)]:
         private = select_fields(msgspec.to_builtins(after), *changed)
@@ -167,7 +167,7 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
             sending.send_event(
                 mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.CORRECT_CUSTOMER.value}, private
             )
-    if "email" in changed and (checkout_id := loading.find_own_checkout(mailbox, order)):
+    if "email" in changed and (checkout_id := loading.find_own_checkout(tx, context, order)):
         tx.table(EmailSubscriptionTable).delete(checkout_id)  # The consent was that of the old address.
         email_consent.request_consent(tx, context, checkout_id, after.email, thread_id, GUEST_SIDE)
     return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
@@ -177,7 +177,7 @@ def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> O
     """End a sale as if it had expired, whatever the buyer has reported. Raises InvalidInputError."""
     mailbox = MessageBox(tx, context)
     thread_id = operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
-    order = operations.load_order(mailbox, thread_id)
+    order = operations.load_order(tx, thread_id)
     if not order.number or order.paid_minor > order.refunded_minor or not order.total.total_minor:
         raise InvalidInputError("Only an open order on which nothing has been paid can be closed this way.")
     if not request.not_collected and any(row.status is events.ShipmentStatus.READY for row in order.shipments):

@@ -32,13 +32,13 @@ LAST_PUBLISHED_KEY = "accounts_published_at_ms"
 """`meta` key for the time of the last publication."""
 
 
-def record_order_sales(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+def record_order_sales(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> None:
     """Record the sales and returns that an order has produced so far."""
-    now_ms = mailbox.context.env.now_ms()
-    fee_at = partial(get_lowest_fee_bp, mailbox.tx, mailbox.context)
+    now_ms = context.env.now_ms()
+    fee_at = partial(get_lowest_fee_bp, tx, context)
     if order.number:
         order_sales = sales.derive_order_sales(thread_id, order, fee_at, now_ms)
-        save_sales(mailbox, thread_id, [*order_sales, *sales.derive_referral_sales(thread_id, order, now_ms)])
+        save_sales(tx, context, thread_id, [*order_sales, *sales.derive_referral_sales(thread_id, order, now_ms)])
 
 
 def check_message_date(mailbox: MessageBox, message: DirectMessage) -> None:
@@ -47,16 +47,16 @@ def check_message_date(mailbox: MessageBox, message: DirectMessage) -> None:
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, "the message is dated more than a day ahead; check the clock")
 
 
-def save_sales(mailbox: MessageBox, thread_id: bytes, thread_sales: Iterable[RecognizedSale]) -> None:
+def save_sales(tx: Transaction, context: NodeContext, thread_id: bytes, thread_sales: Iterable[RecognizedSale]) -> None:
     """Store the sales derived from one order's or commission's messages, from this member's point of view."""
-    coop = mailbox.context.require_coop()
-    table = mailbox.tx.table(TreasurySaleTable)
+    coop = context.require_coop()
+    table = tx.table(TreasurySaleTable)
     if coop.genesis.predecessors:
         stored_ids = table.list_sale_ids(thread_id)  # These stay if a reinstatement changes the seller's `since_ms`.
         thread_sales = [
             sale for sale in thread_sales if sale.sale_id in stored_ids or _is_after_admission(sale, coop.state)
         ]
-    table.set_order_sales(thread_id, thread_sales, mailbox.context.member_id)
+    table.set_order_sales(thread_id, thread_sales, context.member_id)
 
 
 def _is_after_admission(sale: RecognizedSale, state: CoopState) -> bool:

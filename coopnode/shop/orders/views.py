@@ -16,6 +16,8 @@ from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.node.catalog.unit_prices import get_measure_unit
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import suspect_threads
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.messages import OutboxEntry
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -124,11 +126,11 @@ def build_order_view(
         delivery_hours=delivery_hours,
         collector=None if collector_id is None else collector_id.hex(),
         collector_name=None if collector_id is None else catalog.get_member_name(collector_id),
-        pickups=_build_pickups(mailbox, order, catalog),
+        pickups=_build_pickups(mailbox.tx, mailbox.context, order, catalog),
         commission=_build_commission(order, catalog),
         quote=quote,
         tax_exemption=order.exemption_category,
-        vat_id=loading.get_buyer_vat_id(mailbox, order),
+        vat_id=loading.get_buyer_vat_id(mailbox.tx, order),
         total=build_optional_price(total.total_minor, currency),
         net=build_optional_price(total.net_minor, currency),
         tax_rates=_build_tax_rates(total, currency),
@@ -148,10 +150,10 @@ def build_order_view(
         credit_notes=[_build_invoice(credit_note, currency) for credit_note in order.credit_notes],
         documents=_list_documents(order),
         legal_texts=legal_texts.list_order_versions(order),
-        withdrawals=withdrawals.list_withdrawals(mailbox, order),
-        dispute=_load_dispute(mailbox, order),
-        customer=loading.load_customer_details(mailbox, order),
-        history=[build_event_view(mailbox, event, order) for event in order.history],
+        withdrawals=withdrawals.list_withdrawals(mailbox.tx, order),
+        dispute=_load_dispute(mailbox.tx, order),
+        customer=loading.load_customer_details(mailbox.tx, order),
+        history=[build_event_view(mailbox.tx, event, order) for event in order.history],
         version=get_order_version(order),
         pending_messages=[
             build_pending_message(delivery, catalog) for delivery in mailbox.tx.messages.list_unacknowledged(thread_id)
@@ -176,7 +178,9 @@ def _iter_warnings(
         yield buyer_automation.describe_lapsed_limit(catalog.get_member_name(get_party_member_id(order.seller)))
 
 
-def _build_pickups(mailbox: MessageBox, order: OrderState, catalog: CatalogReader) -> list[schemas.RoutePickup]:
+def _build_pickups(
+    tx: Transaction, context: NodeContext, order: OrderState, catalog: CatalogReader
+) -> list[schemas.RoutePickup]:
     """Return the stops of a consolidated delivery in visiting order; [] for any other order."""
     weights_g = dict((order.request or {}).get("stops", ()))
     return [
@@ -184,9 +188,7 @@ def _build_pickups(mailbox: MessageBox, order: OrderState, catalog: CatalogReade
             row["member"].hex(),
             catalog.get_member_name(row["member"]),
             row["number"],
-            ", ".join(
-                SellerTerms(mailbox.tx, mailbox.context, row["member"]).get_profile().get("address", "").splitlines()
-            ),
+            ", ".join(SellerTerms(tx, context, row["member"]).get_profile().get("address", "").splitlines()),
             PickupStatus.CANCELED.value if order.status is transitions.CANCELED else row["status"],
             [(title, decode_decimal(quantity)) for title, quantity in row.get("goods", ())],
             weights_g.get(row["member"], 0),
@@ -241,7 +243,7 @@ def build_shipping_option(
     )
 
 
-def build_event_view(mailbox: MessageBox, event: OrderEvent, order: OrderState) -> schemas.OrderEventView:
+def build_event_view(tx: Transaction, event: OrderEvent, order: OrderState) -> schemas.OrderEventView:
     """Return the view of one event in an order's history, described in the current locale."""
     return schemas.OrderEventView(
         message_id=event.message.message_id.hex(),
@@ -249,17 +251,17 @@ def build_event_view(mailbox: MessageBox, event: OrderEvent, order: OrderState) 
         action=None if event.kind is None else event.kind.value,
         sent_at_ms=event.message.sent_at_ms,
         description=descriptions.describe_event(order, event),
-        text=loading.load_detached_text(mailbox, event) or descriptions.get_event_text(event),
+        text=loading.load_detached_text(tx, event) or descriptions.get_event_text(event),
         rejection_reason=None if event.reason is None else event.reason.value,
         rejection_detail=event.detail,
         rejection_description=descriptions.describe_rejection(event.reason),
     )
 
 
-def _load_dispute(mailbox: MessageBox, order: OrderState) -> str:
+def _load_dispute(tx: Transaction, order: OrderState) -> str:
     """Return the text of the open dispute, or ""."""
     disputes = [event for event in order.history if event.kind is OrderEventKind.DISPUTE and event.reason is None]
-    return order.dispute and (loading.load_detached_text(mailbox, disputes[-1]) or order.dispute)
+    return order.dispute and (loading.load_detached_text(tx, disputes[-1]) or order.dispute)
 
 
 def _list_allowed_actions(order: OrderState, side: OrderSide) -> list[str]:

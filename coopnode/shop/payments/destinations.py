@@ -14,7 +14,7 @@ import msgspec
 from msgspec.structs import replace
 
 from coopnode.common.i18n import Message
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state import suspect_threads
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.destinations import Destination, DestinationKey, ShopFiles
@@ -80,7 +80,7 @@ def _remove(field: str, key: DestinationKey, tx: Transaction, context: NodeConte
 def warn_buyers(tx: Transaction, context: NodeContext, is_affected: Callable[[OrderState], bool]) -> None:
     """Mark the open sales that name removed payment details as suspect, so that their buyers are told not to pay."""
     mailbox = MessageBox(tx, context)
-    for thread_id in _list_open_sales(mailbox, is_affected):
+    for thread_id in _list_open_sales(tx, is_affected):
         suspect_threads.mark(tx, thread_id)
         handlers.handle_order_thread(mailbox, thread_id)
 
@@ -88,13 +88,13 @@ def warn_buyers(tx: Transaction, context: NodeContext, is_affected: Callable[[Or
 def send_withheld_details(tx: Transaction, context: NodeContext) -> None:
     """Have the buyers who ordered while payment details were paused told how to pay; see `withheld_details`."""
     mailbox = MessageBox(tx, context)
-    for thread_id in _list_open_sales(mailbox, methods.is_withheld):
+    for thread_id in _list_open_sales(tx, methods.is_withheld):
         handlers.handle_order_thread(mailbox, thread_id)
 
 
-def _list_open_sales(mailbox: MessageBox, is_selected: Callable[[OrderState], bool]) -> list[bytes]:
+def _list_open_sales(tx: Transaction, is_selected: Callable[[OrderState], bool]) -> list[bytes]:
     """Return the IDs of the selected sales among those that may still be paid, quotes included."""
-    orders = mailbox.tx.table(OrderTable)
+    orders = tx.table(OrderTable)
     rows = (row for kind in (_UNPAID_SALES, _QUOTES) for row in orders.search(kind, orders.count(kind)))
-    states = {row.thread_id: loading.reduce_thread(mailbox.load_thread(row.thread_id)) for row in rows}
+    states = {row.thread_id: loading.reduce_thread(load_thread(tx, row.thread_id)) for row in rows}
     return [thread_id for thread_id, order in states.items() if order is not None and is_selected(order)]

@@ -12,7 +12,8 @@ from coopnode.common import i18n
 from coopnode.common.i18n import _
 from coopnode.common.money import format_money
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.buyers.guests import emails
@@ -23,15 +24,13 @@ from coopnode.shop.payments import views
 from coopnode.shop.payments.schemas import OrderPaymentSchema
 
 
-def queue_details(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+def queue_details(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> None:
     """Queue the email if a sale's quote promises it, once for each account or payment page and reference."""
     if not (order.quote or {}).get("emails_payment_details"):
         return
-    tx = mailbox.tx
-    context = mailbox.context
     site = get_party_member_id(order.buyer)
     payment = views.build_payment_view(order, context.env.now_ms())
-    if not (payment.account or payment.url) or not (address := loading.load_customer_details(mailbox, order).email):
+    if not (payment.account or payment.url) or not (address := loading.load_customer_details(tx, order).email):
         return
     # The orders on a collective invoice share a reference, so each of their buyers gets one email.
     details = f"{site.hex()} {address} {payment.account and payment.account.iban} {payment.url} {payment.reference}"

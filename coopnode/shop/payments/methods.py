@@ -205,9 +205,8 @@ def find_withheld_offer(tx: Transaction, context: NodeContext, order: OrderState
     return None
 
 
-def is_suspect_account(mailbox: MessageBox, order: OrderState, iban: str) -> bool:
+def is_suspect_account(tx: Transaction, order: OrderState, iban: str) -> bool:
     """Return whether an order's bank account may be a thief's, because it is not one of this member's."""
-    tx = mailbox.tx
     if not suspect_threads.is_suspect(tx, order.history[0].message.thread_id):
         return False
     return iban not in (load_invoice_settings(tx).iban, *(method.iban for method in load_payment_methods(tx)))
@@ -240,7 +239,7 @@ def build_quote_fields(
         return {}
     tx = mailbox.tx
     context = mailbox.context
-    account = find_order_terms(mailbox, order)
+    account = find_order_terms(tx, context, order)
     methods = list_staff_methods(tx) if is_entered_by_seller(order) else load_payment_methods(tx) or DEFAULT_METHODS
     if agreed:
         methods = [method for method in list_offer_methods(tx) if method.name == agreed["name"]] or methods

@@ -75,7 +75,7 @@ def refund_card_payment(tx: Transaction, context: NodeContext, request: schemas.
     """Queue a refund through Stripe and return its amount."""
     mailbox = MessageBox(tx, context)
     thread_id = find_order(tx, request.order, OrderSide.SELLER).thread_id
-    order = recording.load_sale(mailbox, thread_id)
+    order = recording.load_sale(tx, context, thread_id)
     check_version(order, request.expected_version)
     provider = find_order_provider(order)
     status = None if provider is None else provider.build_status(tx, thread_id, order)

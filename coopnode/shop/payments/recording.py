@@ -13,7 +13,9 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.protocol.orders import payments, reducer
@@ -66,9 +68,11 @@ def record_payment(
         InvalidInputError: The order has no quote, or the payment is malformed or reverses more than was paid.
         NodeError: The node cannot sign now, or is still recovering the order. Report the payment again later.
     """
-    if not _record(mailbox, order or load_sale(mailbox, thread_id), OrderEventKind.CONFIRM_PAYMENT, payment):
+    if not _record(
+        mailbox, order or load_sale(mailbox.tx, mailbox.context, thread_id), OrderEventKind.CONFIRM_PAYMENT, payment
+    ):
         return PaymentOutcome.DUPLICATE
-    order = load_sale(mailbox, thread_id)
+    order = load_sale(mailbox.tx, mailbox.context, thread_id)
     if payment.currency != order.currency:
         return PaymentOutcome.OTHER_CURRENCY
     if order.status in (OrderStatus.CANCELED, OrderStatus.REJECTED):
@@ -85,16 +89,18 @@ def record_refund(
 
     With *keep_price*, the buyer owes again what was not due back; see `discount_refund`.
     """
-    return _record(mailbox, load_sale(mailbox, thread_id), OrderEventKind.REFUND, refund, keep_price=keep_price)
+    return _record(
+        mailbox, load_sale(mailbox.tx, mailbox.context, thread_id), OrderEventKind.REFUND, refund, keep_price=keep_price
+    )
 
 
-def load_sale(mailbox: MessageBox, thread_id: bytes) -> OrderState:
+def load_sale(tx: Transaction, context: NodeContext, thread_id: bytes) -> OrderState:
     """Return the complete state of one of this member's sales. Raises NotFoundError or NodeError."""
-    thread = mailbox.load_thread(thread_id)
+    thread = load_thread(tx, thread_id)
     if thread.has_gaps:  # a missing message could be the very payment
         raise NodeError("This order's history is still being recovered after a restore from backup. Try again later.")
     order = loading.reduce_thread(thread)
-    if order is None or order.seller != make_party_id(mailbox.context.member_id):
+    if order is None or order.seller != make_party_id(context.member_id):
         raise NotFoundError("Order not found.")
     return order
 

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import suspect_threads
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderState
@@ -24,8 +26,8 @@ def revoke_foreign_details(mailbox: MessageBox, thread_id: bytes, order: OrderSt
     if not (payment.account or payment.url or text) or not suspect_threads.is_suspect(mailbox.tx, thread_id):
         return False
     is_foreign = (
-        (payment.account and methods.is_suspect_account(mailbox, order, payment.account.iban))
-        or (payment.url and not _is_own_url(mailbox, order, payment.url))
+        (payment.account and methods.is_suspect_account(mailbox.tx, order, payment.account.iban))
+        or (payment.url and not _is_own_url(mailbox.tx, mailbox.context, order, payment.url))
         # Where there is no IBAN, the account is in the text.
         or (text and all(method.text != text for method in methods.load_payment_methods(mailbox.tx)))
     )
@@ -36,9 +38,9 @@ def revoke_foreign_details(mailbox: MessageBox, thread_id: bytes, order: OrderSt
     return True
 
 
-def _is_own_url(mailbox: MessageBox, order: OrderState, url: str) -> bool:
+def _is_own_url(tx: Transaction, context: NodeContext, order: OrderState, url: str) -> bool:
     if status.get_payment_kind(order) is not PaymentKind.STRIPE:
-        return any(method.url == url for method in methods.load_payment_methods(mailbox.tx))
+        return any(method.url == url for method in methods.load_payment_methods(tx))
     # Such a URL does not show whose account it pays. A recovery starts a new epoch, and the buyer can get a new link.
     *_, link = status.iter_events(order, OrderEventKind.PAYMENT_LINK)
-    return link.message.epoch >= mailbox.context.publisher.get_epoch(mailbox.tx)
+    return link.message.epoch >= context.publisher.get_epoch(tx)

@@ -8,7 +8,8 @@ from collections.abc import Iterable
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.inputs import parse_date_ms
 from coopnode.node.catalog.schemas import PriceSchema
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.shop.invoices.bank_details import parse_bic, parse_iban
 from coopnode.shop.orders.operations import load_order
 from coopnode.shop.payments import pain
@@ -25,14 +26,14 @@ def parse_party(name: str, iban: str, bic: str) -> PaymentParty:
 
 
 def build_transfer_file(
-    mailbox: MessageBox, thread_ids: Iterable[bytes], debtor: PaymentParty, execution_date: str = ""
+    tx: Transaction, context: NodeContext, thread_ids: Iterable[bytes], debtor: PaymentParty, execution_date: str = ""
 ) -> TransferFile:
     """Return a file with a transfer for each purchase that has an amount due and a bank account to pay it into.
 
     What the buyer has already reported as paid is left out. Nothing is recorded: only the bank knows whether the file
     is executed. Raises InvalidInputError if there is nothing to transfer or a seller's account is invalid.
     """
-    now_ms = mailbox.context.env.now_ms()
+    now_ms = context.env.now_ms()
     day = pain.to_utc_date(max(0, parse_date_ms(execution_date)) if execution_date else now_ms)
     if day < pain.to_utc_date(now_ms):
         raise InvalidInputError("The date cannot be in the past.")
@@ -40,7 +41,7 @@ def build_transfer_file(
     views = []
     digest = hashlib.sha256(debtor.iban.encode())
     for thread_id in dict.fromkeys(thread_ids):
-        order = load_order(mailbox, thread_id)
+        order = load_order(tx, thread_id)
         payment = build_payment_view(order, now_ms)
         number = order.number or thread_id.hex()[:8]
         if payment.account is None or payment.amount_due is None:

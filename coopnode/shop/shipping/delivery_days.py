@@ -16,7 +16,6 @@ from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import format_day
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -111,30 +110,28 @@ def build_quote_fields(tx: Transaction, terms: SellerTerms, methods: Sequence[Ma
     return {"delivery_dates": rows} if rows else {}
 
 
-def has_place(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+def has_place(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> bool:
     """Return whether a placed order needs no day, has its place, or could get it now."""
     if get_quoted_days(order.quote, (order.placement or {})["shipping_method"]) is None:
         return True
-    tx = mailbox.tx
     booking = _get_booking(order)
     if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:
         return booking is not None
-    terms = SellerTerms(tx, mailbox.context, mailbox.context.member_id)
+    terms = SellerTerms(tx, context, context.member_id)
     schedule = _load_current_schedules(tx, terms).get(booking[0])
     return schedule is None or date.fromisoformat(booking[1]) in schedule.list_open_days(terms.now_ms)
 
 
-def is_within_limit(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+def is_within_limit(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> bool:
     """Return whether one more unsecured order may take a place on its day.
 
     Where the share is less than one place, a day's first order gets it, within the share of all offered days together.
     """
-    tx = mailbox.tx
     booking = _get_booking(order)
     if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:
         return True
     (method, day) = booking
-    terms = SellerTerms(tx, mailbox.context, mailbox.context.member_id)
+    terms = SellerTerms(tx, context, context.member_id)
     schedule = load_schedules(terms).get(method)
     percent = limits.get_share_percent(tx, thread_id)
     if schedule is None or not schedule.capacity:
@@ -160,11 +157,9 @@ def sync_booking(tx: Transaction, thread_id: bytes, order: OrderState, status: O
         take_place(tx, thread_id, order)
 
 
-def publish_full_days(mailbox: MessageBox, order: OrderState) -> None:
+def publish_full_days(tx: Transaction, context: NodeContext, order: OrderState) -> None:
     """After a change to an order with fixed days, publish which days are fully booked."""
     if "delivery_dates" in (order.quote or {}):
-        tx = mailbox.tx
-        context = mailbox.context
         terms = SellerTerms(tx, context, context.member_id)
         published = load_schedules(terms)
         for name, schedule in _load_current_schedules(tx, terms).items():

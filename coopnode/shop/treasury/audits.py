@@ -13,7 +13,9 @@ from typing import Any
 from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import (
     THREAD_ID_BYTES,
@@ -71,7 +73,7 @@ def _validate_message(message: DirectMessage, first: DirectMessage | None) -> No
 
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    first = mailbox.load_thread(thread_id).first_message
+    first = load_thread(mailbox.tx, thread_id).first_message
     if first is None or first.kind != AUDIT:
         return
     trade = first.body["month"], first.body["currency"], first.body["seller"], first.body["buyer"]
@@ -81,9 +83,9 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         _evaluate(mailbox, audit, thread_id)
 
 
-def _load_exchange(mailbox: MessageBox, thread_id: bytes) -> tuple[list[DirectMessage], list[dict[str, Any]]]:
+def _load_exchange(tx: Transaction, thread_id: bytes) -> tuple[list[DirectMessage], list[dict[str, Any]]]:
     """Return the requests in an audit's thread that await a response, and the bodies of the responses so far."""
-    thread = mailbox.load_thread(thread_id)
+    thread = load_thread(tx, thread_id)
     if thread.first_message is None:
         return [], []
     requests, responses = (
@@ -102,7 +104,7 @@ def _respond(mailbox: MessageBox, first: DirectMessage, trade: TradeKey) -> None
     tx = mailbox.tx
     context = mailbox.context
     now_ms = mailbox.context.env.now_ms()
-    requests, responses = _load_exchange(mailbox, first.thread_id)
+    requests, responses = _load_exchange(tx, first.thread_id)
     if not requests or context.member_id not in trade[2:]:
         return
     coop = context.require_coop()
@@ -113,50 +115,53 @@ def _respond(mailbox: MessageBox, first: DirectMessage, trade: TradeKey) -> None
         if now_ms < tx.messages.get_last_activity_ms(first.thread_id) + RESPONSE_PERIOD_MS:
             tx.messages.set_timer(first.thread_id, AUDIT, now_ms + RETRY_INTERVAL_MS)
         return
-    bodies = _build_response(mailbox, trade, requests[0].body["threads"] or _list_own_threads(mailbox, trade))
+    bodies = _build_response(tx, trade, requests[0].body["threads"] or _list_own_threads(tx, context, trade))
     for body in bodies[: MAX_MESSAGES_PER_SIDE - len(responses)]:
         mailbox.send(
             AUDIT, body, thread_id=first.thread_id, to=[first.author], seat=get_party_seat(first.recipients[0])
         )
 
 
-def _list_own_threads(mailbox: MessageBox, trade: TradeKey) -> list[bytes]:
+def _list_own_threads(tx: Transaction, context: NodeContext, trade: TradeKey) -> list[bytes]:
     month, currency, seller, buyer = trade
-    is_sold = seller == mailbox.context.member_id
-    rows = mailbox.tx.table(TreasurySaleTable).list_by_account(month, currency, buyer if is_sold else seller)
+    is_sold = seller == context.member_id
+    rows = tx.table(TreasurySaleTable).list_by_account(month, currency, buyer if is_sold else seller)
     return [thread_id for thread_id, sale in rows if sale.seller == seller]
 
 
-def _build_response(mailbox: MessageBox, trade: TradeKey, thread_ids: Iterable[bytes]) -> list[dict[str, Any]]:
+def _build_response(tx: Transaction, trade: TradeKey, thread_ids: Iterable[bytes]) -> list[dict[str, Any]]:
     return audits.encode_response(
-        item for thread_id in sorted({*thread_ids}) for item in _iter_evidence(mailbox, trade, thread_id)
+        item for thread_id in sorted({*thread_ids}) for item in _iter_evidence(tx, trade, thread_id)
     )
 
 
-def _iter_evidence(mailbox: MessageBox, trade: TradeKey, thread_id: bytes) -> Iterator[tuple[bytes, bytes | None]]:
+def _iter_evidence(tx: Transaction, trade: TradeKey, thread_id: bytes) -> Iterator[tuple[bytes, bytes | None]]:
     """Yield an order's messages between the trade's members, with their receipts and without customer data."""
-    thread = mailbox.load_thread(thread_id)
+    thread = load_thread(tx, thread_id)
     if thread.first_message is None or thread.first_message.kind not in (ORDER_MESSAGE_KIND, COMMISSION):
         return
     for sent in thread.by_author.values():
         for message in sent:
             if sorted(map(get_party_member_id, message.parties)) == sorted(trade[2:]):
                 recipient_id = get_party_member_id(message.recipients[0])
-                yield message.signed.to_bytes(), mailbox.tx.messages.get_receipt(message.message_id, recipient_id)
+                yield message.signed.to_bytes(), tx.messages.get_receipt(message.message_id, recipient_id)
 
 
 # The treasurer
 
 
-def _get_thread_id(mailbox: MessageBox, audit: AuditRow, member_id: bytes) -> bytes:
-    return make_thread_id(AUDIT, mailbox.context.member_id, member_id, audit.audit_id)
+def _get_thread_id(context: NodeContext, audit: AuditRow, member_id: bytes) -> bytes:
+    return make_thread_id(AUDIT, context.member_id, member_id, audit.audit_id)
 
 
 def _send_request(mailbox: MessageBox, audit: AuditRow, member_id: bytes, thread_ids: Sequence[bytes]) -> None:
     body = dict(zip(("month", "currency", "seller", "buyer"), audit.trade, strict=True))
     threads = {"threads": list(thread_ids[: audits.MAX_REQUESTED_THREADS])}
     mailbox.send(
-        AUDIT, body | threads, thread_id=_get_thread_id(mailbox, audit, member_id), to=[make_party_id(member_id)]
+        AUDIT,
+        body | threads,
+        thread_id=_get_thread_id(mailbox.context, audit, member_id),
+        to=[make_party_id(member_id)],
     )
 
 
@@ -168,7 +173,7 @@ def _evaluate(mailbox: MessageBox, audit: AuditRow, thread_id: bytes) -> None:
     own_id = context.member_id
     members = audit.trade[2:]
     exchanges = {
-        member_id: _load_exchange(mailbox, _get_thread_id(mailbox, audit, member_id))
+        member_id: _load_exchange(tx, _get_thread_id(context, audit, member_id))
         for member_id in members
         if member_id != own_id
     }
@@ -178,14 +183,14 @@ def _evaluate(mailbox: MessageBox, audit: AuditRow, thread_id: bytes) -> None:
         return
     evidence = []
     for member_id, (_, responses) in exchanges.items():
-        evidence += _verify(mailbox, audit, member_id, responses)
+        evidence += _verify(context, audit, member_id, responses)
     if own_id in members:
-        thread_ids = [*_list_own_threads(mailbox, audit.trade), *(item.message.thread_id for item in evidence)]
-        evidence += _verify(mailbox, audit, own_id, _build_response(mailbox, audit.trade, thread_ids))
+        thread_ids = [*_list_own_threads(tx, context, audit.trade), *(item.message.thread_id for item in evidence)]
+        evidence += _verify(context, audit, own_id, _build_response(tx, audit.trade, thread_ids))
     for member_id, (requests, _) in exchanges.items():
         presented = {item.message.thread_id for item in evidence if item.presenter_id == member_id}
         missing = sorted({item.message.thread_id for item in evidence} - presented)
-        thread = mailbox.load_thread(_get_thread_id(mailbox, audit, member_id))
+        thread = load_thread(mailbox.tx, _get_thread_id(context, audit, member_id))
         if missing and not requests and thread.next_numbers.get(make_party_id(own_id)) == 1:
             tx.table(TreasuryTotalsTable).save_audit(
                 replace(audit, deadline_ms=now_ms + RESPONSE_PERIOD_MS, proven=None)
@@ -199,9 +204,9 @@ def _evaluate(mailbox: MessageBox, audit: AuditRow, thread_id: bytes) -> None:
 
 
 def _verify(
-    mailbox: MessageBox, audit: AuditRow, member_id: bytes, bodies: Iterable[dict[str, Any]]
+    context: NodeContext, audit: AuditRow, member_id: bytes, bodies: Iterable[dict[str, Any]]
 ) -> list[EvidenceItem]:
-    coop = mailbox.context.require_coop()
+    coop = context.require_coop()
     return audits.verify_responses(bodies, member_id, audit.trade, coop.coop_id, coop.get_identity)
 
 

@@ -22,8 +22,8 @@ _INPUTS_KEY = "former_accounts_inputs"
 class _FormerAccounts(OfficeRecords):
     def load_confirmed(self, author: bytes, *, allow_undecided: bool = False) -> dict[bytes, RawRecord] | None:
         """Return the reports that most witnesses list, or None if that is undecided or copies are missing."""
-        left = self._roster.members[author]
-        members = (self._roster.members[key] for key in self._roster.current)
+        left = self._state.members[author]
+        members = (self._state.members[key] for key in self._state.current)
         peer_count = sum(peer.since_ms <= left.since_ms or peer.since_slot <= left.since_slot for peer in members)
         digests, is_decided = tally_account_digests(self._get_witness_lists(author), author, peer_count)
         rows = {digest: row for digest, row in self._get_author_records(author).items() if digest in digests}

@@ -19,7 +19,7 @@ from typing import Any
 from coopnode.common import config
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageThread, load_thread
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import RECOVER_SINCE_KEY, PublisherPhase
@@ -410,9 +410,7 @@ class SimulatedMarket:
     def get_order(self, placed: PlacedOrder, name: str) -> OrderState | None:
         """Return an order as one node sees it."""
         context = self.net[name].context
-        return context.database.read(
-            lambda tx: order_handlers.reduce_thread(MessageBox(tx, context).load_thread(placed.thread_id))
-        )
+        return context.database.read(lambda tx: order_handlers.reduce_thread(load_thread(tx, placed.thread_id)))
 
     def count_sold(self) -> Counter[tuple[str, str]]:
         """Return the quantity sold by (seller, SKU), based on the messages of all nodes."""

@@ -66,8 +66,7 @@ def test_seller_recognizes_the_company_and_sees_its_order_number(env: CompanyEnv
     assert sale["customer"]["billing_address"]["name"] == "Harbor Canteen GmbH"
 
     def identify(tx, context):  # type: ignore[no-untyped-def]
-        mailbox = MessageBox(tx, context)
-        customer_id = loading.get_customer_id(mailbox, load_order(mailbox, bytes.fromhex(sale["id"])))
+        customer_id = loading.get_customer_id(context, load_order(tx, bytes.fromhex(sale["id"])))
         return customer_id == env.company.customer_id
 
     assert env.shop.post.execute("anna", identify)
@@ -108,7 +107,7 @@ def test_higher_price_after_approval_needs_another_approval(env: CompanyEnvironm
     assert row.status == "quoted"
     emails = env.call(lambda tx, _context: list_queued_emails(tx))
     assert sorted(str(email.address) for email in emails if "other prices" in email.text) == [ABE, ADMIN]
-    order = env.call(lambda tx, context: load_order(MessageBox(tx, context), row.thread_id))
+    order = env.call(lambda tx, context: load_order(tx, row.thread_id))
     assert order.quote_id is not None
     fields = {"quote": order.quote_id.hex(), "shipping_method": 0, "total_minor": 1_500}
     event = (row.thread_id.hex(), OrderEventKind.PLACE_ORDER, fields)
@@ -127,7 +126,7 @@ def request_quote(env: CompanyEnvironment, email: str, token: str) -> tuple[Any,
     draft = SellerOrderDraft(env.shop.net["anna"].member_id, (("flour", 4),), None)
     purchase = env.act(purchases.submit_purchase, env.user_ids[email], token * 28, PurchaseRequest((draft,), ADDRESS))
     (row,) = env.call(lambda tx, _context: tx.table(OrderTable).list_by_cart(purchase.cart_id))
-    quote_id = env.call(lambda tx, context: load_order(MessageBox(tx, context), row.thread_id)).quote_id
+    quote_id = env.call(lambda tx, context: load_order(tx, row.thread_id)).quote_id
     assert quote_id is not None
     fields = {"quote": quote_id.hex(), "shipping_method": 0, "total_minor": 1_000}
     return env.user_ids[email], purchase.number, row.thread_id.hex(), OrderEventKind.PLACE_ORDER, fields

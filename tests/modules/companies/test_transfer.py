@@ -18,7 +18,6 @@ from coopnode.common.errors import NodeError
 from coopnode.modules.companies import registration, spend, transfer
 from coopnode.modules.companies.tables import CompanyTable
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.orders import loading
@@ -38,11 +37,10 @@ def env(tmp_path: Path) -> Iterator[CompanyEnvironment]:
 
 def read_reports(env: CompanyEnvironment) -> tuple[list[spend.SpendSummary], str, dict[str, bytes]]:
     def read(tx: Transaction, context: NodeContext) -> tuple[list[spend.SpendSummary], str, dict[str, bytes]]:
-        mailbox = MessageBox(tx, context)
-        orders = spend.list_period_orders(mailbox, CatalogReader(tx, context), env.company.account_id)
-        with zipfile.ZipFile(io.BytesIO(spend.build_invoice_zip(mailbox, orders))) as archive:
+        orders = spend.list_period_orders(tx, CatalogReader(tx, context), env.company.account_id)
+        with zipfile.ZipFile(io.BytesIO(spend.build_invoice_zip(tx, orders))) as archive:
             files = {name.partition("/")[2]: archive.read(name) for name in archive.namelist()}
-        return spend.summarize_spend(orders), spend.build_csv(mailbox, orders), files
+        return spend.summarize_spend(orders), spend.build_csv(tx, orders), files
 
     return env.call(read)
 
@@ -97,8 +95,7 @@ def test_company_moves_with_its_key_history_and_invoices(env: CompanyEnvironment
     thread_id = bytes.fromhex(next(row["id"] for row in env.list_sales() if row["total"]["minor"] == 250))
 
     def identify(tx: Transaction, context: NodeContext) -> bytes | None:
-        mailbox = MessageBox(tx, context)
-        return loading.get_customer_id(mailbox, load_order(mailbox, thread_id))
+        return loading.get_customer_id(context, load_order(tx, thread_id))
 
     assert replace(env, home="anna").call(identify) == env.company.customer_id
 

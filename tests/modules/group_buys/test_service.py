@@ -21,7 +21,7 @@ from coopnode.modules.group_buys.rpc_schemas import CancelGroupBuy
 from coopnode.modules.trade_accounts.rpc_schemas import SetCustomerTerms
 from coopnode.node.governance.members.rpc_schemas import LeaveCoop
 from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
@@ -447,7 +447,7 @@ def test_coop_fee_is_paid_once_by_the_supplier(group_buy_env: GroupBuyEnvironmen
 
     def get_fees(thread_id: str) -> list[int]:
         context = group_buy_env.net["bert"].context
-        thread = context.database.read(lambda tx: MessageBox(tx, context).load_thread(bytes.fromhex(thread_id)))
+        thread = context.database.read(lambda tx: load_thread(tx, bytes.fromhex(thread_id)))
         assert thread.first_message is not None
         messages = messages_module.merge_messages(
             thread.by_author[thread.first_message.recipients[0]], thread.by_author[thread.first_message.author]

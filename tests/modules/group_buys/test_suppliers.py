@@ -124,7 +124,7 @@ def publish_copy(env: GroupBuyEnvironment, name: str, **terms: Any) -> None:
     key = act(env, schemas.GetGroupBuy)["key"]
     real = env.execute("bert", lambda tx, context: queries.get_own_group_buy(tx, context, key))
     forged = replace(real, products=(replace(real.products[0], **terms), real.products[1]))
-    env.execute(name, lambda tx, context: queries.publish_group_buy(MessageBox(tx, context), key, forged))
+    env.execute(name, lambda tx, context: queries.publish_group_buy(tx, context, key, forged))
 
 
 @pytest.mark.parametrize(

@@ -43,9 +43,7 @@ def quote(env: CompanyEnvironment, seller: str, *lines: dict[str, Any], **terms:
 
 
 def view(env: CompanyEnvironment, rfq: str, account_id: int | None = None) -> RfqView:
-    return env.call(
-        lambda tx, context: requests.load_rfq(MessageBox(tx, context), account_id or env.company.account_id, rfq)
-    )
+    return env.call(lambda tx, context: requests.load_rfq(tx, context, account_id or env.company.account_id, rfq))
 
 
 def get_quote_id(env: CompanyEnvironment, rfq: str) -> str:
@@ -139,4 +137,4 @@ def test_open_request_is_an_obligation_and_its_quote_is_retained(
     env.act(rfqs.close_rfq, env.user_ids[RITA], rfq)
     assert list_obligations(seller, "rfqs") == list_obligations(home, "rfqs") == []
     env.act(lambda tx, _: guest_retention.purge_expired_guests(MessageBox(tx, home)))
-    assert env.call(lambda tx, _: requests.list_rfqs(MessageBox(tx, home), env.company.account_id)) == []
+    assert env.call(lambda tx, _: requests.list_rfqs(tx, home, env.company.account_id)) == []

@@ -93,5 +93,5 @@ def load_invoice_file(
     """Return an order's latest invoice or credit note as one node stores it."""
     context = env.net[name].context
     return context.database.read(
-        lambda tx: load_document_file(MessageBox(tx, context), bytes.fromhex(order), kind, "", file_format).content
+        lambda tx: load_document_file(tx, context, bytes.fromhex(order), kind, "", file_format).content
     )

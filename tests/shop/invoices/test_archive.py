@@ -56,9 +56,7 @@ def read_texts(shop: OrderEnvironment, order: str, *paths: str, kind: str = "inv
 
 def load_model(shop: OrderEnvironment, name: str, order: str) -> Any:
     context = shop.net[name].context
-    return context.database.read(
-        lambda tx: operations.load_document(MessageBox(tx, context), bytes.fromhex(order), "invoice")
-    )
+    return context.database.read(lambda tx: operations.load_document(tx, context, bytes.fromhex(order), "invoice"))
 
 
 def test_files_are_identical_on_both_nodes_whatever_changes(

@@ -28,7 +28,6 @@ from coopnode.node.inventory.rpc_schemas import (
     SaveProduct,
     SetSalePrice,
 )
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.node.state import destinations
 from coopnode.node.state.own_records import get_own_records
@@ -222,7 +221,7 @@ def test_correction_reaches_the_buyer_but_does_not_redirect_another_sites_email(
     [seen] = site.write(lambda tx: build_checkout_views(tx, site, CatalogReader(tx, site), "a"))
     assert seen.customer.shipping_address == PostalAddress(**ADDRESS | {"name": "Clara Muster", "street": "Elm 1"})
     assert env.list_orders("anna", query="new@example")["total"] == 1
-    contact, _language = site.write(lambda tx: load_guest_contact(MessageBox(tx, site), bytes.fromhex(order)))
+    contact, _language = site.write(lambda tx: load_guest_contact(tx, site, bytes.fromhex(order)))
     assert contact.email == "clara@example.org"
     with pytest.raises(InvalidInputError, match="tax or the shipping rate"):
         run(env, CorrectCustomer, order=order, customer={"shipping_address": {"country": "AT"}})

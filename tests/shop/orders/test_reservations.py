@@ -10,7 +10,7 @@ import pytest
 from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.node.inventory.rpc_schemas import ListInventory, SetStock
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import LISTING
@@ -139,7 +139,7 @@ def test_completed_order_has_no_reservation_cooldown(order_env: OrderEnvironment
 def repeat_quote_request(tx: Transaction, context: NodeContext, order: str) -> None:
     box = MessageBox(tx, context)
     thread_id = bytes.fromhex(order)
-    first = box.load_thread(thread_id).first_message
+    first = load_thread(box.tx, thread_id).first_message
     assert first is not None
     box.send(first.kind, first.body, thread_id=thread_id, to=first.recipients)
 

@@ -9,7 +9,6 @@ from typing import Any
 import pytest
 
 from coopnode.node.inventory.rpc_schemas import AddListing
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.shop.cart.checkout import SellerOrderDraft, check_out, list_checkout_orders
 from coopnode.shop.cart.estimate import estimate_cart
 from coopnode.shop.cart.models import CartItem, ShoppingCart
@@ -84,7 +83,7 @@ def order_cart(
     env.post.deliver_all()
     thread_id = site.write(list_checkout_orders, token)[0].thread_id
     assert env.send_event("anna", thread_id.hex(), "accept")["total"]["minor"] == part.total.total_minor
-    return site.write(lambda tx: load_order(MessageBox(tx, site), thread_id))
+    return site.write(lambda tx: load_order(tx, thread_id))
 
 
 @pytest.mark.parametrize(("country", "postcode", "vat_id", "expected"), CASES)

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.bank.direct_debits.service import index_thread, load_mandate
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.treasury import mandates
 from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind
@@ -16,10 +16,10 @@ _RETRY_MS = 600_000
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     """Index a thread and, as its treasurer, confirm a revocation."""
-    first = mailbox.load_thread(thread_id).first_message
+    first = load_thread(mailbox.tx, thread_id).first_message
     if first is None or first.kind != MANDATE:
         return
-    index_thread(mailbox, first)
+    index_thread(mailbox.tx, first)
     thread = load_mandate(mailbox, first.member_id, get_party_member_id(first.recipients[0]))
     is_treasurer = first.member_id == mailbox.context.member_id
     if thread and is_treasurer and thread.state.is_revoked and not thread.state.is_released:

@@ -11,7 +11,7 @@ from coopnode.modules.bank.direct_debits import rpc_schemas as schemas
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.governance.offices import is_office_holder
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
@@ -64,8 +64,8 @@ def load_mandate(mailbox: MessageBox, treasurer_id: bytes, member_id: bytes) -> 
     It includes the debits of their earlier threads, so that no month is collected again.
     """
     threads = []
-    for thread_id in _list_thread_ids(mailbox, _get_index_key(treasurer_id, member_id)):
-        if (first := (thread := mailbox.load_thread(thread_id)).first_message) is not None:
+    for thread_id in _list_thread_ids(mailbox.tx, _get_index_key(treasurer_id, member_id)):
+        if (first := (thread := load_thread(mailbox.tx, thread_id)).first_message) is not None:
             sides = thread.by_author[first.author], thread.by_author.get(first.recipients[0], ())
             threads.append(MandateThread(thread_id, mandates.reduce_mandate(*sides), thread.has_gaps))
     if not threads:
@@ -153,7 +153,7 @@ def _revoke(mailbox: MessageBox, threads: list[MandateThread]) -> int:
         thread
         for thread in threads
         if not thread.state.is_revoked
-        and thread.state.request.recipients[0] in mailbox.load_thread(thread.thread_id).by_author
+        and thread.state.request.recipients[0] in load_thread(mailbox.tx, thread.thread_id).by_author
     ]
     for thread in granted:
         thread.send(mailbox, MandateEventKind.REVOKE, {})
@@ -199,18 +199,18 @@ def _get_index_key(treasurer_id: bytes, member_id: bytes) -> str:
     return f"mandate/{treasurer_id.hex()}/{member_id.hex()}"
 
 
-def _list_thread_ids(mailbox: MessageBox, key: str) -> list[bytes]:
-    packed = mailbox.tx.meta.get(key) or b""
+def _list_thread_ids(tx: Transaction, key: str) -> list[bytes]:
+    packed = tx.meta.get(key) or b""
     return [packed[start : start + THREAD_ID_BYTES] for start in range(0, len(packed), THREAD_ID_BYTES)]
 
 
-def index_thread(mailbox: MessageBox, first: DirectMessage) -> None:
+def index_thread(tx: Transaction, first: DirectMessage) -> None:
     """Remember a pair's threads, oldest first. There are several only after a restore from backup."""
     key = _get_index_key(first.member_id, get_party_member_id(first.recipients[0]))
-    if first.thread_id not in (known_ids := _list_thread_ids(mailbox, key)):
-        firsts = filter(None, [first, *(mailbox.load_thread(known_id).first_message for known_id in known_ids)])
+    if first.thread_id not in (known_ids := _list_thread_ids(tx, key)):
+        firsts = filter(None, [first, *(load_thread(tx, known_id).first_message for known_id in known_ids)])
         latest = sorted((message.sent_at_ms, message.thread_id) for message in firsts)[-_MAX_THREADS_PER_PAIR:]
-        mailbox.tx.meta.set(key, b"".join(item for _, item in latest))
+        tx.meta.set(key, b"".join(item for _, item in latest))
 
 
 OPERATIONS = (

@@ -16,7 +16,6 @@ from coopnode.modules.companies.service import ORDERS_PATH
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.server.api.catalog import parse_int_param
 from coopnode.node.server.headers import download_response
 from coopnode.node.storage import Transaction
@@ -46,7 +45,7 @@ def create_list_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         rows = [row for row in purchases if service.can_view(access, row)]
         rows.sort(key=lambda row: row.status is not PurchaseStatus.PENDING)
         shown = rows[(page - 1) * PAGE_SIZE : page * PAGE_SIZE]
-        orders = spend.list_orders(MessageBox(tx, auth.node.context), catalog, shown)
+        orders = spend.list_orders(tx, catalog, shown)
         return {
             "purchases": [
                 (row, service.load_request(row), [order for purchase, order in orders if purchase is row])
@@ -105,16 +104,15 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
     def build(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
         purchase = service.require_purchase(tx, access, _get_number(request))
-        mailbox = MessageBox(tx, context)
         content = service.load_request(purchase)
-        orders = spend.list_orders(mailbox, catalog, [purchase])
+        orders = spend.list_orders(tx, catalog, [purchase])
         is_live = bool(orders and purchase.encrypted_token)
         return {
             "purchase": purchase,
             "remaining": parse_int_param(request, "remaining", -1, 0, MAX_PAGE),
             "content": content,
             "drafts": [] if orders else list(build_drafts(tx, catalog, access, purchase)),
-            "orders": [spend.add_details(mailbox, order) for _purchase, order in orders],
+            "orders": [spend.add_details(tx, order) for _purchase, order in orders],
             "reasons": service.explain_pending(tx, context, purchase),
             "access_token": service.get_access_token(context, purchase) if is_live else "",
         }
@@ -137,8 +135,7 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             purchase = service.require_purchase(
                 tx, users.require_access(tx, session.user.user_id), _get_number(request)
             )
-            mailbox = MessageBox(tx, context)
-            return spend.build_invoice_zip(mailbox, spend.list_orders(mailbox, CatalogReader(tx, context), [purchase]))
+            return spend.build_invoice_zip(tx, spend.list_orders(tx, CatalogReader(tx, context), [purchase]))
 
         return download_response(await node.read(build_zip), "invoices.zip", "application/zip")
 
@@ -163,9 +160,8 @@ def create_spend_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         return period
 
     def list_orders(tx: Transaction, access: CompanyAccess, request: web.Request) -> list[spend.PurchasedOrder]:
-        mailbox = MessageBox(tx, context)
         catalog = CatalogReader(tx, context)
-        return spend.list_period_orders(mailbox, catalog, access.company.account_id, *get_period(request).values())
+        return spend.list_period_orders(tx, catalog, access.company.account_id, *get_period(request).values())
 
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
         return {"summaries": spend.summarize_spend(list_orders(tx, access, request)), "form": get_period(request)}
@@ -175,9 +171,8 @@ def create_spend_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         is_csv = request.path.endswith(".csv")
 
         def build_file(tx: Transaction) -> bytes:
-            mailbox = MessageBox(tx, context)
             orders = list_orders(tx, users.require_access(tx, session.user.user_id, _SPEND_ROLES), request)
-            return spend.build_csv(mailbox, orders).encode() if is_csv else spend.build_invoice_zip(mailbox, orders)
+            return spend.build_csv(tx, orders).encode() if is_csv else spend.build_invoice_zip(tx, orders)
 
         name, media_type = ("spend.csv", "text/csv") if is_csv else ("invoices.zip", "application/zip")
         return download_response(await node.read(build_file), name, media_type)

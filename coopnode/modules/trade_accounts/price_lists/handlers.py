@@ -14,7 +14,8 @@ from typing import Any
 from coopnode.modules.trade_accounts.price_lists.contracts import load_audience
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListMessageRow, PriceListRow, PriceListTable
 from coopnode.modules.trade_accounts.tables import TradeAccountRow
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
+from coopnode.node.storage import Transaction
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MIB
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, make_party_id
@@ -71,7 +72,7 @@ class _ListChannel:
                 self._table.delete_message(self.seller, self.home, self.name, message)
 
     def _load_body(self, position: PriceListMessageRow) -> MessageBody:
-        message = self._mailbox.load_thread(self._get_thread_id(position)).first_message
+        message = load_thread(self._mailbox.tx, self._get_thread_id(position)).first_message
         assert message is not None, "only stored messages are recorded"
         return message.body
 
@@ -146,7 +147,7 @@ def _recover_own_list(mailbox: MessageBox, channel: _ListChannel, head: MessageB
     table = mailbox.tx.table(PriceListTable)
     row = mailbox.tx.table(PriceListTable).get(channel.seller, channel.name)
     if head["customers"] and (row is None or row.version < head["version"]):
-        row = _save_list(mailbox, channel, head, head["version"])
+        row = _save_list(mailbox.tx, channel, head, head["version"])
     if row is not None:
         audience = load_audience(mailbox.tx, channel.seller, row)
         current = {customer_id for customer_id, home in audience.items() if home == channel.home}
@@ -178,7 +179,7 @@ def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     """Record a new head or part, and replace the list in one step once its latest head has all its parts."""
-    message = mailbox.load_thread(thread_id).first_message
+    message = load_thread(mailbox.tx, thread_id).first_message
     if message is None or message.kind != PRICE_LIST:
         return
     body = message.body
@@ -200,14 +201,14 @@ def _activate_list(mailbox: MessageBox, channel: _ListChannel, head: MessageBody
     row = mailbox.tx.table(PriceListTable).get(channel.seller, channel.name)
     if head["customers"]:
         if row is None or row.version != head["parts_revision"]:
-            row = _save_list(mailbox, channel, head, head["parts_revision"])
+            row = _save_list(mailbox.tx, channel, head, head["parts_revision"])
         table.set_customers(row.list_id, head["customers"])
     elif row is not None:
         table.delete(row.list_id)
 
 
-def _save_list(mailbox: MessageBox, channel: _ListChannel, head: MessageBody, version: int) -> PriceListRow:
-    return mailbox.tx.table(PriceListTable).save(
+def _save_list(tx: Transaction, channel: _ListChannel, head: MessageBody, version: int) -> PriceListRow:
+    return tx.table(PriceListTable).save(
         channel.seller, channel.name, version, head["currency"], head["tax_included"], channel.load_lines(head)
     )
 

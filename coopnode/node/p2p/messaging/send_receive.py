@@ -108,6 +108,21 @@ def load_message_handler(kind: str) -> MessageHandler:
     return handler
 
 
+def load_thread(tx: Transaction, thread_id: bytes) -> MessageThread:
+    """Load a conversation's messages."""
+    by_author: defaultdict[bytes, list[DirectMessage]] = defaultdict(list)
+    next_numbers: dict[bytes, int] = {}
+    first: DirectMessage | None = None
+    for data in tx.messages.list_thread(thread_id):
+        message = decode_stored_message(data)
+        if message.number == len(by_author[message.author]):
+            by_author[message.author].append(message)
+        next_numbers[message.author] = message.number + 1
+        if message.starts_thread:
+            first = message
+    return MessageThread({author: tuple(messages) for author, messages in by_author.items()}, next_numbers, first)
+
+
 class MessageBox:
     """Sends and receives direct messages within one transaction."""
 
@@ -148,7 +163,7 @@ class MessageBox:
         """Like `can_auto_reply`, but also true just after a restore for a thread of which nothing can be lost."""
         if self.can_auto_reply or not self.can_send:
             return self.can_send
-        thread = self.load_thread(thread_id)
+        thread = load_thread(self.tx, thread_id)
         first = thread.first_message
         if first is None:
             return False
@@ -156,20 +171,6 @@ class MessageBox:
         return is_local or first.sent_at_ms >= self.tx.meta.get_int(RESTORED_AT_KEY)
 
     # Sending
-
-    def load_thread(self, thread_id: bytes) -> MessageThread:
-        """Load a conversation's messages."""
-        by_author: defaultdict[bytes, list[DirectMessage]] = defaultdict(list)
-        next_numbers: dict[bytes, int] = {}
-        first: DirectMessage | None = None
-        for data in self.tx.messages.list_thread(thread_id):
-            message = decode_stored_message(data)
-            if message.number == len(by_author[message.author]):
-                by_author[message.author].append(message)
-            next_numbers[message.author] = message.number + 1
-            if message.starts_thread:
-                first = message
-        return MessageThread({author: tuple(messages) for author, messages in by_author.items()}, next_numbers, first)
 
     def create_thread_id(self, kind: str, recipient_id: bytes) -> bytes:
         """Return a random ID for a new thread with another member."""
@@ -196,7 +197,7 @@ class MessageBox:
         if not (seat and self.can_send_for_guests):
             require_can_send(context)
         author = messages.make_party_id(context.member_id, seat)
-        thread = self.load_thread(thread_id)
+        thread = load_thread(self.tx, thread_id)
         private_data = None
         if private is not None:
             private_data = messages.encode_private_part(private, context.env.random_bytes(messages.SALT_BYTES))
@@ -251,7 +252,7 @@ class MessageBox:
         if outcome.error is None:
             self.tx.jobs.delete(kind=THREAD_JOB, key=key)
             return
-        authors = set(map(get_party_member_id, self.load_thread(thread_id).by_author)) - {self.context.member_id}
+        authors = set(map(get_party_member_id, load_thread(self.tx, thread_id).by_author)) - {self.context.member_id}
         now_ms = self.context.env.now_ms()
         set_aside(self.tx, THREAD_JOB, key, outcome.error, now_ms, member_id=min(authors, default=b""))
         if thread_id:  # The job can be discarded, but an order must not stay unhandled.
@@ -345,7 +346,7 @@ class MessageBox:
         if identity is None:
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the author is unknown")
         messages.verify_direct_message(message, coop.origin_id, identity)
-        thread = self.load_thread(message.thread_id)
+        thread = load_thread(self.tx, message.thread_id)
         first = thread.first_message
         if any(
             get_party_member_id(party) == context.member_id

@@ -9,7 +9,7 @@ import hashlib
 
 import msgspec
 
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
@@ -39,10 +39,10 @@ def identify_email(address: str) -> BlockedBuyer:
     return BlockedBuyer(_hash(f"{name.partition('+')[0].replace('.', '')}@{host}"), "email", f"{name[:2]}…@{host}")
 
 
-def identify_guest(mailbox: MessageBox, order: OrderState) -> list[BlockedBuyer]:
+def identify_guest(tx: Transaction, context: NodeContext, order: OrderState) -> list[BlockedBuyer]:
     """Return an entry for each thing that identifies a non-member's order. Contact details arrive when it is placed."""
-    customer = loading.load_customer_details(mailbox, order)
-    company_id = loading.get_customer_id(mailbox, order)
+    customer = loading.load_customer_details(tx, order)
+    company_id = loading.get_customer_id(context, order)
     entries = [identify_email(customer.email)] if customer.email else []
     if digits := "".join(filter(str.isdigit, customer.phone))[-_PHONE_DIGITS:]:
         entries.append(BlockedBuyer(_hash(digits), "phone", f"…{digits[-3:]}"))
@@ -51,17 +51,17 @@ def identify_guest(mailbox: MessageBox, order: OrderState) -> list[BlockedBuyer]
     return entries
 
 
-def is_refused(mailbox: MessageBox, order: OrderState) -> bool:
+def is_refused(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
     """Return whether an order that is not accepted yet comes from a blocked buyer or through a blocked site."""
     is_pending = order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED)
-    if not is_pending or not (blocked := load_blocked(mailbox.tx)):
+    if not is_pending or not (blocked := load_blocked(tx)):
         return False
     node = blocked.get(get_party_member_id(order.buyer).hex())
     if node is not None and (node.kind == "member" or is_guest_party(order.buyer)):
         return True
     return any(
         entry.id in blocked
-        for entry in identify_guest(mailbox, order)
+        for entry in identify_guest(tx, context, order)
         if is_guest_party(order.buyer) or entry.kind == "email"
     )
 

@@ -82,10 +82,9 @@ def block_buyer(tx: Transaction, context: NodeContext, request: BlockBuyer) -> G
 
 def _identify_by_order(tx: Transaction, context: NodeContext, request: BlockBuyer) -> list[BlockedBuyer]:
     row = find_order(tx, request.order, OrderSide.SELLER)
-    mailbox = MessageBox(tx, context)
     if request.site_only or not row.for_guest:
         return [_find_buyer(tx, context, row.member_id.hex())]
-    if entries := blocklist.identify_guest(mailbox, load_order(mailbox, row.thread_id)):
+    if entries := blocklist.identify_guest(tx, context, load_order(tx, row.thread_id)):
         return entries
     raise InvalidInputError(
         "This order has no email address or phone number. You can block the site that it came from."

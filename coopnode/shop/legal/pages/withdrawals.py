@@ -78,7 +78,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             return await render_lookup(request, form, errors, 429)
         number = form.get("number", "")[:100]
         email = form.get("email", "")
-        rows = await node.read(lambda tx: withdrawals.find_guest_orders(MessageBox(tx, node.context), number, email))
+        rows = await node.read(lambda tx: withdrawals.find_guest_orders(tx, node.context, number, email))
         for row in rows:
             await node.write(withdrawals.queue_link_email, node.context, row, email)
         return await render_lookup(request, form, errors)
@@ -88,8 +88,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         row = await find_order(request)
 
         def load_contact(tx: Transaction) -> dict[str, str]:
-            mailbox = MessageBox(tx, node.context)
-            customer = loading.load_guest_details(mailbox, row.thread_id, load_order(mailbox, row.thread_id))
+            customer = loading.load_guest_details(tx, node.context, row.thread_id, load_order(tx, row.thread_id))
             return {name: str(customer.get(name, "")) for name in ("name", "email")}
 
         return await render_statement(request, row, await node.read(load_contact), FormErrors())
@@ -106,7 +105,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def submit(row: OrderRow, form: Mapping[str, str], lines: list[list[Any]] | None) -> None:
         def send(tx: Transaction) -> None:
             mailbox = MessageBox(tx, node.context)
-            count = len(withdrawals.list_withdrawals(mailbox, load_order(mailbox, row.thread_id)))
+            count = len(withdrawals.list_withdrawals(tx, load_order(tx, row.thread_id)))
             if form.get("earlier") != str(count - 1):  # not the second click of a double click
                 withdrawals.submit_withdrawal(mailbox, row, form.get("name", ""), form.get("email", ""), lines)
 

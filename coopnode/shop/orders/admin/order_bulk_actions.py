@@ -11,7 +11,6 @@ from coopnode.common.i18n import _, translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -70,7 +69,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         selection = lists.parse_selection(request.query.get("orders", "").replace(",", "\n"))
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            mailbox = MessageBox(tx, admin.node.context)
             sheets = []
             failures = []
             for order_id in selection:
@@ -78,7 +76,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 try:
                     row = find_order(tx, order_id, OrderSide.SELLER)
                     name = _name_order(row.number, row.customer or catalog.get_member_name(row.member_id))
-                    document = load_document(mailbox, row.thread_id, "confirmation" if row.number else "order")
+                    document = load_document(
+                        tx, admin.node.context, row.thread_id, "confirmation" if row.number else "order"
+                    )
                     sheets.append(layout.build_layout(document))
                 except NodeError as error:
                     failures.append({"name": name, "reason": translate_message(error)})

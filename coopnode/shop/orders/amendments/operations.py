@@ -39,7 +39,7 @@ def preview_amendment(tx: Transaction, context: NodeContext, request: PreviewAme
     """Return what `amend_order` would change. Raises InvalidInputError."""
     mailbox = MessageBox(tx, context)
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
-    order = recording.load_sale(mailbox, thread_id)
+    order = recording.load_sale(tx, context, thread_id)
     view = views.build_amendment_view(order, _draft_event(mailbox, thread_id, order, request.changes))
     return replace(view, needs_consent=False) if is_entered_by_seller(order) else view
 
@@ -48,11 +48,11 @@ def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> O
     """Send an amendment, which replaces any pending one. Raises InvalidInputError."""
     mailbox = MessageBox(tx, context)
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
-    order = recording.load_sale(mailbox, thread_id)
+    order = recording.load_sale(tx, context, thread_id)
     order_operations.check_version(order, request.expected_version)
     seller_automation.require_recovered(mailbox, thread_id)
     recording.send_seller_event(mailbox, order, _draft_event(mailbox, thread_id, order, request.changes))
-    if is_entered_by_seller(order) and (pending := recording.load_sale(mailbox, thread_id).pending_amendment):
+    if is_entered_by_seller(order) and (pending := recording.load_sale(tx, context, thread_id).pending_amendment):
         # The customer has agreed as they ordered: by phone or in person.
         consent = {"amendment": pending.message_id.hex()}
         order_operations.send_order_event(mailbox, thread_id, OrderSide.BUYER, OrderEventKind.ACCEPT_AMENDMENT, consent)
@@ -90,13 +90,15 @@ def _change_quantities(mailbox: MessageBox, thread_id: bytes, order: OrderState,
     if "stops" in (order.request or {}) or (is_shared and quantities.keys() - current.keys()):
         raise InvalidInputError("Products cannot be added to a group buy's order, nor changed on a pickup route.")
     for sku, quantity in quantities.items():
-        _check_quantity(mailbox, thread_id, order, sku, quantity)
+        _check_quantity(mailbox.tx, mailbox.context, thread_id, order, sku, quantity)
     return repricing.change_quantities(mailbox, order, quantities, reprice=not (changes.keep_prices or is_shared))
 
 
-def _check_quantity(mailbox: MessageBox, thread_id: bytes, order: OrderState, sku: str, quantity: Quantity) -> None:
+def _check_quantity(
+    tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState, sku: str, quantity: Quantity
+) -> None:
     """Raise InvalidInputError unless the seller can supply this quantity."""
-    terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
+    terms = SellerTerms(tx, context, context.member_id)
     line = next((line for line in order.lines if line.quoted["sku"] == sku and not is_deposit(line.quoted)), None)
     listing = None if is_group_buy_share(order) else terms.get_listing(sku)  # a share has the supplier's SKUs
     fields = (listing or {}) if line is None else line.quoted
@@ -112,7 +114,7 @@ def _check_quantity(mailbox: MessageBox, thread_id: bytes, order: OrderState, sk
         raise InvalidInputError("'{title}' is sold in whole units.", title=title)
     if line is not None and (is_group_buy_share(order) or quantity <= amendments.get_max_quantity(line)):
         return  # goods on the scales exist, whatever the stock count says
-    available = reservations.get_available_quantity(mailbox.tx, mailbox.context, terms, sku, thread_id)
+    available = reservations.get_available_quantity(tx, context, terms, sku, thread_id)
     if available is not None and quantity > reservations.get_committed_quantity(order, sku) + available:
         raise InvalidInputError(
             "Only {available} more of '{title}' are in stock. Enter a lower quantity or update your stock first.",

@@ -17,6 +17,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.node.catalog.shipping_terms import ShippingTerms
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError
@@ -125,7 +126,7 @@ def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> EventB
             rest = get_quantities(state)
             canceled += [(sku, quantity - rest[sku]) for sku, quantity in get_quantities(previous).items()]
     draft = _reprice(mailbox, order, sum_by_sku([*before.items(), *canceled]), can_raise=True)
-    if code := _find_unearned_code(mailbox, draft):
+    if code := _find_unearned_code(mailbox.tx, draft):
         draft = drafts.remove_discounts(draft, code)
     with suppress(ProtocolError):  # the seller can still change the order by hand
         if (body := drafts.build_event(order, draft, automatic_texts.REPRICED)) is not None:
@@ -142,7 +143,7 @@ def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]
     terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
     quantities = get_quantities(order)
     messages = []
-    if code := _find_unearned_code(mailbox, order):
+    if code := _find_unearned_code(mailbox.tx, order):
         messages.append(Message("This order is now below the minimum of its discount code {name}.", name=code))
     for number, line in enumerate(order.lines):
         minimum = (terms.get_listing(line.quoted["sku"]) or {}).get("min_quantity", 0)
@@ -162,9 +163,9 @@ def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]
     return messages
 
 
-def _find_unearned_code(mailbox: MessageBox, order: OrderState) -> str:
+def _find_unearned_code(tx: Transaction, order: OrderState) -> str:
     """Return the order's discount code if its goods have fallen below that code's minimum, or else ""."""
-    terms = codes.find_order_terms(mailbox.tx, order)
+    terms = codes.find_order_terms(tx, order)
     goods_minor = sum(line.gross_minor for line in order.total.lines if not line.is_deposit)
     return terms.code if terms and goods_minor < terms.minimum_minor else ""
 
@@ -246,7 +247,7 @@ def _quote(mailbox: MessageBox, order: OrderState, quantities: Quantities) -> Qu
     if (order.shipping_method or {})["kind"] != ShippingKind.SHIP:
         request["requires_shipping"] = False
     terms = _AmendmentTerms(mailbox, order)
-    return pricing.price_request(mailbox, terms, replace(order, request=request), lambda _: None)
+    return pricing.price_request(mailbox.tx, mailbox.context, terms, replace(order, request=request), lambda _: None)
 
 
 def _find_method(order: OrderState, quote: QuoteDraft) -> QuotedShipping | None:

@@ -11,7 +11,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.p2p.messaging import send_receive
-from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, MessageThread
+from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, MessageThread, load_thread
 from coopnode.node.storage import RejectedValueError
 from coopnode.node.storage.tables.messages import MessageTable
 from coopnode.protocol.errors import RejectionReason
@@ -89,7 +89,7 @@ def test_node_does_not_reply_while_thread_has_gaps(market: OrderEnvironment, mon
     late = make_message(bert, anna, thread_id, COMMENT, number=2, read=1)
 
     def next_number() -> int:
-        state = anna.context.database.read(lambda tx: MessageBox(tx, anna.context).load_thread(thread_id))
+        state = anna.context.database.read(lambda tx: load_thread(tx, thread_id))
         return state.next_numbers[messages.make_party_id(anna.member_id)]
 
     assert deliver(market, "anna", make_envelope(late, bert, anna)) == messaging_envelopes.RECEIVED
