@@ -141,7 +141,11 @@ def test_imports_are_absolute_and_libraries_are_declared(modules: list[SourceMod
 
 
 def test_sql_is_only_in_storage(modules: list[SourceModule]) -> None:
-    others = (module for module in modules if not re.search(r"/(storage|postgres)/|/modules/.*/tables.py", module.path))
+    others = (
+        module
+        for module in modules
+        if not re.search(r"/(storage|postgres)/|/(shop|modules)/.*/tables[./]", module.path)
+    )
     assert find_violations(others, "strings", SQL.search) == []
 
 

@@ -180,17 +180,17 @@ def get_modules() -> Mapping[str, Module]:
 
 
 def iter_manifests(containing: str = "") -> Iterator[Manifest]:
-    """Yield the manifests of the node, the shop, the modules and the demo, importing each only when it is reached.
+    """Yield the manifests of the node, the shop, the demo and the modules, importing each only when it is reached.
 
     Skips those whose source lacks the text *containing*. Searching a file is several times faster than importing it.
     """
     for name in _find_packages(_ROOT / "node", "manifest.py", containing):
         yield import_module(f"coopnode.node.{name}.manifest").MANIFEST
     yield from _load_shop_features(containing)
-    yield from _load_modules(containing) if containing else get_modules().values()
     if (_ROOT / "shop").exists():  # which the demo needs
         for name in _find_packages(_ROOT, "manifest.py", containing):
             yield import_module(f"coopnode.{name}.manifest").MANIFEST
+    yield from _load_modules(containing) if containing else get_modules().values()
 
 
 def _load_shop_features(containing: str) -> list[Manifest]:

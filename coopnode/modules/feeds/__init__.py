@@ -12,7 +12,6 @@ MODULE = Module(
     title=Message("Feeds"),
     description=Message("Keep your products in sync with a file, a URL or your web shop."),
     is_opt_in=True,
-    requires=["formats"],
     operations={"operations": ["feed"]},
     commands={"feed": Command("cli:feed", "Selling", "Sync your products from a file, URL or web shop.")},
     jobs={"jobs": ["stock_writeback"]},

@@ -8,7 +8,6 @@ MODULE = Module(
     title=Message("Food hubs"),
     description=Message("Let hubs on Open Food Network follow your products, prices and stock (DFC)."),
     is_opt_in=True,
-    requires=["formats"],
     routes={"api": ["/api/dfc/"]},
     admin_routes={"admin": ["/admin/food-hubs"]},
     menu=[MenuEntry("products", Message("Food hubs"), "/admin/food-hubs", "products:read")],

@@ -63,26 +63,24 @@ FILES = {
 }
 EXEMPT_PATHS = {
     "reaches only members, whose keys it checks, or sends nothing private": (
-        "p2p/",
+        "node/p2p/",
         "node/runtime/backups/rendezvous.py",
     ),
-    "stays on this machine or its router": ("modules/hosting/", "modules/hub/workers/", "modules/port_mapping/"),
+    "stays on this machine or its router": ("modules/hosting/", "modules/hub/workers/"),
     "is no part of a running shop": (
         "client/",
         "demo/",
         "modules/setup_wizard/",
         "modules/verifier/",
         "node/runtime/control_client.py",
-        "node/doctor/",
+        "node/runtime/doctor/",
     ),
     "checks sessions and links, which a recovery deletes": ("shop/users/admin_sessions.py",),
     "checks what belongs to a buyer or guest, who alone can judge it": (
-        "accounts/buyers/",
+        "shop/buyers/",
         "shop/moderation/reports.py",
         "modules/goal_rooms/seats.py",
         "modules/punchout/service.py",
-        "shop/buyers/guests/email_consent.py",
-        "web/shop/account/",
     ),
 }
 LOCAL_JOBS = """
