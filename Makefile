@@ -194,7 +194,7 @@ simulations: venv ## run the network simulations with up to 10,000 nodes (half a
 		'on-path --nodes 100' 'relays' \
 		'partition --nodes 100 --minutes 60' 'anti-entropy --nodes 1000' 'reconnect --nodes 10002 --stored-heads 10000' \
 		'cost --nodes 200 --members 5000' 'random --nodes 10000 --items 20 --warmup-items 20'; do \
-		echo "== $$scenario =="; $(BIN)/coopnode simulate --seed 7 --scenario $$scenario $(ARGS) || exit 1; \
+		echo "== $$scenario =="; $(BIN)/python -m benchmarks.simulator --seed 7 --scenario $$scenario $(ARGS) || exit 1; \
 	done
 
 # Maintenance

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from heapq import heappop, heappush
 from random import Random
 
-from coopnode.modules.simulator.network import REGION_LATENCY_FACTORS
-from coopnode.modules.simulator.parameters import SimulationParameters
+from benchmarks.simulator.network import REGION_LATENCY_FACTORS
+from benchmarks.simulator.parameters import SimulationParameters
 from coopnode.protocol.limits import LAZY_PUSH_DELAY_MS, MIN_GRAFT_TIMEOUT_MS
 from coopnode.protocol.p2p.overlay import OverlayConnection, select_peers_to_dial
 

@@ -4,20 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from coopnode.client import (
-    ApiClient,
+from coopnode.demo.processes import DemoNode
+from coopnode.node.inventory.rpc_schemas import ListInventory
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.shop.cart.endpoints import CART_ESTIMATE, CHECKOUT
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
+from coopnode.shop.schemas import (
     CartEstimateRequest,
     CartItemInput,
     CheckoutRequest,
     CustomerInput,
+    MoneyInput,
+    OrderItemInput,
+    SellerCartSchema,
     SellerOrderInput,
 )
-from coopnode.demo.processes import DemoNode
-from coopnode.node.inventory.rpc_schemas import ListInventory
-from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
-from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
-from coopnode.shop.schemas import MoneyInput, OrderItemInput, SellerCartSchema
 
 _READY = (OrderEventKind.SHIPMENT, {"status": "ready"})
 PAST_ORDERS: dict[str, Sequence[tuple[OrderEventKind, dict[str, str]]]] = {
@@ -30,16 +32,15 @@ PAST_ORDERS: dict[str, Sequence[tuple[OrderEventKind, dict[str, str]]]] = {
 
 def place_past_orders(node: DemoNode) -> None:
     """Order a shop's best-stocked products for pickup on its own site, once for each customer."""
-    client = ApiClient(node.url)
     products = node.execute(ListInventory(limit=2 * len(PAST_ORDERS), sort="-stock")).listings
     for index, name in enumerate(PAST_ORDERS):
         items = tuple(
             CartItemInput(member=node.member, sku=product.sku, quantity=2)
             for product in products[index :: len(PAST_ORDERS)]
         )
-        part = client.estimate_cart(CartEstimateRequest(items=items)).seller_carts[0]
+        part = node.post(CART_ESTIMATE, CartEstimateRequest(items=items)).seller_carts[0]
         order = build_order(part, PICKUP_METHOD_NAME, "pickup")
-        client.check_out(CheckoutRequest(orders=(order,), customer=CustomerInput(name=name)))
+        node.post(CHECKOUT, CheckoutRequest(orders=(order,), customer=CustomerInput(name=name)))
 
 
 def has_accepted_all(node: DemoNode) -> bool:

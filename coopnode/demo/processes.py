@@ -14,12 +14,16 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+import msgspec
+
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
 from coopnode.common.rpc import ResultT, RpcRequest
+from coopnode.common.schemas import ApiRequest
 from coopnode.demo.shops import DemoShop
 from coopnode.node.cli.rpc_client import RpcClient
 from coopnode.node.runtime.control_client import SocketRpcClient
+from coopnode.node.server.api.endpoints import ApiEndpoint, ResponseT
 
 STOP_TIMEOUT_S = 10
 _RESPONSE_TIMEOUT_S = 10
@@ -81,11 +85,29 @@ class DemoNode:
 
     def get(self, path: str) -> dict[str, Any] | None:
         """Send a GET request to the public API. Return None on 404."""
+        return self._request("GET", path)
+
+    def get_required(self, path: str) -> dict[str, Any]:
+        """Like `get`, but raise DemoFailedError on 404."""
+        body = self.get(path)
+        if body is None:
+            raise DemoFailedError(f"{self.url}{path} was not found.")
+        return body
+
+    def post(self, endpoint: ApiEndpoint[ResponseT], request: ApiRequest) -> ResponseT:
+        """Send a POST request to the public API."""
+        assert endpoint.response_type is not None
+        response = self._request("POST", endpoint.path, msgspec.json.encode(request))
+        if response is None:
+            raise DemoFailedError(f"{self.url}{endpoint.path} was not found.")
+        return msgspec.convert(response, endpoint.response_type, str_keys=True)
+
+    def _request(self, method: str, path: str, payload: bytes | None = None) -> dict[str, Any] | None:
         self.check_alive()
         address = urlsplit(self.url)
         connection = HTTPConnection(address.hostname or "", address.port, timeout=_RESPONSE_TIMEOUT_S)
         try:
-            connection.request("GET", path)
+            connection.request(method, path, payload, {"Content-Type": "application/json"} if payload else {})
             response = connection.getresponse()
             data = response.read()
         except (OSError, HTTPException) as error:
@@ -95,15 +117,8 @@ class DemoNode:
         if response.status == 404:
             return None
         if response.status != 200:
-            raise DemoFailedError(f"{self.url}{path} returned HTTP status {response.status}.")
+            raise DemoFailedError(f"{self.url}{path} returned HTTP status {response.status}: {data.decode()}")
         body: dict[str, Any] = json.loads(data)
-        return body
-
-    def get_required(self, path: str) -> dict[str, Any]:
-        """Like `get`, but raise DemoFailedError on 404."""
-        body = self.get(path)
-        if body is None:
-            raise DemoFailedError(f"{self.url}{path} was not found.")
         return body
 
     def request_stop(self) -> None:

@@ -14,15 +14,8 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from coopnode.client import (
-    ApiClient,
-    CartEstimateRequest,
-    CartItemInput,
-    CheckoutRequest,
-    CustomerInput,
-    ListMatchRequest,
-    PostalAddress,
-)
+import msgspec
+
 from coopnode.common.money import format_amount
 from coopnode.demo import company
 from coopnode.demo.business import set_up_business
@@ -33,8 +26,9 @@ from coopnode.demo.orders import PAST_ORDERS, build_order, fulfill_past_orders, 
 from coopnode.demo.processes import DemoFailedError, DemoNode
 from coopnode.demo.shops import SHOPS, get_stock_files
 from coopnode.modules.shopping.cli import print_plan
+from coopnode.modules.shopping.endpoints import SHOPPING_LIST_MATCH
 from coopnode.modules.shopping.rpc_schemas import PlanShoppingTrip
-from coopnode.modules.shopping.schemas import ListOfferSchema
+from coopnode.modules.shopping.schemas import ListMatchRequest, ListOfferSchema
 from coopnode.modules.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront
 from coopnode.modules.trade_accounts.rpc_schemas import ListCustomers
 from coopnode.node.catalog.rpc_schemas import SearchListings
@@ -52,7 +46,16 @@ from coopnode.node.governance.rpc_schemas import (
 from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.node.runtime.setup.new_node import create_node
 from coopnode.protocol.durations import DAY_MS
+from coopnode.shop.cart.endpoints import CART_ESTIMATE, CHECKOUT
 from coopnode.shop.imports.runner import ImportOptions, run_import
+from coopnode.shop.schemas import (
+    CartEstimateRequest,
+    CartItemInput,
+    CheckoutRequest,
+    CheckoutResponse,
+    CustomerInput,
+    PostalAddress,
+)
 
 COOP_NAME = "Valley Traders"
 STEP_TIMEOUT_S = 60.0
@@ -179,7 +182,7 @@ class DemoScenario:
     def _wait_for_convergence(self) -> None:
         with self._timed_step("the same catalog on all five nodes"):
             self._wait_for_replication()
-            self._wait_for_all_nodes("nodes searchable", lambda node: ApiClient(node.url).get_status().searchable)
+            self._wait_for_all_nodes("nodes searchable", lambda node: node.get_required("/api/v1/status")["searchable"])
         rows = [(node.shop.name, node.url) for node in self.nodes]
         output.print_table(("shop", "url"), rows)
         output.print_line("  Every node holds the same copy of each shop's catalog.")
@@ -253,25 +256,26 @@ class DemoScenario:
         """Order the demo's shopping list from several sellers in one guest checkout on a single shop's site."""
         entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
         with self._timed_step("everything on the list ordered as a guest, in one checkout"):
-            client = ApiClient(entry_node.url)
-            lines = client.match_shopping_list(ListMatchRequest(text="\n".join(SHOPPING_LIST), near=TRIP_START)).lines
+            shopping_list = ListMatchRequest(text="\n".join(SHOPPING_LIST), near=TRIP_START)
+            lines = entry_node.post(SHOPPING_LIST_MATCH, shopping_list).lines
             best = [
                 _pick_cheapest(product.offers[0] for product in line.products if product.is_acceptable)
                 for line in lines
             ]
             items = tuple(CartItemInput(member=item.member, sku=item.sku, quantity=item.quantity) for item in best)
-            parts = client.estimate_cart(CartEstimateRequest(items=items, near=TRIP_START)).seller_carts
-            checkout = client.check_out(
+            parts = entry_node.post(CART_ESTIMATE, CartEstimateRequest(items=items, near=TRIP_START)).seller_carts
+            checkout = entry_node.post(
+                CHECKOUT,
                 CheckoutRequest(
                     orders=tuple(map(build_order, parts)),
                     customer=CustomerInput(name="A guest", phone="+41 41 000 00 01"),
                     shipping_address=PostalAddress(street="Mill Lane 9", postcode="6005", city="Luzern", country="CH"),
                     near=TRIP_START,
-                )
+                ),
             )
-            accepted = [partial(_is_accepted, client, checkout.access_token, item.id) for item in checkout.orders]
+            accepted = [partial(_is_accepted, entry_node, checkout.access_token, item.id) for item in checkout.orders]
             self._wait_until("orders accepted", accepted)
-            orders = client.get_orders(checkout.access_token).orders
+            orders = _fetch_checkout(entry_node, checkout.access_token).orders
         totals = ["" if item.total is None else item.total.text for item in orders]
         rows = [(item.member_name, item.number, total) for item, total in zip(orders, totals, strict=True)]
         output.print_table(("shop", "order", ">total"), rows)
@@ -417,5 +421,10 @@ def _count_storefront_items(storefront: dict[str, Any] | None) -> int:
     return sum(len(section["items"]) for section in (storefront or {"sections": []})["sections"])
 
 
-def _is_accepted(client: ApiClient, access_token: str, thread_id: str) -> bool:
-    return next(order for order in client.get_orders(access_token).orders if order.id == thread_id).status == "accepted"
+def _fetch_checkout(node: DemoNode, access_token: str) -> CheckoutResponse:
+    return msgspec.convert(node.get_required(f"/api/v1/orders/{access_token}"), CheckoutResponse)
+
+
+def _is_accepted(node: DemoNode, access_token: str, thread_id: str) -> bool:
+    orders = _fetch_checkout(node, access_token).orders
+    return next(order for order in orders if order.id == thread_id).status == "accepted"

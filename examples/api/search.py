@@ -1,12 +1,18 @@
 """Search for a product, cheapest first. Usage: python search.py [QUERY] [NODE_URL]."""
 
+import json
 import sys
-from itertools import islice
+from urllib.parse import urlencode
+from urllib.request import urlopen
 
-from coopnode.client import ApiClient, ProductSearchRequest
+search_text = sys.argv[1] if len(sys.argv) > 1 else "hammer"
+node_url = sys.argv[2] if len(sys.argv) > 2 else "http://127.0.0.1:8420"
 
-query = sys.argv[1] if len(sys.argv) > 1 else "hammer"
-client = ApiClient(sys.argv[2] if len(sys.argv) > 2 else "http://127.0.0.1:8420")
-for product in islice(client.search_products(ProductSearchRequest(q=query, grouping="none", sort="price")), 5):
-    listing = product.listing
-    print(listing.price.text if listing.price else "on request", listing.title, listing.member_name, sep="  ")
+query = urlencode({"q": search_text, "grouping": "none", "sort": "price", "limit": 5})
+with urlopen(f"{node_url}/api/v1/products?{query}", timeout=60) as response:  # noqa: S310 - the user's own URL
+    products = json.load(response)["products"]
+
+for product in products:
+    listing = product["listing"]
+    price = listing["price"]["text"] if "price" in listing else "on request"
+    print(price, listing["title"], listing["member_name"], sep="  ")

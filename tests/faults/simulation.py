@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Any
 
-from coopnode.modules.simulator import runner
-from coopnode.modules.simulator.parameters import SimulationParameters, apply_overrides
-from coopnode.modules.simulator.scenarios.chaos import MAX_CONVERGENCE_S
+from benchmarks.simulator import runner
+from benchmarks.simulator.parameters import SimulationParameters, apply_overrides
+from benchmarks.simulator.scenarios.chaos import MAX_CONVERGENCE_S
 from tests.faults.suite import GuaranteeResult, SuiteBudget
 from tests.support.scenario_checks import check_scenario
 
@@ -54,7 +54,11 @@ def run_scenario(parameters: SimulationParameters) -> ScenarioResult:
         (name, getattr(parameters, name)) for name in names if getattr(parameters, name) != getattr(defaults, name)
     ]
     command = " ".join(
-        ["coopnode simulate --scenario", parameters.scenario, *(f"--{name} {value}" for name, value in overrides)]
+        [
+            "python -m benchmarks.simulator --scenario",
+            parameters.scenario,
+            *(f"--{name} {value}" for name, value in overrides),
+        ]
     )
     try:
         metrics, failures = check_scenario(parameters)

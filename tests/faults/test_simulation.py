@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from coopnode.modules.simulator.parameters import apply_overrides
-from coopnode.modules.simulator.scenarios import chaos
+from benchmarks.simulator.parameters import apply_overrides
+from benchmarks.simulator.scenarios import chaos
 from tests.faults.simulation import build_chaos_parameters, run_scenario, summarize_convergence
 
 pytestmark = pytest.mark.slow
@@ -22,5 +22,5 @@ def test_failed_scenario_reports_reproduction_command(monkeypatch: pytest.Monkey
     assert not failing.is_held
     assert failing.measured.startswith("0 of 1 converged")
     (failure,) = failing.failures
-    assert failure.startswith("coopnode simulate --scenario chaos --seed 5 --nodes 5 --minutes 0.1")
+    assert failure.startswith("python -m benchmarks.simulator --scenario chaos --seed 5 --nodes 5 --minutes 0.1")
     assert "different sets of items" in failure

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from coopnode.modules.simulator.invariants import check_invariants
-from coopnode.modules.simulator.metrics import SimulationMetrics
-from coopnode.modules.simulator.parameters import SimulationParameters, validate_parameters
-from coopnode.modules.simulator.runner import SCENARIOS, get_default_parameters
+from benchmarks.simulator.invariants import check_invariants
+from benchmarks.simulator.metrics import SimulationMetrics
+from benchmarks.simulator.parameters import SimulationParameters, validate_parameters
+from benchmarks.simulator.runner import SCENARIOS, get_default_parameters
 
 
 def check_scenario(params: SimulationParameters) -> tuple[SimulationMetrics, list[str]]:

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 import aiohttp
+import msgspec
 from aiohttp import web
 from yarl import URL
 
@@ -22,11 +23,13 @@ from coopnode.common import config
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
+from coopnode.common.schemas import ApiRequest
 from coopnode.modules.hosting.service import HostingService
 from coopnode.modules.hosting.supervisor import TenantSupervisor
 from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.governance.members.rpc_schemas import CreateCoop, CreateInvitation
 from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.server.api.endpoints import ApiEndpoint, ResponseT
 from coopnode.node.server.app import create_runner
 from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext, open_context
@@ -255,6 +258,13 @@ class RunningNode:
         response = await self.get(path)
         assert response.status == 200, response.text
         return response.json()
+
+    async def post(self, endpoint: ApiEndpoint[ResponseT], body: ApiRequest) -> ResponseT:
+        """Send a request that must succeed, and decode the response by the endpoint's schema."""
+        response = await self.request("POST", endpoint.path, json=msgspec.to_builtins(body))
+        assert response.status == 200, response.text
+        assert endpoint.response_type is not None
+        return msgspec.json.decode(response.text, type=endpoint.response_type)
 
     async def perform(self, operation: Callable[..., Any], **arguments: Any) -> Any:
         """Run an RPC operation in the running node."""

@@ -110,7 +110,7 @@ ERROR_SOURCES = (
     "coopnode/node/server/services",
 )
 """Modules whose errors can appear on a web page. Errors are raised in English and translated on display."""
-TERMINAL_ONLY = re.compile(r"/modules/(admin_api/handlers|hub/|simulator/)|/(shop|modules)/.*/(cli|api)[/.]")
+TERMINAL_ONLY = re.compile(r"/modules/(admin_api/handlers|hub/)|/(shop|modules)/.*/(cli|api)[/.]")
 """The files whose errors appear on no page."""
 TRANSLATED_LANGUAGES = [name for name in LANGUAGES if name != ENGLISH]
 MessageId = str | tuple[str, str]

@@ -1,4 +1,4 @@
-"""The list of all admin API endpoints, shared by the server, the OpenAPI document and the Python client."""
+"""The list of all admin API endpoints, shared by the server and the OpenAPI document."""
 
 from __future__ import annotations
 

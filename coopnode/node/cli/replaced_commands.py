@@ -13,6 +13,7 @@ REPLACED_COMMANDS: Mapping[str, str] = {
     "coop rewind": "Use `coopnode recover`.",
     "doctor --repair": "Use `coopnode recover`.",
     "key recover": "Use `coopnode recover` with --from and --member.",
+    "simulate": "Run `python -m benchmarks.simulator` in a checkout of the source code.",
     "takeover": "Use `coopnode recover`.",
 }
 """Advice by old command line. A key is a command's words, optionally followed by the option that was removed."""

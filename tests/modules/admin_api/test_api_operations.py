@@ -5,13 +5,9 @@ from __future__ import annotations
 import asyncio
 from decimal import Decimal
 from typing import Any
+from urllib.parse import quote
 
-import pytest
-
-from coopnode.client.admin import AdminClient
-from coopnode.common.errors import NodeError
 from coopnode.modules.admin_api import schemas
-from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.inventory.rpc_schemas import AddListing, GetInventoryItem, UpdateProducts
 from coopnode.protocol.catalog import records
 from coopnode.shop.invoices.rpc_schemas import VoidInvoice
@@ -22,6 +18,16 @@ from tests.support.order_environment import OrderEnvironment
 
 async def get_quantities(shop: ApiShop) -> dict[str, Any]:
     return {level["sku"]: level["quantity"] for level in (await shop.json("GET /stock"))["levels"]}
+
+
+async def read_all_pages(shop: ApiShop, collection: str, query: str = "") -> list[Any]:
+    rows = []
+    cursor = ""
+    while cursor is not None:
+        page = await shop.json(f"GET /{collection}?cursor={quote(cursor)}&{query}")
+        rows += page[collection]
+        cursor = page["next_cursor"]
+    return rows
 
 
 def test_api_knows_every_listing_field() -> None:
@@ -135,52 +141,47 @@ async def test_paging_misses_no_order_that_changes_meanwhile(market: OrderEnviro
     assert stale.json()["type"] == "urn:coopnode:problem:version_conflict"
 
 
-async def test_python_client_takes_an_order_from_acceptance_to_refund(market: OrderEnvironment) -> None:
+async def test_order_goes_from_acceptance_to_refund_and_credit_note(market: OrderEnvironment) -> None:
     order = market.buy()
     unwanted = market.buy()
-
-    def sell(client: AdminClient) -> None:
-        assert client.reject_order(unwanted, "Closed").status == "rejected"
-        assert [sale.id for sale in client.list_orders(status="open", limit=1)] == [order]
-        number = client.accept_order(order).number
-        canceled = schemas.CancelOrderInput(lines=[schemas.LineInput(line=1, quantity=1)])
-        assert client.cancel_order(number, canceled).total == PriceSchema.from_minor(850, "EUR")
-        shipped = client.create_shipment(number, schemas.ShipmentInput(tracking_number="123"), idempotency_key="s")
-        assert (shipped.status, shipped.shipments[0].tracking_number) == ("shipped", "123")
-        assert client.record_payment(number, schemas.PaymentInput(amount_minor=1_000)).payment.status == "refund_due"
-        assert client.record_refund(number).refunded == PriceSchema.from_minor(150, "EUR")
-        assert client.issue_invoice(number).invoices[0].total.minor == 850
-        assert client.get_order(number).payment.status == "paid"
-
-    def keep_books(client: AdminClient) -> None:
-        invoice, credit_note = client.list_invoices()
-        assert (invoice.kind, credit_note.kind, invoice.order) == ("invoice", "credit_note", order)
-        assert list(client.list_invoices(invoice.issued_ms + 1)) == [credit_note]
-        assert client.download_invoice(invoice).startswith(b"%PDF")
-        assert b"<CreditNote" in client.download_invoice(credit_note, "ubl")
-
-    def manage_products(client: AdminClient) -> None:
-        for number in range(26):
-            client.put_product(f"n{number:02}", schemas.ListingFields(title="Nail"))
-        client.delete_product("n00")
-        assert client.update_product("n01", schemas.ListingFields(brand="Forge")).listing.title == "Nail"
-        assert [product.sku for product in client.list_products()] == [
-            "flour",
-            *(f"n{n:02}" for n in range(1, 26)),
-            "salt",
-        ]
-        client.set_stock("n01", 4)
-        assert client.adjust_stock({"n01": Decimal("-0.5")})[0].quantity == Decimal("3.5")
-        with pytest.raises(NodeError, match="not in your inventory"):
-            client.get_product("n00")
-
     async with serve_shop(market) as shop:
-        client = AdminClient(shop.server.url, shop.token)
-        await asyncio.to_thread(sell, client)
+        assert (await shop.json(f"POST /orders/{unwanted}/reject", {"reason": "Closed"}))["status"] == "rejected"
+        assert [sale["id"] for sale in await read_all_pages(shop, "orders", "status=open&limit=1")] == [order]
+        accepted = await shop.json(f"POST /orders/{order}/accept", {})
+        path = f"/orders/{accepted['number']}"
+        reduced = await shop.json(f"POST {path}/cancel", {"lines": [{"line": 1, "quantity": 1}]})
+        assert (reduced["total"]["minor"], reduced["total"]["currency"]) == (850, "EUR")
+        shipped = await shop.json(f"POST {path}/shipments", {"tracking_number": "123"}, Idempotency_Key="s")
+        assert (shipped["status"], shipped["shipments"][0]["tracking_number"]) == ("shipped", "123")
+        overpaid = await shop.json(f"POST {path}/payments", {"amount_minor": 1_000})
+        assert overpaid["payment"]["status"] == "refund_due"
+        assert (await shop.json(f"POST {path}/refunds", {}))["refunded"]["minor"] == 150
+        assert (await shop.json(f"POST {path}/invoices", {}))["invoices"][0]["total"]["minor"] == 850
+        assert (await shop.json(f"GET {path}"))["payment"]["status"] == "paid"
+
         market.net.clock.tick(minutes=1)
         await shop.server.node.execute(VoidInvoice(order))
-        await asyncio.to_thread(keep_books, client)
-        await asyncio.to_thread(manage_products, client)
+        invoice, credit_note = await read_all_pages(shop, "invoices")
+        assert (invoice["kind"], credit_note["kind"], invoice["order"]) == ("invoice", "credit_note", order)
+        assert await read_all_pages(shop, "invoices", f"issued_since_ms={invoice['issued_ms'] + 1}") == [credit_note]
+        pdf = await shop.call(f"GET {path}/invoices/{invoice['number']}")
+        ubl = await shop.call(f"GET {path}/invoices/{credit_note['number']}?kind=credit_note&format=ubl")
+    assert pdf.text.startswith("%PDF")
+    assert "<CreditNote" in ubl.text
+
+
+async def test_products_are_created_listed_and_deleted(market: OrderEnvironment) -> None:
+    skus = [f"n{number:02}" for number in range(26)]
+    async with serve_shop(market) as shop:
+        for sku in skus:
+            await shop.json(f"PUT /products/{sku}", {"title": "Nail"})
+        await shop.json("DELETE /products/n00")
+        assert "not in your inventory" in (await shop.call("GET /products/n00")).json()["detail"]
+        assert (await shop.json("PATCH /products/n01", {"brand": "Forge"}))["listing"]["title"] == "Nail"
+        assert [product["sku"] for product in await read_all_pages(shop, "products")] == ["flour", *skus[1:], "salt"]
+        await shop.json("PUT /stock/n01", {"quantity": 4})
+        adjusted = await shop.json("POST /stock", {"changes": [{"sku": "n01", "delta": "-0.5"}]})
+    assert Decimal(adjusted["levels"][0]["quantity"]) == Decimal("3.5")
 
 
 async def test_import_needs_confirmation_and_its_undo_deducts_untracked_sales(market: OrderEnvironment) -> None:

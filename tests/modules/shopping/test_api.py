@@ -1,4 +1,4 @@
-"""Shopping lists over the API and the Python client."""
+"""Shopping lists over the API."""
 
 from __future__ import annotations
 
@@ -8,12 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.client import ApiClient, ListMatchRequest, TripPlanRequest
-from coopnode.common.errors import NodeError
 from coopnode.modules.shopping import service as shopping
+from coopnode.modules.shopping.endpoints import SHOPPING_LIST_MATCH, SHOPPING_LIST_PLAN
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.planner.cp_sat import is_solver_available
-from coopnode.modules.shopping.schemas import LinePreferenceInput
+from coopnode.modules.shopping.schemas import LinePreferenceInput, ListMatchRequest, TripPlanRequest
 from coopnode.modules.shopping.service import ShoppingService
 from coopnode.node.catalog.models import SearchQuery
 from tests.modules.shopping.builders import create_default_coop
@@ -32,10 +31,7 @@ async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
 
 
 async def test_list_matching(shop: RunningNode) -> None:
-    client = ApiClient(shop.url)
-    result = await asyncio.to_thread(
-        client.match_shopping_list, ListMatchRequest(text=SHOPPING_LIST, near="47.005,8.305")
-    )
+    result = await shop.post(SHOPPING_LIST_MATCH, ListMatchRequest(text=SHOPPING_LIST, near="47.005,8.305"))
     flour, bolts, toner = result.lines
     assert (result.found, flour.amount, bolts.amount) == (2, "2\u00a0kg", "60 pieces")
     assert not toner.found
@@ -44,7 +40,7 @@ async def test_list_matching(shop: RunningNode) -> None:
     assert offer.distance_m is not None
     last = flour.products[-1].number
     again = ListMatchRequest(text="1 kg WHEAT flour", preferences={flour.key: LinePreferenceInput(only=(last,))})
-    (line,) = (await asyncio.to_thread(client.match_shopping_list, again)).lines
+    (line,) = (await shop.post(SHOPPING_LIST_MATCH, again)).lines
     assert [product.number for product in line.products if product.is_acceptable] == [last]
 
 
@@ -52,7 +48,7 @@ async def test_trip_planning(shop: RunningNode) -> None:
     request = TripPlanRequest(
         text=SHOPPING_LIST, near="47.005,8.305", mode="cheapest", departure="2027-03-12T09:00", substitutes=True
     )
-    planned = await asyncio.to_thread(ApiClient(shop.url).plan_trip, request)
+    planned = await shop.post(SHOPPING_LIST_PLAN, request)
     first = planned.plans[0]
     assert [plan.mode for plan in planned.plans] == ["cheapest", "best", "shortest", "fewest_stops", "delivered"]
     assert (first.subtotal and first.subtotal.minor, len(first.stops)) == (340 + 1_098, 2), "this flour is on the route"
@@ -64,7 +60,7 @@ async def test_plan_reports_optimality_on_request(shop: RunningNode) -> None:
     request = TripPlanRequest(
         text="2 kg wheat flour", near="47.005,8.305", departure="2027-03-12T09:00", solver_time_s=20
     )
-    first, *others = (await asyncio.to_thread(ApiClient(shop.url).plan_trip, request)).plans
+    first, *others = (await shop.post(SHOPPING_LIST_PLAN, request)).plans
     assert first.optimality is not None
     assert first.optimality.status == ("optimal" if is_solver_available() else "no_solver")
     assert [plan.optimality for plan in others] == [None] * 4
@@ -73,9 +69,9 @@ async def test_plan_reports_optimality_on_request(shop: RunningNode) -> None:
 async def test_too_many_optimality_checks_are_refused(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     """The previous test is the control: below the limit the request succeeds."""
     monkeypatch.setattr(shopping, "MAX_CONCURRENT_SOLVERS", 0)
-    request = TripPlanRequest(text="2 kg wheat flour", departure="2027-03-12T09:00", solver_time_s=1)
-    with pytest.raises(NodeError, match="Too many routes are being optimized"):
-        await asyncio.to_thread(ApiClient(shop.url).plan_trip, request)
+    request = {"text": "2 kg wheat flour", "departure": "2027-03-12T09:00", "solver_time_s": 1}
+    response = await shop.request("POST", SHOPPING_LIST_PLAN.path, json=request)
+    assert "Too many routes are being optimized" in response.json()["detail"]
 
 
 @pytest.mark.parametrize("body", [b"", b"[]", b"{}", b'{"text": 1}', b'{"text": ""}', b'{"text": "x", "near": "here"}'])
@@ -113,5 +109,5 @@ async def test_full_matching_queue_returns_503(
 
 
 async def test_invalid_coordinates_are_rejected(shop: RunningNode) -> None:
-    with pytest.raises(NodeError, match="Invalid coordinates: 99,0"):
-        await asyncio.to_thread(ApiClient(shop.url).match_shopping_list, ListMatchRequest(text="flour", near="99,0"))
+    response = await shop.request("POST", SHOPPING_LIST_MATCH.path, json={"text": "flour", "near": "99,0"})
+    assert "Invalid coordinates: 99,0" in response.json()["detail"]

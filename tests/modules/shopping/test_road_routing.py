@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 
-from coopnode.client import ApiClient, TripPlanRequest
-from coopnode.modules.shopping.schemas import TripPlanSchema
+from coopnode.modules.shopping.endpoints import SHOPPING_LIST_PLAN
+from coopnode.modules.shopping.schemas import TripPlanRequest, TripPlanSchema
 from coopnode.node.runtime import map_servers
 from tests.modules.shopping.builders import create_default_coop
 from tests.support.network import run_canary
@@ -37,7 +37,7 @@ async def plan_with_server(shop: RunningNode, handler: Handler) -> TripPlanSchem
         request = TripPlanRequest(
             text="2 kg wheat flour\nM8x40 bolts x 60", near="47.005,8.305", departure="2027-03-12T09:00"
         )
-        response = await asyncio.to_thread(ApiClient(shop.url).plan_trip, request)
+        response = await shop.post(SHOPPING_LIST_PLAN, request)
         assert server.calls == 1
     return response.plans[0]
 

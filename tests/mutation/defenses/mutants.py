@@ -867,7 +867,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "        signing.verify_object(signed, domain, coop_id, self.get_key_for_epoch(epoch))",
             "        return",
-            "modules/simulator/test_scenarios.py::test_byzantine_nodes_cannot_forge_or_suppress_items",
+            "simulator/test_scenarios.py::test_byzantine_nodes_cannot_forge_or_suppress_items",
         ),
         (
             "        return 0\n",

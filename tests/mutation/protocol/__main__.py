@@ -40,7 +40,7 @@ RUNNER_SCRIPT = f"""
 import resource, runpy
 resource.setrlimit(resource.RLIMIT_AS, ({MEMORY_LIMIT_BYTES}, {MEMORY_LIMIT_BYTES}))
 resource.setrlimit(resource.RLIMIT_CPU, ({CPU_LIMIT_S}, {CPU_LIMIT_S} + 1))
-runpy.run_module("tests.modules.simulator.quick", run_name="__main__")
+runpy.run_module("tests.simulator.quick", run_name="__main__")
 """
 """Sets resource limits, because a mutant could exhaust the memory of a shared machine."""
 
@@ -66,9 +66,8 @@ def copy_source_tree() -> Iterator[Path]:
     with tempfile.TemporaryDirectory(prefix="coopnode-mutant-") as name:
         directory = Path(name)
         # Include the bytecode, which stays valid for all modules but one.
-        shutil.copytree(ROOT / "coopnode", directory / "coopnode")
-        scenarios = Path("tests", "modules", "simulator")
-        shutil.copytree(ROOT / scenarios, directory / scenarios)
+        for package in ("coopnode", "benchmarks", "tests/simulator"):
+            shutil.copytree(ROOT / package, directory / package)
         yield directory
 
 

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.modules.simulator.quick import SHORT_SCENARIOS
-from tests.modules.simulator.violations.scenario import ALL_SCENARIOS
 from tests.mutation.protocol import __main__
 from tests.mutation.protocol.__main__ import run_mutant
 from tests.mutation.protocol.mutants import MUTANTS, Mutant
+from tests.simulator.quick import SHORT_SCENARIOS
+from tests.simulator.violations.scenario import ALL_SCENARIOS
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 

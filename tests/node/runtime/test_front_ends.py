@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import asyncio
 import re
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
 import coopnode
-from coopnode.client.admin import AdminClient
 from coopnode.common.features import Manifest
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
@@ -80,14 +79,14 @@ async def test_operation_needs_its_permission_and_fresh_authentication(market: O
     assert entry.target == "name=till"
 
 
-async def test_http_route_yields_endpoint_openapi_entry_and_client_call(market: OrderEnvironment) -> None:
+async def test_http_route_yields_endpoint_and_openapi_entry(market: OrderEnvironment) -> None:
     async with serve_shop(market) as shop:
-        client = AdminClient(shop.server.url, shop.token)
         other = await shop.add_token("erp", role="catalog")
-        await asyncio.to_thread(client.execute, SetTaxRate("FR", "20"))
+        await shop.json("PUT /tax-rates/FR", {"percent": "20"})
         assert (await shop.call("PUT /tax-rates/FR", {"percent": "1"}, token=other)).status == 403
         assert (await shop.call("PUT /tax-rates/FR", {})).status == 400
-        assert (await asyncio.to_thread(client.execute, ListTaxRates())).rates == [TaxRateRow("FR", "20", "", "")]
+        rates = (await shop.json("GET /tax-rates"))["rates"]
+        assert msgspec.convert(rates, list[TaxRateRow]) == [TaxRateRow("FR", "20", "", "")]
     entry = openapi.build_openapi("1")["paths"]["/api/v1/admin/tax-rates/{destination}"]["put"]
     assert entry["security"] == [{"adminToken": ["invoices:write"]}]
 

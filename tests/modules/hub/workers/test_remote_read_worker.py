@@ -13,7 +13,6 @@ from typing import Any
 import aiohttp
 import pytest
 
-from coopnode.client.admin import AdminClient
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
@@ -103,8 +102,11 @@ async def test_worker_reads_database_and_proxies_the_rest(tmp_path: Path, anna: 
                 pass
             assert (await fetch("/members"))[0] == 200, "proxied to the node"
             token = (await node.node.execute(AddApiToken("till", role="catalog"))).secret
-            await asyncio.to_thread(AdminClient(url, token).set_stock, "b", 3)
-            assert (await asyncio.to_thread(AdminClient(url, token).get_product, "b")).quantity == 3
+            headers = {"Authorization": f"Bearer {token}"}
+            async with client.put(f"{url}/api/v1/admin/stock/b", json={"quantity": 3}, headers=headers) as response:
+                assert response.status == 200
+            async with client.get(f"{url}/api/v1/admin/products/b", headers=headers) as response:
+                assert (await response.json())["quantity"] == 3
             assert (await fetch("/api/v1/admin/products/b"))[0] == 401, "the response to the token was not cached"
 
             postgres.get_server().stop()
