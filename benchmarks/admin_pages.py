@@ -18,7 +18,7 @@ from benchmarks.results import BenchmarkResult
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
 from tests.support.web_harness import LocalCoop, listing_record, running_node, stock_record
 
 TARGET_MS = 100

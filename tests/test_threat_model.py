@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import re
-from pathlib import Path
 
 import pytest
 
-TESTS_DIR = Path(__file__).parent
+from tests.support.threat_model import CITED_TESTS, DEFENSES, TESTS_DIR
+
 THREAT_MODEL = (TESTS_DIR.parent / "docs" / "concepts" / "threat-model.md").read_text("utf-8")
-DEFENSES = (TESTS_DIR / "mutation" / "defenses" / "README.md").read_text("utf-8")
-CITED_TESTS = sorted(set(re.findall(r"`([\w/]+\.py)::(\w+)`", DEFENSES)))
 
 
 @pytest.mark.parametrize(("file", "name"), CITED_TESTS)

@@ -3,10 +3,19 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
 
 import pytest
 from playwright.async_api import Browser, Page, async_playwright, expect
+
+from tests.browser.shop_network import shipping_network
+from tests.e2e.moving_shops import make_shop
+from tests.e2e.servers import mail
+from tests.e2e.web_forms import launch_new_node
+
+__all__ = ["mail", "make_shop", "shipping_network"]
+
 
 CHROMIUM_NAMES = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome")
 """In order of preference. The headless shell has the same engine and needs a third less CPU time."""
@@ -40,3 +49,10 @@ async def browser() -> AsyncIterator[Browser]:
 @pytest.fixture
 async def page(browser: Browser) -> Page:
     return await browser.new_page(viewport={"width": 900, "height": 1000})
+
+
+@pytest.fixture
+def link(tmp_path: Path) -> Iterator[str]:
+    shop, url = launch_new_node(tmp_path / "bakery")
+    yield url
+    shop.kill()

@@ -10,9 +10,9 @@ from playwright.async_api import Page, expect
 
 from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.governance.rpc_schemas import CreateProposal
+from tests.browser.login import log_in
 from tests.browser.page_checks import check_page
-from tests.browser.test_pages import log_in
-from tests.node.runtime.test_liveness import create_settled_coop, wait_for_connections
+from tests.support.liveness import create_settled_coop, wait_for_connections
 from tests.support.network import run_cluster
 from tests.support.web_harness import RunningNode
 

@@ -14,19 +14,12 @@ from coopnode.node.state import destinations
 from coopnode.shop.users.tables.users import UserTable
 from coopnode.shop.webhooks.rpc_schemas import AddWebhook
 from tests.browser.conftest import INSECURE_HOST
+from tests.browser.login import AUTHENTICATOR
 from tests.browser.page_checks import check_page
-from tests.shop.site.test_admin_pages import new_login_token
+from tests.support.admin_session import new_login_token
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
 pytestmark = pytest.mark.slow
-
-AUTHENTICATOR = {
-    "protocol": "ctap2",
-    "transport": "internal",
-    "hasResidentKey": True,
-    "hasUserVerification": True,
-    "isUserVerified": True,
-}
 
 
 @pytest.fixture

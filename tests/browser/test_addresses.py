@@ -10,15 +10,13 @@ import pytest
 from playwright.async_api import Browser, expect
 
 from tests.browser.page_checks import DESKTOP, PHONE, check_layout, check_page
-from tests.browser.test_tutorial import Person
-from tests.e2e import test_addresses
+from tests.browser.setup_steps import Person
+from tests.e2e.moving_shops import BEHIND_ROUTER, ShopMaker, create_sheet, list_skus, lose_disk, wait_for_backup
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all
-from tests.e2e.test_addresses import BEHIND_ROUTER, ShopMaker, create_sheet, list_skus, lose_disk, wait_for_backup
-from tests.e2e.test_setup import launch_new_node
+from tests.e2e.web_forms import launch_new_node
 from tests.system.network import find_free_port
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
-make_shop = test_addresses.make_shop
 
 
 async def log_in(browser: Browser, shop: ShopProcess) -> Person:

@@ -7,10 +7,10 @@ from urllib.parse import parse_qsl
 import pytest
 from playwright.async_api import Page, expect
 
+from tests.browser.login import AUTHENTICATOR
 from tests.browser.page_checks import check_page
-from tests.browser.test_accounts import AUTHENTICATOR
-from tests.shop.buyers.test_account import GIL, coop, shop
-from tests.shop.notifications.test_order_confirmation import order_by_parcel, set_up_seller
+from tests.shop.buyers.account_shop import GIL, coop, shop
+from tests.shop.notifications.parcel_order import order_by_parcel, set_up_seller
 from tests.support.buyer_browser import BuyerBrowser, find_path, take_emails
 from tests.support.web_harness import RunningNode
 

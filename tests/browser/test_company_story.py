@@ -23,9 +23,9 @@ from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import ExportOrders, ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from tests.browser.login import log_in
 from tests.browser.page_checks import DESKTOP, check_page
-from tests.browser.test_checkout import ShopNetwork
-from tests.browser.test_pages import log_in
+from tests.browser.shop_network import ShopNetwork
 from tests.conformance.einvoices import schematron
 from tests.modules.shopping.builders import product_records, profile_record
 from tests.support.backups import restore_file, write_file

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import re
-from collections.abc import Iterator
 from itertools import groupby
 from pathlib import Path
 from urllib.parse import quote, urlsplit
@@ -13,20 +12,11 @@ import pytest
 from playwright.async_api import Browser, expect
 
 from tests.browser.page_checks import check_page, expand_details
-from tests.browser.test_tutorial import Person, enter_details, finish_setup
-from tests.e2e import test_https
-from tests.e2e.test_setup import launch_new_node
+from tests.browser.setup_steps import Person, enter_details, finish_setup
+from tests.e2e.servers import MailServer
 from tests.support.photos import get_phone_photo
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
-mail = test_https.mail
-
-
-@pytest.fixture
-def link(tmp_path: Path) -> Iterator[str]:
-    shop, url = launch_new_node(tmp_path / "bakery")
-    yield url
-    shop.kill()
 
 
 async def open_task(baker: Person, name: str) -> None:
@@ -140,7 +130,7 @@ async def do_daily_work(baker: Person, buyer: Person, site: str) -> None:
 
 
 async def test_baker_sells_a_loaf_for_local_delivery(
-    browser: Browser, link: str, mail: test_https.MailServer, tmp_path: Path
+    browser: Browser, link: str, mail: MailServer, tmp_path: Path
 ) -> None:
     baker, buyer = [
         Person(await (await browser.new_context(viewport={"width": 390, "height": 844})).new_page()) for _ in range(2)

@@ -13,8 +13,8 @@ from coopnode.common.permissions import Role
 from tests.browser.page_checks import PHONE, check_page, expand_details
 from tests.e2e.shop_process import ShopProcess, start_all
 from tests.modules.goal_rooms.room_environment import RoomEnvironment, create_environment
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.site.test_page_states import log_in_as
+from tests.support.admin_session import log_in_as
+from tests.support.served_members import serve_member
 
 pytestmark = pytest.mark.slow
 

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from playwright.async_api import Browser, Locator, Page, expect
+from playwright.async_api import Browser, expect
 
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from tests.browser.group_buy_steps import reload_until, set_share
+from tests.browser.login import log_in_seller
 from tests.browser.page_checks import DESKTOP, check_page
-from tests.browser.test_checkout import ShopNetwork
-from tests.browser.test_payments import log_in
+from tests.browser.shop_network import ShopNetwork
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop
 
@@ -22,7 +23,6 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 MEMBERS = ("Wholesale", "Corner Shop", "Bakery", "Cafe", "Canteen", "Deli")
 PRODUCTS = ("Olive oil", "Rice", "Lentils", "Pasta", "Oats", "Sugar", "Salt", "Tea", "Coffee", "Soap")
 """Sold in cases of ten. A piece of the first costs 1.00, of the second 2.00, and so on."""
-MAX_RELOADS = 100
 
 
 @pytest.fixture
@@ -44,27 +44,10 @@ async def network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:
     await shops.close()
 
 
-async def reload_until(page: Page, locator: Locator, count: int = 1) -> None:
-    """Reload the page until another node's change has arrived."""
-    for _ in range(MAX_RELOADS):
-        if await locator.count() == count:
-            return
-        await page.wait_for_timeout(500)
-        await page.reload()
-    pytest.fail(f"{locator} did not appear in: {await page.locator('main').inner_text()}")
-
-
-async def set_share(page: Page, pieces: Mapping[str, object], button: str) -> None:
-    for title, count in pieces.items():
-        await page.get_by_label(re.compile(f"^(1.10 of )?{re.escape(title)}$")).fill(str(count))
-    async with page.expect_navigation():
-        await page.get_by_role("button", name=button).click()
-
-
 async def test_five_members_buy_ten_products_with_a_short_delivery(browser: Browser, network: ShopNetwork) -> None:
     supplier, organizer, *participants = pages = [await browser.new_page(viewport=DESKTOP) for _ in MEMBERS]
     for page, node in zip(pages, network.nodes, strict=True):
-        await log_in(page, node)
+        await log_in_seller(page, node)
         await page.goto(f"{node.url}/admin/{'orders' if page is supplier else 'group-buys'}")
 
     await organizer.get_by_label("Seller").select_option(label="Wholesale")

@@ -9,9 +9,10 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, Page, expect
 
+from tests.browser.login import follow_login_link
 from tests.browser.page_checks import check_page
-from tests.common.test_image_processing import make_image
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_until
+from tests.support.photos import make_image
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
@@ -29,17 +30,11 @@ def shops(tmp_path: Path) -> Iterator[list[ShopProcess]]:
             shop.kill()
 
 
-async def log_in(page: Page, url: str) -> None:
-    await page.goto(url)
-    await page.locator("form[action$='/login'] button").first.click()
-    await page.wait_for_url("**/admin")
-
-
 async def test_host_manages_a_tenant_without_a_terminal(
     shops: list[ShopProcess], browser: Browser, page: Page, tmp_path: Path
 ) -> None:
     host, baker = shops
-    await log_in(page, host.rpc("login")["urls"][0])
+    await follow_login_link(page, host.rpc("login")["urls"][0])
     await page.goto(f"{host.url}/admin/hosting")
     await page.get_by_label("Shop name").fill("Mill Street Pottery")
     await page.get_by_label("Short name").fill("no spaces")
@@ -51,7 +46,7 @@ async def test_host_manages_a_tenant_without_a_terminal(
     await check_page(page, "hosting")
 
     seller = await browser.new_page()
-    await log_in(seller, await page.get_by_label("Login link").input_value())
+    await follow_login_link(seller, await page.get_by_label("Login link").input_value())
     tenant = ShopProcess(host.home / "hosted" / "pottery")
     await asyncio.to_thread(wait_until, lambda: tenant.rpc("status")["publication"]["state"] == "ready", "admission")
     await asyncio.to_thread(wait_until, lambda: tenant.get("/api/v1/listings?q=rye")["total"], "the baker's catalog")

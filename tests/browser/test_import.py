@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, expect
 
+from tests.browser.login import log_in
 from tests.browser.page_checks import check_page
-from tests.browser.test_pages import log_in
-from tests.shop.cart.test_quick_order import shop
+from tests.modules.trade_accounts.contract_shop import shop
 from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow

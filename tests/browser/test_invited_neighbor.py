@@ -8,15 +8,12 @@ import re
 import pytest
 from playwright.async_api import Browser, expect
 
-from tests.browser import test_first_day
 from tests.browser.page_checks import check_page
-from tests.browser.test_tutorial import Person, enter_details, finish_setup
-from tests.e2e import test_https
+from tests.browser.setup_steps import Person, enter_details, finish_setup
+from tests.e2e.servers import MailServer
 from tests.support.web_harness import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
-link = test_first_day.link
-mail = test_https.mail
 PASSWORD = "kiln walnut harbor violet"
 
 
@@ -70,7 +67,7 @@ async def become_hosted(potter: Person, baker: Person, site: str) -> None:
     await expect(potter.page.get_by_role("heading", name="Dashboard")).to_be_visible(timeout=120_000)
 
 
-async def test_neighbor_is_hosted_sells_and_seconds(browser: Browser, link: str, mail: test_https.MailServer) -> None:
+async def test_neighbor_is_hosted_sells_and_seconds(browser: Browser, link: str, mail: MailServer) -> None:
     baker, potter, buyer = [Person(await browser.new_page(viewport={"width": 390, "height": 844})) for _ in range(3)]
     site = link.partition("/setup")[0]
     await potter.open(await invite(baker, link, site, mail.port))

@@ -9,7 +9,7 @@ from coopnode.shop.legal.rpc_schemas import SetLegalText
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.page_checks import PHONE, check_page
-from tests.shop.cart.test_pages import shop as shop
+from tests.shop.cart.guest_shop import shop as shop
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode
 

@@ -9,13 +9,12 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, FilePayload, Page, expect
 
-from coopnode.shop.users import admin_sessions
+from tests.browser.login import log_in_seller
 from tests.browser.page_checks import PHONE, check_layout, check_page
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.products.test_admin import make_png
 from tests.support import order_environment
 from tests.support.order_environment import OrderEnvironment
-from tests.support.web_harness import RunningNode
+from tests.support.photos import make_png
+from tests.support.served_members import serve_member
 
 pytestmark = pytest.mark.slow
 
@@ -27,18 +26,12 @@ def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
     scenario.net.close()
 
 
-async def log_in(page: Page, shop: RunningNode) -> None:
-    link = await shop.node.write(admin_sessions.create_login_token, shop.node.context.env)
-    await page.goto(f"{shop.url}/login/{link}")
-    await page.get_by_role("button", name="Log in on this browser").click()
-
-
 async def test_seller_fulfills_an_order_on_a_phone(browser: Browser, market: OrderEnvironment) -> None:
     market.buy()
     context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
     page = await context.new_page()
     async with serve_member(market.net) as shop:
-        await log_in(page, shop)
+        await log_in_seller(page, shop)
         await page.get_by_role("link", name="Accept order").click()
         await page.get_by_label("Salt").fill("1")
         await check_layout(page, "selling-new-phone")
@@ -62,7 +55,7 @@ async def test_seller_adds_a_product_with_variants_on_a_phone(browser: Browser, 
     context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
     page = await context.new_page()
     async with serve_member(market.net) as shop:
-        await log_in(page, shop)
+        await log_in_seller(page, shop)
         await expect(page.get_by_role("link", name="All products")).to_be_hidden()
         await page.get_by_role("button", name="Menu").click()
         await page.get_by_role("link", name="All products").click()
@@ -92,7 +85,7 @@ async def test_order_admin_pages_are_accessible(page: Page, market: OrderEnviron
     order = market.buy()
     market.send_event("anna", market.buy(("flour", 2)), "accept")
     async with serve_member(market.net) as shop:
-        await log_in(page, shop)
+        await log_in_seller(page, shop)
         for name, path in (("list", ""), ("order", f"/{order}"), ("picking", "/pick-list"), ("replies", "/replies")):
             await page.goto(f"{shop.url}/admin/orders{path}")
             await check_page(page, f"order-admin-{name}")

@@ -10,11 +10,11 @@ from playwright.async_api import Page, expect
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.orders.buyer_automation import PriceLimit
+from tests.browser.login import log_in_seller
 from tests.browser.page_checks import check_page
-from tests.browser.test_order_admin import log_in
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.orders.test_amendments import stock_shop
+from tests.shop.orders.amending import stock_shop
 from tests.support.order_environment import ADDRESS, create_environment
+from tests.support.served_members import serve_member
 
 pytestmark = pytest.mark.slow
 
@@ -32,7 +32,7 @@ async def test_seller_substitutes_and_guest_accepts(page: Page, tmp_path: Path) 
         "anna", checkout.check_out, access_token=TOKEN, drafts=[draft], customer=customer, destination={}
     )
     async with serve_member(market.net) as shop:
-        await log_in(page, shop)
+        await log_in_seller(page, shop)
         await page.goto(f"{shop.url}/admin/orders/2027-00001")
         await page.get_by_role("button", name="Create invoice").click()
         await page.get_by_role("link", name="Enter final weights").click()

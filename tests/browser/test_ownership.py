@@ -9,11 +9,11 @@ from playwright.async_api import Page, expect
 
 from coopnode.node.state import own_records
 from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry
+from tests.browser.login import log_in_seller
 from tests.browser.page_checks import check_page
-from tests.browser.test_order_admin import log_in
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.treasury.test_reports import appoint_treasurer
+from tests.shop.treasury.treasury_coop import appoint_treasurer
 from tests.support.order_environment import create_environment
+from tests.support.served_members import serve_member
 
 pytestmark = pytest.mark.slow
 
@@ -23,7 +23,7 @@ async def test_treasurer_divides_a_rebate(page: Page, tmp_path: Path) -> None:
     market.buy()
     async with serve_member(market.net) as shop:
         appoint_treasurer(market.net, "anna")
-        await log_in(page, shop)
+        await log_in_seller(page, shop)
         await shop.node.execute(RecordJournalEntry("rebate", "3000", name="Flour Works"))
         await page.goto(f"{shop.url}/admin/treasury")
         await page.get_by_role("link", name="Supplier rebates").click()
@@ -55,7 +55,7 @@ async def test_treasurer_confirms_the_group_buys_that_are_left_out(page: Page, t
     context.write(own_records.publish_records, context, rows)
     async with serve_member(market.net) as shop:
         appoint_treasurer(market.net, "anna")
-        await log_in(page, shop)
+        await log_in_seller(page, shop)
         await shop.node.execute(RecordJournalEntry("rebate", "3000", name="Flour Works"))
         await page.goto(f"{shop.url}/admin/ownership/rebates")
         await expect(page.get_by_role("row", name="Flower Works")).to_contain_text("report less than you bought")

@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import re
-import time
-from collections.abc import AsyncIterator
 from dataclasses import replace
 from datetime import datetime, timedelta
 from pathlib import Path
-from typing import Any
 
 import pytest
 from playwright.async_api import Browser, Page, expect
@@ -21,14 +18,16 @@ from coopnode.modules.feeds.service import get_scheduler
 from coopnode.modules.storefronts.rpc_schemas import SetStorefront
 from coopnode.node.governance.ballot_status import get_ballot_status
 from coopnode.node.governance.rpc_schemas import CreateProposal
-from coopnode.protocol.catalog import records
-from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
-from coopnode.shop.users import admin_sessions
+from tests.browser.login import log_in
 from tests.browser.page_checks import PHONE, check_page
-from tests.shop.invoices import test_admin
-from tests.shop.site.test_admin_pages import wait_until_poll_opens
+from tests.browser.sample_shop import coop, peer_node, shop
+from tests.shop.invoices.invoiced_orders import apply_order_action, create_order, latest_document_number
 from tests.support.rpc import rpc
-from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
+from tests.support.served_members import wait_until_poll_opens
+from tests.support.web_harness import RunningNode, wait_until
+
+__all__ = ["coop", "peer_node", "shop"]
+
 
 pytestmark = pytest.mark.slow
 
@@ -42,62 +41,6 @@ LOADED_RESOURCES_JS = """['navigation', 'resource'].flatMap((kind) => performanc
     .map((one) => [one.name, one.decodedBodySize])"""
 
 
-def profile_record(name: str, text: str, latitude: int) -> tuple[str, bytes, bytes]:
-    fields = {"name": name, "text": text, "phone": "+41 41 000 00 00", "address": "Mill Lane 1"}
-    place = {"lat_e7": latitude, "lon_e7": 83_000_000}
-    return PROFILE, PROFILE_KEY, records.encode_record(PROFILE, PROFILE_KEY, {**fields, "place": place})
-
-
-@pytest.fixture
-def coop(tmp_path: Path) -> Any:
-    """Two shops that sell the same lamp; one also sells other products."""
-    local_coop = LocalCoop(tmp_path)
-    anna, bert = local_coop.create("Anna's Lamps", "Bert's Household", coop="Northside")
-    now = time.time_ns() // 1_000_000
-    lamp = {"gtin": "4006381333931", "currency": "EUR", "category": ["Electrical", "Lamps"], "brand": "Lumora"}
-    anna.publish_records(
-        [
-            listing_record("lamp", "LED lamp E27, 4 W", price_minor=578, text="Warm light.", **lamp),
-            stock_record("lamp", updated_at_ms=now, quantity_milli=57_000),
-            listing_record(
-                "rye", "Rye flour", price_minor=310, currency="EUR", unit="KGM", pack_milli=2_500, tax_bp=700
-            ),
-            *(
-                listing_record(f"cable{length_m}", f"Cable, {length_m} m", price_minor=length_m * 90, currency="EUR")
-                for length_m in range(1, 25)
-            ),
-            profile_record("Anna's Lamps", "Light for every room.", 470_000_000),
-        ]
-    )
-    bert.publish_records(
-        [
-            listing_record("4711", "Lumora LED lamp E27 4W", price_minor=499, **lamp),
-            stock_record("4711", updated_at_ms=now, quantity_milli=0),
-            profile_record("Bert's Household", "Everything for the house.", 470_300_000),
-        ]
-    )
-    local_coop.sync()
-    yield local_coop
-    local_coop.close()
-
-
-@pytest.fixture
-async def shop(coop: LocalCoop) -> AsyncIterator[RunningNode]:
-    async with running_node(coop.shops[0]) as node:
-        yield node
-
-
-@pytest.fixture
-async def peer_node(coop: LocalCoop, shop: RunningNode) -> AsyncIterator[RunningNode]:
-    """The other shop's node, connected to the first. Consensus needs both."""
-    async with running_node(coop.shops[1]) as other:
-        await other.node.write(lambda tx: tx.peers.add_address(shop.url, shop.node.context.member_id, "invitation"))
-        assert other.node._dialer is not None
-        other.node._dialer.wake()
-        await wait_until(lambda: shop.node.context.member_id in other.node.get_connections())
-        yield other
-
-
 async def add_feed(shop: RunningNode, file: Path) -> None:
     """Add a feed that has run once and now awaits review."""
     await shop.perform(rpc(AddFeed), name="till", source=str(file))
@@ -105,13 +48,6 @@ async def add_feed(shop: RunningNode, file: Path) -> None:
         rows = "".join(f"n{index},Nail {index},0.10\n" for index in range(count))
         await asyncio.to_thread(file.write_text, f"sku,title,price\n{rows}", "utf-8")
         await get_scheduler(shop.node).run("till", FeedTrigger.MANUAL)
-
-
-async def log_in(page: Page, shop: RunningNode) -> None:
-    link = await shop.node.write(admin_sessions.create_login_token, shop.node.context.env)
-    await page.goto(f"{shop.url}/login/{link}")
-    await page.get_by_role("button", name="Log in on this browser").click()
-    await expect(page.get_by_role("heading", name="Dashboard")).to_be_visible()
 
 
 async def test_buyer_searches_compares_and_verifies(page: Page, shop: RunningNode) -> None:
@@ -211,9 +147,9 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
     response = await shop.get("/?q=lamp")
     product = re.search("/product/[0-9]+", response.text)
     assert product is not None
-    order = await test_admin.create_order(shop)
-    await test_admin.apply_order_action(shop, order, "invoice", lines=[[0, 6]])
-    invoice = await test_admin.latest_document_number(shop, order, "invoice")
+    order = await create_order(shop)
+    await apply_order_action(shop, order, "invoice", lines=[[0, 6]])
+    invoice = await latest_document_number(shop, order, "invoice")
     fields = {"member": me, "sku": "lamp", "category": "unsafe", "explanation": "It gets hot.", "good_faith": "1"}
     report = await shop.request("POST", "/report", data=fields)
     return {

@@ -10,8 +10,9 @@ from playwright.async_api import Page, expect
 from coopnode.node.governance.procedure.rpc_schemas import AmendProposal
 from coopnode.node.governance.rpc_schemas import CreateProposal, GetProposal
 from coopnode.protocol.governance.state import CoopState
+from tests.browser.login import log_in
 from tests.browser.page_checks import check_layout, check_page
-from tests.browser.test_pages import coop, log_in, peer_node, shop
+from tests.browser.sample_shop import coop, peer_node, shop
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode, wait_until
 

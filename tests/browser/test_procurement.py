@@ -13,8 +13,8 @@ from playwright.async_api import Page, expect
 from coopnode.common.features import get_modules
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from tests.browser.login import log_in_seller
 from tests.browser.page_checks import check_page
-from tests.browser.test_order_admin import log_in
 from tests.modules.shopping.builders import create_default_coop
 from tests.support import cxml
 from tests.support.buyer_browser import BuyerBrowser, enable_email
@@ -94,7 +94,7 @@ async def test_company_orders_a_quote(page: Page, tmp_path: Path) -> None:
         await expect(page.get_by_text("Awaiting quote")).to_have_count(2)
         comparison = page.url
 
-        await log_in(page, shop)
+        await log_in_seller(page, shop)
         (order,) = (await shop.node.execute(ListOrders(side="seller"))).orders
         await page.goto(f"{shop.url}/admin/orders/{order.id}?side=seller")
         await check_page(page, "rfq-order")

@@ -12,9 +12,9 @@ from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays
 from coopnode.shop.users import admin_sessions
 from tests.browser.page_checks import check_page
-from tests.browser.test_checkout import ShopNetwork, fill_cart, refresh_until_shown, shipping_network
-from tests.shop.buyers.test_account import GIL, coop, shop
-from tests.shop.cart.test_pages import MILL
+from tests.browser.shop_network import ShopNetwork, fill_cart, refresh_until_shown
+from tests.shop.buyers.account_shop import GIL, coop, shop
+from tests.shop.cart.guest_shop import MILL
 from tests.support.buyer_browser import find_path, take_emails
 from tests.support.guest_browser import member_ids
 from tests.support.rpc import rpc
@@ -22,7 +22,7 @@ from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow
 
-__all__ = ["coop", "shipping_network", "shop"]
+__all__ = ["coop", "shop"]
 
 
 async def add_to_cart(page: Page, url: str, item: str) -> None:

@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, expect
 
+from tests.browser.login import follow_login_link
 from tests.browser.page_checks import check_page
-from tests.browser.test_hosting import log_in
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
 from tests.support.cli_runner import NodeCli
 
@@ -71,7 +71,7 @@ async def test_owner_is_shown_the_thiefs_order(restored_shop: ShopProcess, page:
     shop = restored_shop
     assert THIEFS_IBAN not in await asyncio.to_thread(shop.cli, "payment", "list", "--json")
     (order,) = (await asyncio.to_thread(shop.cli_json, "order", "list"))["orders"]
-    await log_in(page, shop.rpc("login")["urls"][0])
+    await follow_login_link(page, shop.rpc("login")["urls"][0])
     await expect(page.locator("main")).to_contain_text(f"these orders with your keys: {order['number']}.")
     await check_page(page, "stolen-key-dashboard")
     await page.locator("main .note").get_by_role("link", name="Orders").click()

@@ -19,12 +19,12 @@ from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.treasury_reporting import LAST_PUBLISHED_KEY
 from coopnode.shop.treasury.rpc_schemas import ExportJournal, GetStatement, MarkStatementPaid, RecordJournalEntry
+from tests.browser.group_buy_steps import reload_until, set_share
+from tests.browser.login import log_in_seller
 from tests.browser.page_checks import DESKTOP, check_page
-from tests.browser.test_checkout import ShopNetwork
-from tests.browser.test_group_buys import reload_until, set_share
-from tests.browser.test_payments import log_in
+from tests.browser.shop_network import ShopNetwork
 from tests.shop.imports.sample_files import EXAMPLES, SHARED
-from tests.shop.treasury.test_reports import write_accounts
+from tests.shop.treasury.treasury_coop import write_accounts
 from tests.support.buyer_browser import enable_email, take_emails
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
@@ -154,7 +154,7 @@ async def test_five_members_buy_from_a_wholesaler(
     pages = [await browser.new_page(viewport=DESKTOP) for _ in MEMBERS]
     nodes = network.nodes
     for page, node in zip(pages, nodes, strict=True):
-        await log_in(page, node)
+        await log_in_seller(page, node)
         await page.goto(f"{node.url}/admin/group-buys")
     await order_together(pages, story)
     enable_email(nodes[0])

@@ -7,9 +7,9 @@ from playwright.async_api import Page, expect
 
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
+from tests.browser.login import log_in_seller
 from tests.browser.page_checks import check_page
-from tests.browser.test_order_admin import log_in
-from tests.modules.companies.test_account_pages import ADA, PATH, coop, open_checkout, set_up_company, shop
+from tests.modules.companies.company_shop import ADA, PATH, coop, open_checkout, set_up_company, shop
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.web_harness import RunningNode
 
@@ -29,7 +29,7 @@ async def test_application_terms_and_monthly_invoice(page: Page, shop: RunningNo
     await page.get_by_role("button", name="Send application").click()
     await expect(page.get_by_text("Awaiting decision")).to_be_visible()
 
-    await log_in(page, shop)
+    await log_in_seller(page, shop)
     await page.goto(f"{shop.url}/admin/customers")
     await page.get_by_role("link", name="Harbor Canteen GmbH").click()
     await check_page(page, "customer-application")

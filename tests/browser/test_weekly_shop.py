@@ -11,8 +11,8 @@ import pytest
 from playwright.async_api import Browser, Page, expect
 
 from tests.browser.page_checks import DESKTOP, PHONE, check_page
-from tests.demo.test_cli import start_demo
 from tests.support.cli_runner import wait_for_exit
+from tests.support.demo import start_demo
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 WANTED = (

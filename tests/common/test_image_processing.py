@@ -23,14 +23,8 @@ from coopnode.node.p2p.address_policy import AddressKind, AddressPolicy
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.image_store import ImageStore
 from tests.support.network import LiveNode, run_canary, run_cluster, wait_until
-from tests.support.photos import RED_HEIC
+from tests.support.photos import RED_HEIC, make_image
 from tests.support.web_harness import Record, listing_record
-
-
-def make_image(width: int = 400, height: int = 200, kind: str = "PNG", **options: object) -> bytes:
-    buffer = BytesIO()
-    Image.new("RGB", (width, height), "teal").save(buffer, kind, **options)
-    return buffer.getvalue()
 
 
 def get_image_size(data: bytes) -> tuple[int, int]:

@@ -3,21 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-import threading
-from collections.abc import Callable
-from contextlib import suppress
 
-from coopnode.common.inline_work import InlineRunner, check_deadline, require_thread
-
-
-async def runs_inline(runner: InlineRunner, step: Callable[[], object]) -> bool:
-    def work() -> int:
-        with suppress(Exception):
-            step()
-            check_deadline()
-        return threading.get_ident()
-
-    return await runner.run(work, lambda: asyncio.to_thread(work)) == threading.get_ident()
+from coopnode.common.inline_work import InlineRunner, require_thread
+from tests.support.inline_work import runs_inline
 
 
 async def test_slow_work_moves_to_threads_for_a_while() -> None:

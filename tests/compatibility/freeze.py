@@ -21,8 +21,8 @@ from coopnode.node.runtime.backups.old_files import INCLUDED_FILES
 from coopnode.node.storage.migrations import MIGRATIONS
 from tests.compatibility import clock
 from tests.compatibility.contract import build_contracts
+from tests.e2e.orders import add_stock, place_order, wait_for_order_sync, wait_for_relays
 from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_until
-from tests.e2e.test_order_messaging import add_stock, place_order, wait_for_order_sync, wait_for_relays
 from tests.support.cli_runner import NodeCli
 
 RELEASES = Path(__file__).with_name("releases")

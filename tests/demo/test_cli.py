@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import os
 import signal
-import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -18,14 +16,9 @@ from coopnode.demo import data_dir
 from coopnode.demo.shops import SHOPS, get_stock_files
 from coopnode.node.cli import main
 from tests.support.cli_runner import wait_for_exit, wait_until
+from tests.support.demo import start_demo
 
 pytestmark = [pytest.mark.slow, pytest.mark.e2e]
-
-
-def start_demo(directory: Path, *args: str) -> subprocess.Popen[str]:
-    command = [sys.executable, "-u", "-m", "coopnode", "demo", "--dir", str(directory), *args]
-    pipe = subprocess.PIPE
-    return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True)
 
 
 def read_node_pids(directory: Path) -> list[int]:

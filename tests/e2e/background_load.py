@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from urllib.parse import urlsplit
 
+from tests.e2e.shop_process import wait_until
+
 PATHS = ("/", "/api/v1/listings?q=oak", "/api/v1/members")
 TIMEOUT_SECONDS = 60
 
@@ -63,3 +65,8 @@ def background_load(url: str, tls: ssl.SSLContext | None = None) -> Iterator[Loa
         stop.set()
         for thread in threads:
             thread.join()
+
+
+def wait_for_responses(stats: LoadStats, number: int = 30) -> None:
+    """Wait for `number` more successful responses, or for a failure."""
+    wait_until(lambda before=stats.successes: stats.failures or stats.successes >= before + number, "more responses")  # type: ignore[misc]

@@ -9,7 +9,12 @@ from typing import Any
 import pytest
 
 from tests.e2e.fault_proxy import ProxyNetwork
+from tests.e2e.moving_shops import make_shop
+from tests.e2e.servers import mail, pebble
 from tests.e2e.shop_process import ShopProcess, start_all
+
+__all__ = ["mail", "make_shop", "pebble"]
+
 
 ShopFactory = Callable[..., list[ShopProcess]]
 

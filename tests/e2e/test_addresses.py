@@ -2,93 +2,36 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shutil
-import subprocess
-import sys
-import time
-from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from coopnode.common.config import update_settings
 from coopnode.common.errors import NodeError
 from coopnode.node.runtime.backups import search
-from coopnode.node.state import keystore
 from coopnode.protocol.governance.invitation import parse_invitation
 from tests.e2e.fault_proxy import ProxyNetwork
+from tests.e2e.moving_shops import (
+    BEHIND_ROUTER,
+    ShopMaker,
+    buy,
+    create_sheet,
+    get_connectivity,
+    list_skus,
+    lose_disk,
+    restore,
+    wait_for_backup,
+    wait_for_full_mesh,
+    wait_for_order,
+)
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
-from tests.e2e.test_setup import FormClient
+from tests.e2e.web_forms import FormClient
 from tests.system.network import find_free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
-ShopMaker = Callable[..., ShopProcess]
-BEHIND_ROUTER = {"public_url": "http://0.0.0.0:8420"}
-
-
-@pytest.fixture
-def make_shop(tmp_path: Path) -> Iterator[ShopMaker]:
-    shops: list[ShopProcess] = []
-
-    def make(name: str, **settings: Any) -> ShopProcess:
-        shops.append(ShopProcess.create(tmp_path, name, **settings))
-        return shops[-1]
-
-    yield make
-    for shop in shops:
-        shop.kill()
-
-
-def get_connectivity(shop: ShopProcess) -> Any:
-    return shop.get_status()["connectivity"]
-
-
-def wait_for_full_mesh(shops: list[ShopProcess]) -> None:
-    def is_complete() -> bool:
-        return all(len(get_connectivity(shop)["members"]["connected"]) == len(shops) - 1 for shop in shops)
-
-    wait_until(is_complete, "every member to be connected to every other")
-
-
-def create_sheet(shop: ShopProcess) -> str:
-    """Give a node that has never run new keys, and return their recovery key."""
-    keys, seed = keystore.generate_keys(os.urandom)
-    keystore.save_keys(shop.home / "keys.json", keys, None, os.urandom)
-    return keystore.format_recovery_key(seed)
-
-
-def wait_for_backup(shop: ShopProcess, holder_count: int) -> None:
-    """Wait until that many members hold everything that the shop has done so far."""
-    now_ms = time.time() * 1_000
-
-    def count_current() -> int:
-        return sum(copy["current_at_ms"] > now_ms for copy in shop.get_status()["backup"]["copies"])
-
-    wait_until(lambda: count_current() == holder_count, "the holders to have the backup")
-
-
-def lose_disk(shop: ShopProcess) -> None:
-    shop.kill()
-    shutil.rmtree(shop.home)
-
-
-def restore(shop: ShopProcess, sheet: str, *args: str) -> subprocess.CompletedProcess[str]:
-    """Run `coopnode restore`, which must succeed, on the shop's machine."""
-    command = [*shop.command_prefix, sys.executable, "-m", "coopnode", "--home", str(shop.home), "restore", *args]
-    # Without a terminal, the prompt reads the key from standard input.
-    result = subprocess.run(
-        command, input=f"{sheet}\n", capture_output=True, text=True, timeout=150, start_new_session=True, check=False
-    )
-    assert result.returncode == 0, result.stderr
-    return result
-
-
-def list_skus(shop: ShopProcess) -> list[str]:
-    return [listing["sku"] for listing in shop.cli_json("stock", "list")["listings"]]
 
 
 def start_hub_coop(make_shop: ShopMaker, hub: ShopProcess | None = None) -> list[ShopProcess]:
@@ -158,15 +101,6 @@ def test_link_to_a_restored_node_shuts_out_its_old_machine(make_shop: ShopMaker,
     bert.cli("coop", "join", new.url)
     wait_for_full_mesh([new, bert])
     wait_until(lambda: not get_connectivity(anna)["members"]["connected"], "the old machine to be refused")
-
-
-def buy(buyer: ShopProcess, seller: str, sku: str) -> str:
-    limit = {"max_total_minor": 1_000, "currency": "EUR"}
-    return str(buyer.rpc("order.buy", member=seller, items=[[sku, 1]], price_limit=limit)["id"])
-
-
-def wait_for_order(shop: ShopProcess, order: str, status: str = "accepted") -> None:
-    wait_until(lambda: shop.rpc("order.show", order=order)["status"] == status, f"the order to be {status}")
 
 
 def test_member_who_has_left_finishes_open_orders(make_shop: ShopMaker) -> None:

@@ -17,8 +17,8 @@ from playwright.async_api import Browser, Locator, Page, expect
 
 from tests.browser.conftest import browser as browser
 from tests.browser.page_checks import check_page
+from tests.e2e.proposals import pass_proposals, policy_change
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
-from tests.e2e.test_treasury import pass_proposals, policy_change
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(600)]
 PRODUCTS = {  # seller: title, gross price, tax rate, commission rate

@@ -11,8 +11,8 @@ import pytest
 from playwright.async_api import Browser, expect
 
 from tests.browser.conftest import browser as browser  # Shared with the browser tests.
+from tests.e2e.orders import wait_for_relays
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_for_sync, wait_until
-from tests.e2e.test_order_messaging import wait_for_relays
 from tests.support.order_environment import INVOICE_SETTINGS
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]

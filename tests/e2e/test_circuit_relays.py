@@ -14,16 +14,10 @@ from coopnode.node.p2p.messaging.addresses_and_relays import get_member_addresse
 from coopnode.node.storage.engines import open_read_only
 from coopnode.protocol.p2p.circuits import get_direct_url, is_circuit_url
 from tests.e2e.namespaces import VirtualBridge, get_skip_reason
+from tests.e2e.network_checks import add_listing, assert_no_misbehavior, count_search_results
+from tests.e2e.orders import INITIAL_STOCK, add_stock, get_stock_quantity, place_order, wait_for_order_sync
+from tests.e2e.proposals import wait_for_proposal_state
 from tests.e2e.shop_process import ShopProcess, start_all, wait_for_sync, wait_until
-from tests.e2e.test_governance import wait_for_proposal_state
-from tests.e2e.test_network_faults import add_listing, assert_no_misbehavior, count_search_results
-from tests.e2e.test_order_messaging import (
-    INITIAL_STOCK,
-    add_stock,
-    get_stock_quantity,
-    place_order,
-    wait_for_order_sync,
-)
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]
 PORT = 8420

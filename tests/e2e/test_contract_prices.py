@@ -13,12 +13,12 @@ from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
 from coopnode.node.p2p.query_forwarding import QueryForwarder
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.shop.orders.rpc_schemas import ListOrders
-from tests.node.p2p.test_query_forwarding import NAILS, get, run_shops
-from tests.shop.cart.test_quick_order import list_fields
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.modules.trade_accounts.contract_shop import list_fields
+from tests.support.admin_session import log_in_admin
 from tests.support.guest_browser import GuestBrowser
+from tests.support.html_pages import parse_page
 from tests.support.network import wait_until
+from tests.support.partial_replicas import NAILS, get, run_shops
 from tests.support.web_harness import RunningNode
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]

@@ -10,7 +10,7 @@ from playwright.async_api import Browser, Page, expect
 from tests.browser.conftest import browser as browser
 from tests.browser.page_checks import check_page
 from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_until
-from tests.e2e.test_without_modules import log_in
+from tests.e2e.web_forms import log_in
 from tests.support import interop
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]

@@ -16,8 +16,8 @@ from playwright.async_api import Browser, Page, expect
 from coopnode.common.errors import NodeError
 from coopnode.node.storage.table_layouts import get_table_layouts
 from tests.browser.conftest import browser as browser  # Shared with the browser tests.
+from tests.e2e.orders import wait_for_relays
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
-from tests.e2e.test_order_messaging import wait_for_relays
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
 CANARY = "the key lies under the seventh flour sack"

@@ -8,31 +8,10 @@ import pytest
 
 from tests.e2e.conftest import ShopFactory
 from tests.e2e.fault_proxy import PartitionMode, ProxyNetwork
+from tests.e2e.proposals import open_proposal, pass_proposal, wait_for_proposal_state
 from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]
-
-
-def wait_for_proposal_state(shops: list[ShopProcess], poll: str, *states: str) -> None:
-    for shop in shops:
-        wait_until(lambda shop=shop: get_proposal_state(shop, poll) in states, f"{states} at {shop.home.name}")  # type: ignore[misc]
-
-
-def open_proposal(shop: ShopProcess, shops: list[ShopProcess], **draft: Any) -> str:
-    """Submit a proposal and wait until it is open on all nodes."""
-    poll: str = shop.rpc("vote.propose", **{"title": "Shall we?", "window_ms": 10_000, **draft})["id"]
-    wait_for_proposal_state(shops, poll, "open")
-    return poll
-
-
-def pass_proposal(shops: list[ShopProcess], choice: Any = "yes", **draft: Any) -> str:
-    """Submit a proposal, have everyone cast the same ballot, and wait until it has passed."""
-    poll = open_proposal(shops[0], shops, **draft)
-    for shop in shops:
-        if shop.rpc("vote.cast", proposal=poll, choice=choice)["procedure"]["can_accept"]:
-            shop.rpc("vote.candidacy", proposal=poll, accept=True)
-    wait_for_proposal_state(shops, poll, "enacted", "passed")
-    return poll
 
 
 def wait_for_same_state(shops: list[ShopProcess]) -> dict[str, Any]:

@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 import pytest
 
+from tests.e2e.orders import wait_for_relays
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_for_sync, wait_until
-from tests.e2e.test_order_messaging import wait_for_relays
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
 OIL = {"title": "Olive oil, 12 bottles", "price_minor": 6_100, "currency": "EUR", "tax_bp": 700}

@@ -7,55 +7,18 @@ import ssl
 import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
-from email import message_from_bytes, policy
 from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
-from aiosmtpd.controller import Controller
-from aiosmtpd.smtp import Envelope
 
-from tests.e2e.background_load import background_load
+from tests.e2e.background_load import background_load, wait_for_responses
 from tests.e2e.namespaces import MINIUPNPD, MINIUPNPD_SKIP_REASON, VirtualBridge, get_skip_reason
+from tests.e2e.servers import MailServer
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_until, write_stock_csv
-from tests.e2e.test_restart import wait_for_responses
-from tests.support.pebble import (
-    DOWNLOAD_SCRIPT,
-    LOCALHOST,
-    TERMS_URL,
-    PebbleAuthority,
-    find_unused_ports,
-    running_pebble,
-)
+from tests.support.pebble import DOWNLOAD_SCRIPT, LOCALHOST, TERMS_URL, PebbleAuthority, running_pebble
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
-
-
-class MailServer:
-    """Collects the text of each email."""
-
-    def __init__(self) -> None:
-        (self.port,) = find_unused_ports(1)
-        self.texts: list[str] = []
-
-    async def handle_DATA(self, _server: object, _session: object, envelope: Envelope) -> str:  # noqa: N802
-        self.texts.append(message_from_bytes(envelope.original_content or b"", policy=policy.default).get_content())
-        return "250 OK"
-
-
-@pytest.fixture
-def mail() -> Iterator[MailServer]:
-    server = MailServer()
-    controller = Controller(server, LOCALHOST, server.port, ready_timeout=60)
-    controller.start()
-    yield server
-    controller.stop()
-
-
-@pytest.fixture
-def pebble(tmp_path: Path) -> Iterator[PebbleAuthority]:
-    with running_pebble(tmp_path / "pebble") as authority:
-        yield authority
 
 
 @pytest.fixture

@@ -21,9 +21,9 @@ from coopnode.shop.orders.treasury_reporting import LAST_PUBLISHED_KEY
 from tests.e2e.conftest import get_listen_address
 from tests.e2e.interceptor import FrameFault, FrameTamperer, Interceptor, eavesdrop, find_secrets
 from tests.e2e.namespaces import VirtualBridge, VirtualHost, get_skip_reason
+from tests.e2e.network_checks import add_listing, assert_no_misbehavior, count_search_results
+from tests.e2e.orders import add_stock, wait_for_order_sync
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
-from tests.e2e.test_network_faults import add_listing, assert_no_misbehavior, count_search_results
-from tests.e2e.test_order_messaging import add_stock, wait_for_order_sync
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]
 ROOT = Path(__file__).resolve().parents[2]

@@ -10,9 +10,7 @@ from types import MappingProxyType
 
 import pytest
 
-from tests.e2e.namespaces import VirtualBridge, VirtualHost, get_skip_reason
-from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
-from tests.e2e.test_addresses import (
+from tests.e2e.moving_shops import (
     buy,
     create_sheet,
     get_connectivity,
@@ -23,13 +21,15 @@ from tests.e2e.test_addresses import (
     wait_for_full_mesh,
     wait_for_order,
 )
-from tests.e2e.test_network_faults import (
+from tests.e2e.namespaces import VirtualBridge, VirtualHost, get_skip_reason
+from tests.e2e.network_checks import (
     add_listing,
     assert_full_participation,
     assert_no_misbehavior,
     count_search_results,
     get_connected_peers,
 )
+from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 PORT = 8420

@@ -6,35 +6,23 @@ import pytest
 
 from tests.e2e.conftest import ShopFactory
 from tests.e2e.fault_proxy import LinkConditions, PartitionMode, ProxyNetwork
-from tests.e2e.shop_process import ShopProcess, count_yes_no, create_coop, get_proposal_state, wait_for_sync, wait_until
+from tests.e2e.network_checks import (
+    add_listing,
+    assert_full_participation,
+    assert_no_misbehavior,
+    count_search_results,
+    count_votes,
+    get_connected_peers,
+)
+from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_for_sync, wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 LOSSY_LINK = LinkConditions(delay_s=0.2, loss=0.05, retransmit_s=0.4)
 """5% packet loss and 200 ms each way. The sender detects a loss after one round trip."""
 
 
-def add_listing(shop: ShopProcess, sku: str) -> None:
-    shop.rpc("stock.add", sku=sku, listing={"title": f"Article {sku} of {shop.home.name}"}, quantity_milli=1_000)
-
-
 def get_names(shops: list[ShopProcess]) -> list[str]:
     return [shop.home.name for shop in shops]
-
-
-def assert_no_misbehavior(shops: list[ShopProcess]) -> None:
-    """Assert that no node has rejected a peer's data or detected equivocation."""
-    for shop in shops:
-        status = shop.rpc("status")
-        assert (status["rejected_items"], status["equivocations"]) == ({}, 0), shop.home.name
-
-
-def count_votes(shop: ShopProcess, proposal: str) -> list[int]:
-    """Return [yes, no] as tallied by this node."""
-    return count_yes_no(shop.rpc("vote.show", proposal=proposal)["tally"])
-
-
-def count_search_results(shop: ShopProcess, text: str) -> int:
-    return int(shop.rpc("search", text=text, limit=1)["total"])
 
 
 @pytest.mark.parametrize("wall", list(PartitionMode), ids=lambda wall: wall.value)
@@ -71,28 +59,6 @@ def test_ten_nodes_converge_after_partition_on_lossy_links(
             "all listings",
         )
     assert network.stalls > 0
-    assert_no_misbehavior(shops)
-
-
-def get_connected_peers(shop: ShopProcess) -> set[str]:
-    """Return the IDs of the members that this node is connected to."""
-    return {peer["member"] for peer in shop.rpc("peers")["peers"]}
-
-
-def assert_full_participation(shops: list[ShopProcess], hidden: list[ShopProcess]) -> None:
-    """Check that unreachable nodes can publish, propose and vote like any other."""
-    proposal = hidden[0].rpc("vote.propose", title="Deliver by bicycle?", window_ms=3_600_000)["id"]
-    for shop in shops:
-        add_listing(shop, "bicycle")
-        wait_until(lambda shop=shop: get_proposal_state(shop, proposal) == "open", "the vote to be open")  # type: ignore[misc]
-        shop.rpc("vote.cast", proposal=proposal, choice="yes" if shop in hidden else "no")
-    wait_for_sync(shops)
-    for shop in shops:
-        assert count_votes(shop, proposal) == [len(hidden), len(shops) - len(hidden)]
-        wait_until(
-            lambda shop=shop: count_search_results(shop, "bicycle") == len(shops),  # type: ignore[misc]
-            "all listings to be searchable",
-        )
     assert_no_misbehavior(shops)
 
 

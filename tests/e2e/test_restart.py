@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.background_load import LoadStats, background_load
+from tests.e2e.background_load import background_load, wait_for_responses
 from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_until, write_stock_csv
 from tests.e2e.socket_activation import SocketActivatedShop
 
@@ -21,11 +21,6 @@ def set_up_catalog(shop: ShopProcess, tmp_path: Path) -> None:
     shop.rpc("coop.create", name="Test co-op", charter="fast")
     shop.cli("stock", "import", str(write_stock_csv(tmp_path / "stock.csv", 30)))
     wait_until(lambda: shop.get("/api/v1/listings?q=oak")["total"] == 30, "the listings to be searchable")
-
-
-def wait_for_responses(stats: LoadStats, number: int = 30) -> None:
-    """Wait for `number` more successful responses, or for a failure."""
-    wait_until(lambda before=stats.successes: stats.failures or stats.successes >= before + number, "more responses")  # type: ignore[misc]
 
 
 def test_no_request_fails_during_restart(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:

@@ -27,12 +27,12 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from tests.e2e import nginx
+from tests.e2e.nginx import LOCALHOST, find_free_port
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples" / "proxy"
 HOSTNAMES = ("shop.example", "bakery.example")
-LOCALHOST = "127.0.0.1"
 REQUESTS_PER_MINUTE = 12
 CADDY_GLOBAL_OPTIONS = """\
 {{
@@ -80,11 +80,6 @@ class ReverseProxy:
                 return response.status, (
                     response.readline() if "Accept" in (headers or {}) else response.read()
                 ).decode()
-
-
-def find_free_port() -> int:
-    with socket.create_server((LOCALHOST, 0)) as sock:
-        return int(sock.getsockname()[1])
 
 
 def get_external_address() -> str:

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from coopnode.protocol.governance.versions import SUPPORTED_VERSION
+from tests.e2e.orders import INITIAL_STOCK, add_stock, wait_for_relays
 from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_for_same_roots, wait_until
-from tests.e2e.test_order_messaging import INITIAL_STOCK, add_stock, wait_for_relays
-from tests.e2e.test_version_compatibility import VersionedShop, hold_vote, search_and_order
+from tests.e2e.versioned_shop import VersionedShop, hold_vote, search_and_order
 from tests.support.cli_runner import NodeCli
 from tests.support.next_release import NEXT_RULES, build_next_release
 

@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
+from tests.e2e.servers import pebble as pebble
 from tests.e2e.shop_process import ShopProcess, wait_until
-from tests.e2e.test_https import pebble as pebble
 from tests.support.pebble import LOCALHOST, TERMS_URL, PebbleAuthority
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]

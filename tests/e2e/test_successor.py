@@ -14,15 +14,9 @@ from coopnode.common.environment import Environment
 from coopnode.node.state.context import open_context
 from coopnode.shop.orders import order_file
 from tests.browser.conftest import browser as browser  # Shared with the browser tests.
+from tests.e2e.orders import INITIAL_STOCK, add_stock, get_stock_quantity, place_order, wait_for_order_sync
+from tests.e2e.proposals import pass_proposal
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_for_sync, wait_until
-from tests.e2e.test_governance import pass_proposal
-from tests.e2e.test_order_messaging import (
-    INITIAL_STOCK,
-    add_stock,
-    get_stock_quantity,
-    place_order,
-    wait_for_order_sync,
-)
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(420)]
 

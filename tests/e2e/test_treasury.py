@@ -15,32 +15,12 @@ import pytest
 from playwright.async_api import Browser, Page, expect
 
 from tests.browser.conftest import browser as browser  # Shared with the browser tests.
+from tests.e2e.orders import wait_for_relays
+from tests.e2e.proposals import pass_proposals, policy_change
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
-from tests.e2e.test_governance import wait_for_proposal_state
-from tests.e2e.test_order_messaging import wait_for_relays
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
 SPONSOR = "Harbour Bank"
-
-
-def pass_proposals(shops: list[ShopProcess], *drafts: dict[str, Any]) -> None:
-    """Submit several proposals, have everyone vote for them, and wait until they are enacted."""
-    polls = [
-        shops[0].rpc("vote.propose", **{"title": "Shall we?", "window_ms": 20_000, **draft})["id"] for draft in drafts
-    ]
-    for poll, draft in zip(polls, drafts, strict=True):
-        wait_for_proposal_state(shops, poll, "open")
-        for shop in shops:
-            view = shop.rpc("vote.cast", proposal=poll, choice=[0] if "method" in draft else "yes")
-            if view["procedure"]["can_accept"]:
-                shop.rpc("vote.candidacy", proposal=poll, accept=True)
-    for poll in polls:
-        wait_for_proposal_state(shops, poll, "enacted")
-
-
-def policy_change(name: str, value: Any) -> dict[str, Any]:
-    """Return a proposal draft that sets a policy parameter."""
-    return {"effect": {"kind": "set_parameter", "name": name, "value": value}}
 
 
 async def buy_in_storefront(page: Page, url: str, *titles: str) -> None:

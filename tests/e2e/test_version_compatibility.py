@@ -5,55 +5,19 @@ The older version is this checkout. The newer one is a patched copy of it that s
 
 from __future__ import annotations
 
-import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.e2e.shop_process import (
-    ShopProcess,
-    count_yes_no,
-    create_coop,
-    get_proposal_state,
-    start_all,
-    wait_for_same_roots,
-    wait_for_sync,
-    wait_until,
-)
-from tests.e2e.test_order_messaging import (
-    INITIAL_STOCK,
-    add_stock,
-    get_order,
-    get_stock_quantity,
-    place_order,
-    wait_for_order_sync,
-    wait_for_relays,
-)
+from tests.e2e.orders import INITIAL_STOCK, add_stock, get_order, get_stock_quantity, wait_for_relays
+from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_same_roots, wait_for_sync, wait_until
+from tests.e2e.versioned_shop import VersionedShop, hold_vote, search_and_order
 from tests.support.cli_runner import NodeCli
 from tests.support.next_release import FUTURE_COLLECTION, build_next_release
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
-
-
-class VersionedShop(ShopProcess):
-    """A node that can run from a different source tree."""
-
-    source_dir: Path | None = None
-
-    def use_source(self, source_dir: Path | None) -> None:
-        """Run from `source_dir` from the next start on, or from this checkout if it is None."""
-        self.source_dir = source_dir
-        self.command_prefix = [] if source_dir is None else ["env", "-C", str(source_dir)]
-
-    def try_cli(self, *args: str) -> subprocess.CompletedProcess[str]:
-        """Run a CLI command with this node's version."""
-        if self.source_dir is None:
-            return super().try_cli(*args)
-        command = [*self.command_prefix, sys.executable, "-m", "coopnode", "--home", str(self.home), *args]
-        return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
 
 
 @pytest.fixture(scope="module")
@@ -76,30 +40,6 @@ def shops(future_source: Path, tmp_path: Path) -> Iterator[list[ShopProcess]]:
     yield members
     for member in members:
         member.kill()
-
-
-def hold_vote(proposer: ShopProcess, shops: list[ShopProcess], text: str) -> None:
-    """Have everyone vote on a proposal and wait until all tallies match."""
-    poll = proposer.cli_json("vote", "propose", text, "--closes", "10m")["id"]
-    for shop in shops:
-        wait_until(lambda shop=shop: get_proposal_state(shop, poll) == "open", f"{shop.home.name} to see the vote")  # type: ignore[misc]
-        shop.cli("vote", "cast", poll, "yes")
-
-    def has_all_ballots(shop: ShopProcess) -> bool:
-        return count_yes_no(shop.cli_json("vote", "show", poll)["tally"]) == [len(shops), 0]
-
-    for shop in shops:
-        wait_until(lambda shop=shop: has_all_ballots(shop), f"{shop.home.name} to count all ballots")  # type: ignore[misc]
-
-
-def search_and_order(buyer: ShopProcess, seller: ShopProcess, expected_stock: int) -> None:
-    """Find the seller's product on the buyer's node and order it."""
-    member = seller.rpc("status")["member"]
-    wait_until(
-        lambda: buyer.get(f"/api/v1/listings?q={seller.home.name}")["total"] == 1, "the listing to be searchable"
-    )
-    wait_for_order_sync(buyer, seller, place_order(buyer, member))
-    assert get_stock_quantity(seller) == expected_stock
 
 
 def test_mixed_versions_gossip_search_order_and_vote(shops: list[ShopProcess], future_source: Path) -> None:

@@ -16,6 +16,7 @@ from playwright.async_api import Browser, Page, expect
 from coopnode.common.features import get_modules
 from tests.browser.conftest import browser as browser
 from tests.e2e.shop_process import ShopProcess, count_yes_no, create_coop, get_proposal_state, start_all, wait_until
+from tests.e2e.web_forms import log_in
 from tests.support import interop
 from tests.support.order_environment import INVOICE_SETTINGS
 
@@ -53,11 +54,6 @@ def start_bare_shops(tmp_path: Path) -> Iterator[StartShops]:
         shop.kill()
     for shop in shops:
         assert "Traceback" not in (shop.home / "log.txt").read_text()
-
-
-async def log_in(page: Page, shop: ShopProcess) -> None:
-    await page.goto(shop.cli_json("login")["urls"][0])
-    await page.get_by_role("button", name="Log in").click()
 
 
 async def find_broken_links(page: Page, url: str, *paths: str) -> dict[str, str]:

@@ -16,9 +16,9 @@ from coopnode.modules.standing_orders.service import StandingOrderService
 from coopnode.node.catalog.search import indexer
 from coopnode.node.state import supervision
 from tests.faults.hostile.honest_node import run_honest_node
-from tests.node.server.monitoring.test_endpoints import read_metrics
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
 from tests.support.fork_server import run_forked
+from tests.support.monitoring import read_metrics
 from tests.support.web_harness import wait_until
 
 pytestmark = pytest.mark.slow

@@ -31,7 +31,7 @@ from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.p2p import catchup, channel, messages, reconciliation, session
 from tests.conformance import adapters
 from tests.protocol.builders import COOP, derive_bytes, make_local_peer, make_member, make_sessions
-from tests.protocol.goal_rooms import test_entry
+from tests.protocol.goal_rooms.entries import COMMENTS, SALT
 
 FuzzCase = dict[str, Any]
 T = TypeVar("T")
@@ -230,12 +230,12 @@ def _parse_invitation(case: FuzzCase) -> None:
 
 
 def _entry_body_seeds() -> list[FuzzCase]:
-    return [{"data": entry.encode_payload(test_entry.COMMENTS, test_entry.SALT)}]
+    return [{"data": entry.encode_payload(COMMENTS, SALT)}]
 
 
 def _parse_entry_body(case: FuzzCase) -> None:
     """Parse an entry body without checking its hash, since the author controls both."""
-    value = encoding.decode(case["data"][len(test_entry.SALT) :], 64 * KIB)
+    value = encoding.decode(case["data"][len(SALT) :], 64 * KIB)
     entry._PAYLOAD(value, "payload")
     for change in value:
         changes.validate_change(change)

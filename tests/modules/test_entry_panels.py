@@ -6,7 +6,7 @@ from contextlib import closing
 from pathlib import Path
 
 from coopnode.node.inventory.rpc_schemas import AddListing
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, running_node
 

@@ -19,7 +19,7 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import offer_proof
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
 from tests.protocol.builders import OTHER_COOP, MemberSigner, MemoryCatalog, make_listings, make_member
-from tests.protocol.governance.test_state_proofs import RecordingCoop, make_chain, rotate_signing_key
+from tests.protocol.governance.recording_coop import RecordingCoop, make_chain, rotate_signing_key
 
 SKU = "bread-7"
 UPDATED_AT_MS = 1_780_000_000_000

@@ -27,11 +27,12 @@ from tests.protocol.builders import (
     make_listings,
     make_member,
 )
-from tests.protocol.goal_rooms import test_entry, test_testimonial
-from tests.protocol.governance.test_statements import EXAMPLE_FIELDS
-from tests.protocol.messaging.test_envelopes import SAMPLES
-from tests.protocol.messaging.test_messages import PRIVATE_PART, make_message
-from tests.protocol.p2p.test_messages import EXAMPLES
+from tests.protocol.goal_rooms.entries import COMMENTS, SALT, make_entry
+from tests.protocol.goal_rooms.testimonials import make_testimonial
+from tests.protocol.governance.sample_statements import EXAMPLE_FIELDS
+from tests.protocol.messaging.sample_envelopes import SAMPLES
+from tests.protocol.messaging.sample_messages import PRIVATE_PART, make_message
+from tests.protocol.p2p.sample_messages import EXAMPLES
 
 AUTHOR = make_member(1)
 CATALOG = MemoryCatalog({"listing": make_listings(40), "stock": {b"sku-1\0": b"\x80"}})
@@ -118,8 +119,8 @@ def decode_and_verify_envelope(data: bytes) -> Any:
     return decoded
 
 
-ENTRY = test_entry.make_entry()
-TESTIMONIAL = test_testimonial.make_testimonial(
+ENTRY = make_entry()
+TESTIMONIAL = make_testimonial(
     AUTHOR, subject=make_member(2).member_id, buyer=messages_module.make_party_id(AUTHOR.member_id)
 )
 
@@ -168,7 +169,7 @@ SIGNED = [
     DecoderCase("entry", ENTRY.signed.to_bytes(), decode_and_verify_entry),
     DecoderCase(
         "words",
-        entry.encode_payload(test_entry.COMMENTS, test_entry.SALT),
+        entry.encode_payload(COMMENTS, SALT),
         lambda data: entry.decode_payload(ENTRY, data),
     ),
     DecoderCase("testimonial", TESTIMONIAL.signed.to_bytes(), decode_and_verify_testimonial),

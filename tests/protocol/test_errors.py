@@ -37,7 +37,7 @@ from tests.protocol.builders import (
     make_sessions,
     raises_rejection,
 )
-from tests.protocol.governance.test_admission import make_attestation
+from tests.protocol.governance.member_statements import make_attestation
 from tests.protocol.order_harness import BUYER, OrderHarness
 
 AUTHOR = make_member(1)

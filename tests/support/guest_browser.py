@@ -9,7 +9,7 @@ from typing import Any
 from coopnode.shop.cart import models as cart_models
 from coopnode.shop.cart.models import ShoppingCart
 from coopnode.shop.site.rendering import get_cart_cookie_name
-from tests.shop.products.test_catalog import HtmlPage, parse_page
+from tests.support.html_pages import HtmlPage, parse_page
 from tests.support.web_harness import HttpResponse, RunningNode
 
 CUSTOMER = {

@@ -71,3 +71,7 @@ def create_environment(directory: Path, *, auto_accept: bool = True, others: tup
     net.run_operation("anna", rpc(SetShippingMethod), name="parcel", fee_minor=0, currency="EUR")
     net.run_operation("anna", rpc(SetInvoiceSettings), **INVOICE_SETTINGS)
     return OrderEnvironment(net, post)
+
+
+def run(env: OrderEnvironment, request_type: Any, /, **fields: Any) -> Any:
+    return env.post.execute("anna", rpc(request_type), **fields)

@@ -25,3 +25,15 @@ def get_phone_photo() -> str:
         output = io.BytesIO()
         Image.new("RGB", (96, 64), "red").save(output, "JPEG")
         return base64.b64encode(output.getvalue()).decode()
+
+
+def make_image(width: int = 400, height: int = 200, kind: str = "PNG", **options: object) -> bytes:
+    buffer = io.BytesIO()
+    Image.new("RGB", (width, height), "teal").save(buffer, kind, **options)
+    return buffer.getvalue()
+
+
+def make_png(color: str) -> bytes:
+    png = io.BytesIO()
+    Image.new("RGB", (30, 20), color).save(png, "PNG")
+    return png.getvalue()

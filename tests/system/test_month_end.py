@@ -18,7 +18,7 @@ from coopnode.modules.books.rpc_schemas import CloseBooks
 from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice
 from coopnode.shop.discounts.rpc_schemas import SetDiscountCode
 from coopnode.shop.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
-from tests.modules.books.test_operations import (
+from tests.modules.books.bookkeeping import (
     BERLIN,
     LISTINGS,
     PARIS,
@@ -30,9 +30,8 @@ from tests.modules.books.test_operations import (
     set_time,
 )
 from tests.modules.trade_accounts.trade_environment import set_terms
-from tests.shop.orders.test_amendments import amend
-from tests.shop.orders.test_daily_work import run
-from tests.support.order_environment import ADDRESS, OrderEnvironment
+from tests.shop.orders.amending import amend
+from tests.support.order_environment import ADDRESS, OrderEnvironment, run
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 

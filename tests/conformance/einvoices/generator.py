@@ -32,6 +32,8 @@ from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.support.order_environment import INVOICE_SETTINGS, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
+ORDER_COUNT = 300
+
 ADDRESSES = {
     "DE": {"street": "Lime Street 2\nRear building\n3rd floor\nLeft", "postcode": "20095", "city": "Hamburg"},
     "AT": {"street": "Ringstraße 1", "postcode": "1010", "city": "Wien"},

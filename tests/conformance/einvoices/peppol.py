@@ -14,7 +14,7 @@ from collections import Counter
 from pathlib import Path
 
 from tests.conformance.einvoices import generator, schematron
-from tests.conformance.einvoices.test_official_rules import ORDER_COUNT
+from tests.conformance.einvoices.generator import ORDER_COUNT
 
 
 def main(checkout: Path, output: Path | None = None) -> int:

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from tests.conformance.einvoices import schematron
-from tests.modules.bills.test_operations import PARTY, download, get_bill, issue, open_coop, pay, sell
-from tests.shop.treasury.test_reports import publish_all_accounts, set_policy
+from tests.modules.bills.billing_coop import PARTY, download, get_bill, issue, open_coop, pay, sell
+from tests.shop.treasury.treasury_coop import publish_all_accounts, set_policy
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 

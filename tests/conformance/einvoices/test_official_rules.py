@@ -11,10 +11,10 @@ import pypdf
 import pytest
 
 from tests.conformance.einvoices import generator, schematron
+from tests.conformance.einvoices.generator import ORDER_COUNT
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 
-ORDER_COUNT = 300
 FEATURES = (
     *(f"<cbc:ID>{category}</cbc:ID>" for category in ("S", "Z", "E", "O", "AE", "K", "G")),
     *(f"<cbc:PaymentMeansCode>{code}<" for code in (1, 30, 58, 68)),

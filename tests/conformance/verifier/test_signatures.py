@@ -15,8 +15,8 @@ import pytest
 
 from coopnode.protocol.crypto import keys
 from coopnode.protocol.errors import ProtocolError
-from tests.conformance.verifier.test_verifier import CRYPTO_BACKENDS, run_script
-from tests.protocol.crypto.test_keys import (
+from tests.conformance.verifier.scripts import CRYPTO_BACKENDS, run_script
+from tests.protocol.crypto.ed25519_vectors import (
     LOW_ORDER,
     NOT_CANONICAL,
     VECTORS,

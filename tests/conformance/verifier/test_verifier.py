@@ -6,8 +6,6 @@ Both WebCrypto and the verifier's fallback signature code are tested.
 from __future__ import annotations
 
 import json
-import shutil
-import subprocess
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -16,32 +14,21 @@ import pytest
 
 from coopnode.protocol.governance import reconvene
 from coopnode.protocol.messaging.messages import make_party_id
-from tests.node.state.consensus import test_state_proofs
+from tests.conformance.verifier.scripts import CRYPTO_BACKENDS, HERE, run_script
+from tests.node.state.consensus.stored_chain import create_chain
 from tests.protocol.builders import make_member
-from tests.protocol.goal_rooms.test_testimonial import ANNA, BERT, make_proof, make_testimonial
-from tests.protocol.governance import test_state_proofs as governance_test_state_proofs
+from tests.protocol.goal_rooms.testimonials import ANNA, BERT, make_proof, make_testimonial
+from tests.protocol.governance.recording_coop import make_chain
 from tests.protocol.offer_cases import OfferCase, offer_cases
+
+__all__ = ["create_chain"]
+
 
 pytestmark = pytest.mark.slow
 
-HERE = Path(__file__).resolve().parent
 VECTORS = HERE.parents[2] / "protocol" / "vectors"
-CRYPTO_BACKENDS = ("webcrypto", "fallback")
-""""webcrypto" is used over HTTPS; "fallback" is the page's own Ed25519 code, used over plain HTTP."""
 
 
-def run_script(script: str, backend: str, *arguments: str, stdin: str = "") -> Any:
-    """Run a script under Node.js and return its parsed JSON output."""
-    node = shutil.which("node")
-    if node is None:
-        pytest.skip("the verifier needs Node.js (Debian: apt install nodejs)")
-    command = [node, str(HERE / script), backend, *arguments]
-    process = subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=120, check=False)
-    assert process.returncode == 0, process.stderr
-    return json.loads(process.stdout)
-
-
-create_chain = test_state_proofs.create_chain
 """Fixture that builds stored chains and their state proofs."""
 
 
@@ -93,7 +80,7 @@ def test_verifier_agrees_on_listing_proofs(case: OfferCase, backend: str) -> Non
 
 @pytest.mark.parametrize("backend", CRYPTO_BACKENDS)
 def test_verifier_agrees_on_testimonials(backend: str) -> None:
-    chain = governance_test_state_proofs.make_chain(3, 1)
+    chain = make_chain(3, 1)
     chain.commit_block()
     good = make_testimonial(coop_id=chain.coop_id)
     by_guest = make_testimonial(coop_id=chain.coop_id, buyer=make_party_id(ANNA.member_id, 1), text="", metrics=[])

@@ -40,7 +40,7 @@ from tests.faults.hostile import member_seeds as seeds
 from tests.faults.hostile.honest_node import HonestNode, NodeStuckError, run_honest_node
 from tests.faults.hostile.member_attacks import DishonestMember
 from tests.faults.suite import GuaranteeResult, SuiteBudget
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.admin_session import AdminSession, log_in_admin
 from tests.support.guest_browser import GuestBrowser
 from tests.support.order_environment import CUSTOMER
 from tests.support.rpc import rpc

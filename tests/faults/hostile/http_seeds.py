@@ -32,12 +32,12 @@ from coopnode.shop.buyers import sign_in
 from coopnode.shop.site.rendering import get_buyer_cookie_name
 from tests.faults.hostile.honest_node import HonestNode
 from tests.faults.hostile.http_mutations import FORM, JSON, MULTIPART, XML, Fields, HttpInput
-from tests.modules.assistants.test_api import priced
-from tests.modules.partners.test_service import Partnership, get_id
+from tests.modules.partners.partnership import Partnership, get_id
 from tests.support import cxml
 from tests.support.buyer_browser import BuyerBrowser
 from tests.support.companies import create_company, get_user
 from tests.support.rpc import rpc
+from tests.support.shop_setup import priced
 from tests.support.web_harness import LocalCoop, running_node
 
 DESTRUCTIVE_ROUTE = re.compile(

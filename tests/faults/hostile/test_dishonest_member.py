@@ -22,7 +22,7 @@ from tests.faults.hostile import member_seeds as seeds
 from tests.faults.hostile.dishonest_member import attack
 from tests.faults.hostile.member_attacks import SEARCHES
 from tests.faults.hostile.value_mutations import mutate
-from tests.node.p2p.test_query_forwarding import get, run_shops
+from tests.support.partial_replicas import get, run_shops
 
 pytestmark = pytest.mark.slow
 

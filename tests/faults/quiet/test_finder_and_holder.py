@@ -43,15 +43,15 @@ from coopnode.protocol.p2p import tunnel
 from coopnode.shop.cart import checkout
 from coopnode.shop.orders.rpc_schemas import CreateOrder, CustomerDetails
 from coopnode.shop.schemas import OrderItemInput
-from tests.node.runtime import test_continuous_backup
-from tests.node.runtime.test_continuous_backup import SHEET, BackedUpShop, configure
+from tests.support.backed_up_shop import SHEET, BackedUpShop, configure, patient_rounds, shop
 from tests.support.backups import get_sheet, write_file
 from tests.support.cli_runner import NodeCli
 from tests.support.network import run_cluster, wait_until
 
+__all__ = ["patient_rounds", "shop"]
+
+
 pytestmark = [pytest.mark.slow, pytest.mark.on_file]
-shop = test_continuous_backup.shop
-_patient_rounds = test_continuous_backup._patient_rounds
 MARKED_BUYER = "Marked Buyer 4711"
 
 

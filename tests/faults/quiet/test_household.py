@@ -31,14 +31,14 @@ from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscrip
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from tests.modules.shopping.builders import create_default_coop
-from tests.node.p2p.circuits.test_relay_server import RelayHarness, assert_spliced, harness, list_tokens, receive
-from tests.shop.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
-from tests.shop.site.test_admin_pages import log_in_admin
-from tests.shop.users.test_admin import coop, log_in, node, owner
+from tests.node.p2p.circuits.relay_harness import RelayHarness, assert_spliced, harness, list_tokens, receive
+from tests.shop.users.owner_shop import coop, log_in, node, owner
+from tests.support.admin_session import log_in_admin
 from tests.support.buyer_browser import BuyerBrowser, find_path
 from tests.support.jobs import run_due_jobs
 from tests.support.network import run_cluster, wait_until
 from tests.support.rpc import rpc
+from tests.support.smtp import FakeSmtpServer, mail_settings, smtp
 from tests.support.web_harness import HttpResponse, RunningNode, running_node
 
 pytestmark = pytest.mark.slow

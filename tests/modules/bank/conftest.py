@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.shop.payments.test_methods import add_method
+from tests.shop.payments.payment_steps import add_method
 from tests.support.bank_files import ACCOUNT
 from tests.support.order_environment import OrderEnvironment, create_environment
 

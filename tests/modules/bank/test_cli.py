@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.shop.orders.test_cli import open_offline_cli
-from tests.shop.payments.test_methods import add_method
+from tests.shop.payments.payment_steps import add_method
 from tests.support.bank_files import ACCOUNT, camt, camt_entry, parse_valid_pain
+from tests.support.offline_cli import open_offline_cli
 from tests.support.order_environment import OrderEnvironment, create_environment
 
 pytestmark = pytest.mark.slow

@@ -11,9 +11,9 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.modules.bank.rpc_schemas import CreditBankTransaction, ReopenBankTransaction, SettleBankTransaction
 from coopnode.modules.trade_accounts.rpc_schemas import IssueMonthlyInvoice
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
-from tests.modules.bank.test_service import REVERSAL, assign, buy, import_files, list_transactions, to_camt
+from tests.modules.bank.statements import REVERSAL, assign, buy, decide, import_files, list_transactions, to_camt
 from tests.modules.trade_accounts.trade_environment import get_balances, load_invoice_file, set_terms, ship_orders
-from tests.shop.payments.test_recording import get_state
+from tests.shop.payments.payment_steps import get_state
 from tests.support.bank_files import bank_csv, camt, camt_entry
 from tests.support.order_environment import ADDRESS, OrderEnvironment
 from tests.support.rpc import rpc
@@ -24,10 +24,6 @@ UNPAID = ("unpaid", 950)
 
 def invoice(shop: OrderEnvironment, order: str, **fields: Any) -> str:
     return str(shop.send_event("anna", order, "invoice", **fields)["invoices"][-1]["number"])
-
-
-def decide(shop: OrderEnvironment, request: Any, transaction: Any, **fields: Any) -> Any:
-    return shop.post.execute("anna", rpc(request), transaction=transaction["id"], **fields)
 
 
 def lose_import_history(shop: OrderEnvironment) -> None:

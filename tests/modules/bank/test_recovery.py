@@ -7,12 +7,11 @@ import pytest
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.bank.rpc_schemas import CreditBankTransaction, IgnoreBankTransaction, ReopenBankTransaction
 from coopnode.modules.books.rpc_schemas import CloseBooks, GetBookReport
-from tests.modules.bank.test_invoice_numbers import decide
-from tests.modules.bank.test_service import assign, buy, import_files, list_transactions, to_camt
+from tests.modules.bank.statements import assign, buy, decide, import_files, list_transactions, to_camt
 from tests.modules.trade_accounts.trade_environment import get_balances, set_terms
-from tests.node.p2p.messaging.test_recovery import back_up, catch_up, restore
-from tests.shop.payments.test_recording import get_state
+from tests.shop.payments.payment_steps import get_state
 from tests.support.bank_files import bank_csv
+from tests.support.message_recovery import back_up, catch_up, restore
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 

@@ -11,7 +11,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.modules.bank.rpc_schemas import ExportTransfers
 from coopnode.shop.payments import pain
 from coopnode.shop.payments.pain import PaymentInstruction, PaymentParty
-from tests.shop.payments.test_methods import add_method
+from tests.shop.payments.payment_steps import add_method
 from tests.support.bank_files import ACCOUNT, parse_valid_pain
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc

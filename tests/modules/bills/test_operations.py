@@ -13,53 +13,25 @@ from zipfile import ZipFile
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.modules.bank import operations as bank
-from coopnode.modules.bank.csv_reader import CsvLayout
-from coopnode.modules.bank.reader import read_statements
-from coopnode.modules.bank.rpc_schemas import (
-    AssignBankTransaction,
-    ImportBankStatements,
-    ListBankTransactions,
-    ReopenBankTransaction,
-)
-from coopnode.modules.bills import operations, service
-from coopnode.modules.bills.rpc_schemas import ExportBill, IssueBill, ListBills, SetCoopDetails
+from coopnode.modules.bank.rpc_schemas import AssignBankTransaction, ListBankTransactions, ReopenBankTransaction
+from coopnode.modules.bills import service
+from coopnode.modules.bills.rpc_schemas import IssueBill, SetCoopDetails
 from coopnode.modules.bills.tables import BillKey, BillRecord, BillTable
 from coopnode.modules.books.operations import export_books
 from coopnode.modules.books.rpc_schemas import ExportBooks, GetBookReport
 from coopnode.modules.ownership.rpc_schemas import DivideRebate
-from coopnode.modules.storefronts.rpc_schemas import GrantLicense, MarkCommissionsPaid
-from coopnode.node.inventory.rpc_schemas import AddListing
+from coopnode.modules.storefronts.rpc_schemas import MarkCommissionsPaid
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.guests.emails import decode_email
 from coopnode.shop.invoices.emails import iter_attachments
-from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
-from coopnode.shop.orders import buyer_automation
-from coopnode.shop.treasury.rpc_schemas import ExportJournal, GetStatement, RecordJournalEntry, SetTreasuryAccount
-from tests.node.p2p.messaging.test_recovery import back_up, restore
-from tests.shop.treasury.test_reports import FLOUR, appoint_treasurer, publish_all_accounts, set_policy
-from tests.support.bank_files import camt, camt_entry
-from tests.support.order_environment import INVOICE_SETTINGS, OrderEnvironment, create_environment
+from coopnode.shop.treasury.rpc_schemas import ExportJournal, GetStatement, RecordJournalEntry
+from tests.modules.bills.billing_coop import COOP_IBAN, MONTH, PARTY, download, get_bill, issue, open_coop, pay, sell
+from tests.shop.treasury.treasury_coop import appoint_treasurer, publish_all_accounts, set_policy
+from tests.support.message_recovery import back_up, restore
+from tests.support.order_environment import INVOICE_SETTINGS, OrderEnvironment
 from tests.support.rpc import rpc
-
-MONTH = "2027-01"
-COOP_IBAN = "DE02120300000000202051"
-PARTY = {"name": "Mill GmbH", "address": "Elm 3", "postcode": "10115", "city": "Berlin", "country": "DE"}
-CONTACT = {"vat_id": "DE136695976", "email": "office@example.org", "phone": "+49 30 123456"}
-
-
-def open_coop(directory: Path) -> OrderEnvironment:
-    env = create_environment(directory, others=("cara",))
-    set_policy(env.net, "fee_bp", 595)
-    appoint_treasurer(env.net, "cara")
-    env.post.execute("anna", rpc(AddListing), sku="rye", listing=FLOUR, quantity_milli=100_000)
-    env.post.execute("anna", rpc(GrantLicense), commission_bp=1_190)
-    env.post.execute("bert", rpc(SetInvoiceSettings), **INVOICE_SETTINGS | CONTACT)
-    env.post.execute("cara", rpc(SetTreasuryAccount), account={"name": "Co-op", "iban": COOP_IBAN, "bic": ""})
-    env.post.execute("cara", rpc(SetCoopDetails), **PARTY | CONTACT | {"name": "Valley eG", "address": "Hall 1"})
-    return env
 
 
 @pytest.fixture
@@ -68,55 +40,9 @@ def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
     coop.net.close()
 
 
-def sell(env: OrderEnvironment, *, is_direct: bool = True) -> str:
-    def place_order(tx: Transaction, context: NodeContext) -> str:
-        via = {"referrer": {"member": env.net["bert"].member_id, "storefront": "corner"}}
-        limit = buyer_automation.PriceLimit(30_000, "EUR")
-        return buyer_automation.request_quote(
-            MessageBox(tx, context),
-            env.net["anna"].member_id,
-            [("rye", 20)],
-            via,
-            {},
-            bytes(16),
-            seat=0,
-            price_limit=limit,
-        ).hex()
-
-    env.send_event("anna", order := env.post.execute("cara", place_order), "shipment")
-    env.send_event("cara", order, "receive")
-    if is_direct:
-        env.send_event("anna", order, "confirm_payment")
-    publish_all_accounts(env.post)
-    return str(order)
-
-
-def get_bill(env: OrderEnvironment, name: str) -> Any:
-    return env.post.execute(name, rpc(ListBills), period=MONTH)["bills"][0]
-
-
-def issue(env: OrderEnvironment, issuer: str, **fields: Any) -> str:
-    (number,) = env.post.execute(issuer, rpc(IssueBill), reference=get_bill(env, issuer)["reference"], **fields)[
-        "numbers"
-    ]
-    return str(number)
-
-
-def download(env: OrderEnvironment, name: str, number: str, file_format: Any = "ubl") -> bytes:
-    context = env.net[name].context
-    request = ExportBill(number, file_format)
-    return context.database.read(lambda tx: operations.export_bill(tx, context, request)).content
-
-
 def read_totals(env: OrderEnvironment, number: str) -> list[str | None]:
     root = ElementTree.fromstring(download(env, "anna", number))
     return [root.findtext(f".//{{*}}{name}") for name in ("TaxExclusiveAmount", "TaxAmount", "PayableAmount")]
-
-
-def pay(env: OrderEnvironment, name: str, minor: int, text: str, account: str = "") -> None:
-    account = account or (COOP_IBAN if name == "cara" else INVOICE_SETTINGS["iban"])
-    request = ImportBankStatements(read_statements(camt(camt_entry(minor, text), account=account), CsvLayout()))
-    env.post.execute(name, lambda tx, context: bank.import_statements(tx, context, request))
 
 
 def test_commission_is_invoiced_emailed_paid_booked_and_credited(env: OrderEnvironment) -> None:

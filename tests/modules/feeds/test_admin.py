@@ -12,8 +12,8 @@ from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.feeds.run_log import FeedTrigger
 from coopnode.modules.feeds.service import get_scheduler
 from coopnode.node.inventory.rpc_schemas import ListInventory
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.admin_session import AdminSession, log_in_admin
+from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 

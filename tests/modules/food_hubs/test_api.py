@@ -12,8 +12,8 @@ import pytest
 from coopnode.modules.feeds.rpc_schemas import AddFeed, RunFeed
 from coopnode.node.runtime.rpc_schemas import EnableFeature
 from coopnode.node.state.publisher import HaltReason
-from tests.modules.assistants.test_api import priced
 from tests.support import interop
+from tests.support.shop_setup import priced
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node, stock_record
 
 

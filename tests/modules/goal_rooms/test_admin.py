@@ -22,11 +22,11 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
     WriteTestimonial,
 )
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.admin_session import AdminSession, log_in_admin
 from tests.support.guest_browser import GuestBrowser, member_ids
+from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
+from tests.support.served_members import serve_member
 from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow

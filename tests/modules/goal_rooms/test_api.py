@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom, GetCalendarUrl, PerformRoomAction
-from tests.node.governance.test_calendar import parse_events
+from tests.support.calendars import parse_events
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 

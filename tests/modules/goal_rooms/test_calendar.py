@@ -12,7 +12,7 @@ from coopnode.common.errors import NotFoundError
 from coopnode.modules.goal_rooms import calendar
 from coopnode.modules.goal_rooms.rpc_schemas import GetCalendarUrl
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
-from tests.node.governance.test_calendar import parse_events
+from tests.support.calendars import parse_events
 from tests.support.rpc import rpc
 from tests.support.voting import open_poll
 

@@ -22,11 +22,11 @@ from coopnode.shop.buyers.guests.email_consent import EmailSubscription
 from coopnode.shop.notifications import scheduler
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment, create_guest_room
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
-from tests.shop.notifications.test_scheduler import let_scheduler_run
+from tests.shop.notifications.scheduling import let_scheduler_run
 from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
+from tests.support.served_members import serve_member
+from tests.support.smtp import FakeSmtpServer, mail_settings, smtp
 from tests.support.web_harness import RunningNode, wait_until
 from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
 

@@ -9,8 +9,8 @@ import pytest
 from coopnode.modules.goal_rooms import key_announcements
 from coopnode.modules.goal_rooms import service as room_service
 from coopnode.node.governance.members.rpc_schemas import RotateKey
+from tests.modules.goal_rooms.raw_entries import get_chat, get_tips, send_entries, sign_raw_entry
 from tests.modules.goal_rooms.room_environment import RoomEnvironment
-from tests.modules.goal_rooms.test_handlers import get_chat, get_tips, send_entries, sign_raw_entry
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
 

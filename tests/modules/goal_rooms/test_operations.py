@@ -14,8 +14,8 @@ from coopnode.modules.goal_rooms.service import DecodedRoomEntry
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.protocol.goal_rooms import entry
 from coopnode.protocol.messaging import messages
+from tests.modules.goal_rooms.raw_entries import get_tips, send_entries
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_guest_room
-from tests.modules.goal_rooms.test_handlers import get_tips, send_entries
 from tests.support.rpc import rpc
 
 

@@ -19,7 +19,7 @@ from coopnode.shop.payments.methods import save_payment_methods
 from coopnode.shop.payments.rpc_schemas import PaymentMethodSettings
 from coopnode.shop.users.rpc_schemas import AddUser
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment
-from tests.shop.treasury.test_reports import set_policy
+from tests.shop.treasury.treasury_coop import set_policy
 from tests.support.rpc import rpc
 
 PROSPECT = 1

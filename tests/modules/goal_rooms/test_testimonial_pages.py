@@ -5,8 +5,8 @@ from __future__ import annotations
 from coopnode.modules.goal_rooms.rpc_schemas import WriteTestimonial
 from tests.modules.goal_rooms.room_environment import GOAL, create_environment
 from tests.modules.goal_rooms.testimonial_builders import make_testimonial_record, sign_testimonial
-from tests.shop.products.test_catalog import HOSTILE_TEXT, parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
+from tests.support.html_pages import HOSTILE_TEXT, parse_page
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.web_harness import MemberNode, running_node

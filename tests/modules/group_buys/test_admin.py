@@ -12,8 +12,8 @@ from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from tests.modules.group_buys import group_buy_environment
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.admin_session import AdminSession, log_in_admin
+from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, MemberNode, RunningNode, running_node
 

@@ -9,7 +9,7 @@ import pytest
 
 from tests.modules.group_buys import group_buy_environment
 from tests.modules.group_buys.group_buy_environment import GroupBuyEnvironment
-from tests.shop.orders.test_cli import open_offline_cli
+from tests.support.offline_cli import open_offline_cli
 
 pytestmark = pytest.mark.slow
 

@@ -38,7 +38,8 @@ from coopnode.shop.treasury.rpc_schemas import GetTreasuryReport
 from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
 from tests.modules.group_buys import group_buy_environment
 from tests.modules.group_buys.group_buy_environment import OIL, GroupBuyEnvironment
-from tests.shop.treasury.test_reports import publish_all_accounts, set_policy
+from tests.modules.group_buys.organizer_backup import back_up_organizer, restore_organizer
+from tests.shop.treasury.treasury_coop import publish_all_accounts, set_policy
 from tests.support.module_hooks import list_obligations, without_hooks
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, get_coop_state, run_poll
@@ -297,25 +298,6 @@ def test_automatic_rejection_is_translated(group_buy_env: GroupBuyEnvironment) -
 
 
 # Recovery from backups
-
-
-def back_up_organizer(environment: GroupBuyEnvironment) -> None:
-    environment.net.back_up("bert", "backup")
-    environment.net.start("bert")
-    environment.net.connect("bert")
-
-
-def restore_organizer(environment: GroupBuyEnvironment) -> None:
-    environment.post.run_maintenance()
-    environment.net.connect("bert")
-    environment.net.stop("bert")
-    environment.net.restore("bert", "backup")
-    environment.net.start("bert")
-    environment.net.connect("bert")
-    for _ in range(3):
-        environment.post.publish_contacts()
-        environment.post.deliver_all()
-        environment.advance_time(1)
 
 
 def test_restored_organizer_does_not_order_twice(group_buy_env: GroupBuyEnvironment) -> None:

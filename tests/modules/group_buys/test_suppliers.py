@@ -27,9 +27,9 @@ from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.rpc_schemas import CloseOrder, ListOrders, SubmitOrderAction
 from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry
 from tests.modules.group_buys.group_buy_environment import OIL, GroupBuyEnvironment, create_environment
-from tests.modules.group_buys.test_service import back_up_organizer, restore_organizer
-from tests.shop.orders.test_cli import open_offline_cli
-from tests.shop.treasury.test_reports import appoint_treasurer
+from tests.modules.group_buys.organizer_backup import back_up_organizer, restore_organizer
+from tests.shop.treasury.treasury_coop import appoint_treasurer
+from tests.support.offline_cli import open_offline_cli
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
 

@@ -12,8 +12,8 @@ from coopnode.common.image_processing import LARGE_SIZE_PX, THUMBNAIL_SIZE_PX
 from coopnode.modules.guides.brands.rpc_schemas import GrantBrandLicense, SetBrand
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.storage.image_store import ImageStore
-from tests.shop.products.test_catalog import HOSTILE_TEXT, parse_page
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.admin_session import AdminSession, log_in_admin
+from tests.support.html_pages import HOSTILE_TEXT, parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 

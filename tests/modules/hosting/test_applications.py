@@ -20,7 +20,7 @@ from coopnode.node.governance.members.rpc_schemas import CreateInvitation, ListI
 from coopnode.node.runtime.setup.draft import load_draft
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.invitation import format_invitation, parse_invitation
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
 from tests.support.cli_runner import NodeCli
 from tests.support.web_harness import HttpResponse, LocalCoop, RunningNode, running_node
 

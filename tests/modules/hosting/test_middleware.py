@@ -23,7 +23,7 @@ from coopnode.node.runtime.archives import archive_encryption
 from coopnode.node.server.middleware import rate_limit
 from coopnode.node.state import keystore
 from coopnode.shop.users import admin_sessions, login_throttle
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
 from tests.support.buyer_browser import BuyerBrowser, enable_email, find_path, take_emails
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node

@@ -18,11 +18,11 @@ from coopnode.shop.treasury.rpc_schemas import (
     RecordJournalEntry,
     ReverseJournalEntry,
 )
-from tests.node.governance.test_member_names import rename
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.shop.treasury.test_audits import leave
-from tests.shop.treasury.test_payouts import MONTH, get_figure, get_report, list_items, record
-from tests.shop.treasury.test_reports import appoint_treasurer, set_policy
+from tests.shop.treasury.audit_steps import leave
+from tests.shop.treasury.journal_steps import MONTH, get_figure, get_report, list_items, record
+from tests.shop.treasury.treasury_coop import appoint_treasurer, set_policy
+from tests.support.member_names import rename
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import run_poll

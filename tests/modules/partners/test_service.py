@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 import io
 import re
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from contextlib import closing
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from html import unescape
 from pathlib import Path
 from urllib.parse import parse_qsl
@@ -26,68 +26,19 @@ from coopnode.modules.partners.rpc_schemas import (
     EnablePartner,
     RemovePartner,
 )
-from coopnode.node.governance.rpc_schemas import CastBallot, GetProposal
 from coopnode.node.p2p.peer_client import fetch_untrusted
 from coopnode.node.runtime.rpc_schemas import DisableFeature
 from coopnode.node.storage.image_store import ImageStore
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.shop.moderation.rpc_schemas import HideTarget, ListReports, UnhideTarget
-from tests.modules.assistants.test_api import priced, set_config
-from tests.shop.site.test_admin_pages import log_in_admin
-from tests.support.web_harness import LocalCoop, OffsetClock, RunningNode, running_node, wait_until
+from tests.modules.partners.partnership import Partnership, download, get_id
+from tests.support.admin_session import log_in_admin
+from tests.support.shop_setup import priced, set_config
+from tests.support.web_harness import LocalCoop, OffsetClock, running_node, wait_until
 
 pytestmark = pytest.mark.slow
 
 FAILED = "cannot be searched"
-Attack = Callable[[str, bytes], Awaitable[bytes]]
-
-
-def get_id(shop: RunningNode) -> str:
-    return shop.node.context.require_coop().coop_id.hex()
-
-
-async def download(shop: RunningNode, path: str) -> bytes:
-    async with shop.client.get(shop.url + path) as response:
-        return await response.read()
-
-
-@dataclass
-class Partnership:
-    north: RunningNode
-    south: RunningNode
-    clock: OffsetClock
-    proxy_url: str = ""
-    attack: Attack | None = None
-    requests: list[web.BaseRequest] = field(default_factory=list)
-    search_count: int = 0
-
-    async def relay(self, request: web.BaseRequest) -> web.Response:
-        self.requests.append(request)
-        body = await download(self.south, request.raw_path)
-        return web.Response(body=await self.attack(request.raw_path, body) if self.attack else body)
-
-    async def vote(self, shop: RunningNode, request: AddPartner | RemovePartner) -> None:
-        poll = (await shop.node.execute(request)).id
-        while (state := (await shop.node.execute(GetProposal(poll))).state) != "enacted":
-            assert state not in ("failed", "rejected")
-            if state == "open":
-                await shop.node.execute(CastBallot(poll, "yes"))
-                self.clock.ahead_ms += 120_000
-            self.clock.ahead_ms += 1_000
-            await shop.node.run_action(shop.node.context.process_pending)
-
-    async def get_status(self) -> str:
-        return (await self.north.node.execute(CheckPartners())).partners[0].status
-
-    async def search(self, **headers: str) -> str:
-        """Search for honey, with a text that is new to the cache."""
-        self.search_count += 1
-        response = await self.north.get(f"/partners?q=honey{'!' * self.search_count}&near=52.5,13.4", headers=headers)
-        assert response.status == 200
-        return unescape(response.text)
-
-    def count_searches(self) -> int:
-        return sum(request.path == "/api/v1/products" for request in self.requests)
 
 
 @pytest.fixture

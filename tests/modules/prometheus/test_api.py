@@ -8,7 +8,7 @@ from dataclasses import replace
 from aiohttp import HttpVersion10
 
 from coopnode.modules.prometheus.api import can_read_metrics
-from tests.node.server.monitoring.test_endpoints import node, read_metrics, request_from
+from tests.support.monitoring import node, read_metrics, request_from
 from tests.support.web_harness import RunningNode
 
 __all__ = ["node"]

@@ -27,10 +27,10 @@ from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetDeliveryDays, SetShippingMethod
 from coopnode.shop.site.rendering import get_cart_cookie_name
 from tests.modules.shopping.builders import product_records
-from tests.shop.products.test_catalog import parse_page
 from tests.support import cxml
 from tests.support.buyer_browser import BuyerBrowser, enable_email
 from tests.support.companies import create_company
+from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, running_node, wait_until
 

@@ -10,9 +10,9 @@ import pytest
 from coopnode.modules.rfqs.rpc_schemas import AddRfq, ListRfqQuotes, ListRfqs
 from coopnode.modules.rfqs.tables import RfqResponseRow, RfqResponseTable
 from coopnode.protocol.goal_rooms import rfq_response
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
 from tests.support.guest_browser import hidden_fields, member_ids
+from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 

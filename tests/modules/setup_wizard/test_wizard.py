@@ -30,8 +30,8 @@ from coopnode.node.state.context import open_context
 from coopnode.node.storage.engines import open_read_only
 from coopnode.shop.users import passwords
 from coopnode.shop.users.tables.users import UserTable
-from tests.shop.site.test_admin_pages import AdminSession, coop, log_in_admin, member, node
-from tests.shop.site.test_settings import cheap_key_derivation
+from tests.shop.site.admin_shop import cheap_key_derivation, coop, member, node
+from tests.support.admin_session import AdminSession, log_in_admin
 from tests.support.backups import write_old_file
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, MemberNode, RunningNode, running_node, wait_until

@@ -40,7 +40,7 @@ from coopnode.shop.notifications.tables.notifications import DeliveryChannel
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.tables.orders import OrderTable
 from tests.modules.companies.company_environment import ABE, ADMIN, RITA, CompanyEnvironment, create_company_environment
-from tests.shop.shipping.test_delivery_days import set_days, set_time
+from tests.shop.shipping.schedules import set_days, set_time
 from tests.support.companies import get_user
 from tests.support.dashboard import get_tasks
 from tests.support.module_hooks import list_obligations

@@ -29,7 +29,7 @@ from coopnode.shop.payments.rpc_schemas import (
     RefundCardPayment,
     RemovePaymentMethod,
 )
-from tests.shop.payments.test_recording import DAY_MINUTES, get_state, record
+from tests.shop.payments.payment_steps import DAY_MINUTES, get_state, record
 from tests.support.jobs import run_due_jobs
 from tests.support.module_hooks import list_obligations
 from tests.support.order_environment import OrderEnvironment

@@ -28,7 +28,7 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.treasury.rpc_schemas import GetTreasuryReport
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.shop.treasury.test_reports import FLOUR, buy_flour, get_member_totals, publish_all_accounts
+from tests.shop.treasury.treasury_coop import FLOUR, buy_flour, get_member_totals, publish_all_accounts
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, get_coop_state, sync_all

@@ -36,7 +36,7 @@ from coopnode.shop.orders.rpc_schemas import BuyItems
 from coopnode.shop.orders.tax_exemptions import get_exemption_reason
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.modules.trade_accounts.trade_environment import export_accounting, get_balances, open_account, set_terms
-from tests.shop.payments.test_methods import add_method
+from tests.shop.payments.payment_steps import add_method
 from tests.support.dashboard import get_tasks
 from tests.support.module_hooks import list_obligations, without_hooks
 from tests.support.notifications import get_due_notifications

@@ -12,7 +12,7 @@ from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, GetCus
 from coopnode.modules.trade_accounts.views import count_tasks
 from coopnode.shop.invoices import archive
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
-from tests.modules.bank.test_service import import_files
+from tests.modules.bank.statements import import_files
 from tests.modules.trade_accounts.trade_environment import (
     export_accounting,
     get_balances,

@@ -6,11 +6,11 @@ from coopnode.modules.trade_accounts.rpc_schemas import GetCustomer, ListCustome
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
-from tests.modules.companies.test_account_pages import ADA, PATH, coop, open_checkout, set_up_company, shop
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.modules.companies.company_shop import ADA, PATH, coop, open_checkout, set_up_company, shop
+from tests.support.admin_session import log_in_admin
 from tests.support.buyer_browser import take_emails
 from tests.support.guest_browser import hidden_fields
+from tests.support.html_pages import parse_page
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.web_harness import LocalCoop, RunningNode
 

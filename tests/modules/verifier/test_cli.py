@@ -17,9 +17,9 @@ from coopnode.protocol.goal_rooms import testimonial as room_testimonial
 from coopnode.protocol.goal_rooms.testimonial import SignedTestimonial
 from tests.modules.goal_rooms.testimonial_builders import make_testimonial_record as record_of
 from tests.modules.goal_rooms.testimonial_builders import sign_testimonial
-from tests.protocol.governance.test_state_proofs import make_chain
+from tests.protocol.governance.recording_coop import make_chain
 from tests.protocol.offer_cases import OfferCase, offer_cases
-from tests.protocol.orders.test_order_proof import make_accepted_order_messages, make_proof
+from tests.protocol.orders.sample_proofs import make_accepted_order_messages, make_proof
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll

@@ -9,7 +9,7 @@ import pytest
 
 from tests.mutation.defenses.__main__ import DefenseResult, run_tests, run_without_defense
 from tests.mutation.defenses.mutants import DEFENSE_MUTANTS, DefenseMutant
-from tests.test_threat_model import CITED_TESTS, DEFENSES
+from tests.support.threat_model import CITED_TESTS, DEFENSES
 
 pytestmark = pytest.mark.slow
 

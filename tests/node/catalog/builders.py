@@ -13,8 +13,12 @@ from coopnode.node.catalog.search.documents import hash_listing
 from coopnode.node.catalog.search.index import SearchIndex
 from coopnode.node.catalog.search.ranking_context import RankingContext
 from coopnode.node.catalog.search.stock_bitmap import StockBitmap
+from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.encoding import encode
+from coopnode.protocol.limits import STREAM_PUBLIC
+
+ANNA, BERT = (StreamId(bytes([byte]) * 20, STREAM_PUBLIC) for byte in (1, 2))
 
 Listing = dict[str, Any]
 

@@ -9,12 +9,12 @@ import pytest
 
 from coopnode.node.governance import offices
 from coopnode.shop.notifications.scheduler import get_due_reminders
-from tests.node.governance.test_elections import publish_names
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.products.test_catalog import parse_page
 from tests.support.dashboard import get_tasks
+from tests.support.html_pages import parse_page
+from tests.support.member_names import publish_names
 from tests.support.members import InMemoryCoop
 from tests.support.network_runner import NetworkCliRunner, create_cli_runners
+from tests.support.served_members import serve_member
 from tests.support.voting import advance_time, assert_quiescent, get_coop_state
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]

@@ -15,12 +15,12 @@ from coopnode.node.p2p import anti_entropy, ballot_confirmation, dialer
 from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.node.state.consensus import own_ballots
 from coopnode.protocol.governance.statements import decode_statement
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
+from tests.support.html_pages import parse_page
 from tests.support.members import InMemoryCoop
 from tests.support.network import run_cluster, wait_until
 from tests.support.rpc import rpc
+from tests.support.served_members import serve_member
 from tests.support.voting import advance_time, cast_ballots, heal_network, open_poll, partition_network
 from tests.support.web_harness import RunningNode
 

@@ -8,6 +8,7 @@ import pytest
 
 from coopnode.node.governance import calendar
 from coopnode.node.governance.schemas import ProposalEffectSchema, ProposalSchema
+from tests.support.calendars import parse_events
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 
@@ -37,21 +38,6 @@ def make_proposal(state: str = "open", **overrides: Any) -> ProposalSchema:
         **overrides,
     }
     return ProposalSchema(**fields)
-
-
-def parse_events(text: str) -> list[dict[str, str]]:
-    """Unfold a calendar and return the properties of each event."""
-    assert text.endswith("\r\n")
-    lines = text.replace("\r\n ", "").split("\r\n")[:-1]
-    assert (lines[0], lines[-1]) == ("BEGIN:VCALENDAR", "END:VCALENDAR")
-    events: list[dict[str, str]] = []
-    for line in lines:
-        name, _, value = line.partition(":")
-        if line == "BEGIN:VEVENT":
-            events.append({})
-        elif events:
-            events[-1].setdefault(name, value)
-    return events
 
 
 def test_open_poll_has_closing_event() -> None:

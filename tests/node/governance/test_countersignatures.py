@@ -2,21 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
 from coopnode.node.governance import countersignatures
 from coopnode.node.governance.members.rpc_schemas import LeaveCoop
-from coopnode.node.state import own_records
-from coopnode.node.state.context import NodeContext
-from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import countersignatures as catalog_countersignatures
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.countersignatures import COUNTERSIGNED, RECORD_COPIES
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.treasury.journal import JOURNAL_COLLECTION
 from coopnode.shop.treasury.rpc_schemas import GetTreasuryReport, RecordJournalEntry
+from tests.shop.treasury.raw_records import get_record_keys, publish_rows
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll
@@ -51,24 +47,12 @@ def run_countersigning(net: InMemoryCoop, *names: str) -> None:
         net.run_operation(name, lambda tx, context: countersignatures.countersign_ended_terms(tx, context))
 
 
-def publish_rows(net: InMemoryCoop, by: str, *rows: tuple[str, bytes, Any]) -> None:
-    """Publish records that an honest node would not."""
-    net.run_operation(by, lambda tx, context: own_records.publish_records(tx, context, rows))
-
-
 def get_balances(net: InMemoryCoop) -> list[str]:
     """Return the treasury balance according to each node."""
     reports = [
         net.run_operation(name, rpc(GetTreasuryReport), period=YEAR)["currencies"] for name in net.get_online_names()
     ]
     return [currencies[0]["balance"]["text"] if currencies else "" for currencies in reports]
-
-
-def get_record_keys(net: InMemoryCoop, name: str, collection: str) -> list[bytes]:
-    def read(tx: Transaction, context: NodeContext) -> list[bytes]:
-        return list(own_records.get_own_records(tx, context, collection))
-
-    return net.run_operation(name, read)
 
 
 def deny_entries(net: InMemoryCoop) -> None:

@@ -15,6 +15,7 @@ from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.shop.notifications.scheduler import get_due_reminders, mark_reminder_sent
 from tests.support.dashboard import get_tasks
+from tests.support.member_names import publish_names
 from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.rpc import rpc
 from tests.support.voting import (
@@ -31,12 +32,6 @@ from tests.support.voting import (
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 
 NINE = ("anna", "bert", "cora", "dora", "emil", "fred", "gina", "hugo", "ines")
-
-
-def publish_names(net: InMemoryCoop) -> None:
-    """Let every member publish their name."""
-    for name in net.members:
-        net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
 
 
 def test_candidates_are_shown_by_own_name_not_proposers_label(net: InMemoryCoop) -> None:

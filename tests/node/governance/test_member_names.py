@@ -19,6 +19,7 @@ from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.node.state.trading_names import TradingNames
 from coopnode.protocol.p2p.items import ItemKind
 from tests.protocol.builders import make_coop
+from tests.support.member_names import rename
 from tests.support.members import InMemoryCoop, force_rename, sign_contact
 from tests.support.rpc import rpc
 
@@ -92,12 +93,6 @@ def test_own_node_refuses_a_taken_name(net: InMemoryCoop) -> None:
             net.run_operation("bert", rpc(SetProfile), profile={"name": name})
         with pytest.raises(InvalidInputError, match="could be mistaken"):
             net.run_operation("bert", rpc(SetStorefront), name=name)
-
-
-def rename(net: InMemoryCoop, member: str, name: str) -> None:
-    net[member].context.config = replace(net[member].context.config, name=name)
-    net.run_operation(member, lambda tx, context: context.publish_contact(tx, []))
-    net.run_checks()
 
 
 def get_names(net: InMemoryCoop) -> list[str]:

@@ -14,8 +14,8 @@ from coopnode.node.governance.labels import PhraseRenderer, get_parameter_label
 from coopnode.node.governance.minutes import MinutesCache
 from coopnode.node.storage import Transaction
 from coopnode.protocol.governance.parameters import PARAMETERS
-from tests.node.state.consensus.test_recovery import MAJORITY_WAIT_S, call_reconvene
 from tests.support.members import InMemoryCoop
+from tests.support.reconvening import MAJORITY_WAIT_S, call_reconvene
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]

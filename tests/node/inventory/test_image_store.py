@@ -5,21 +5,14 @@ from __future__ import annotations
 import errno
 import os
 from hashlib import sha256
-from io import BytesIO
 from pathlib import Path
 
 import pytest
-from PIL import Image
 
 from coopnode.common.errors import NodeError
 from coopnode.node.storage import image_store
 from coopnode.node.storage.image_store import ImageStore, get_image_path
-
-
-def make_image(number: int = 0) -> bytes:
-    buffer = BytesIO()
-    Image.new("RGB", (40, 40), (number, 90, 90)).save(buffer, "PNG")
-    return buffer.getvalue()
+from tests.node.inventory.images import make_image
 
 
 def make_digest(number: int) -> str:

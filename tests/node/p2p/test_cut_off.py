@@ -12,9 +12,9 @@ from coopnode.common import i18n
 from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.p2p.cut_off import get_cut_off_since_ms
 from coopnode.node.runtime.connectivity.report import get_report
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
 from tests.support.cli_runner import NodeCli
+from tests.support.html_pages import parse_page
 from tests.support.metrics import parse_unlabeled_metrics
 from tests.support.network import LiveNode, run_cluster, wait_until
 from tests.support.web_harness import RunningNode

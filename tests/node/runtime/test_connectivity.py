@@ -15,12 +15,12 @@ from coopnode.node.runtime.connectivity import report as connectivity
 from coopnode.node.runtime.connectivity.findings import describe_invitation_problem
 from coopnode.node.runtime.connectivity.models import ConnectivityReport
 from coopnode.protocol.durations import DAY_MS
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
 from tests.support.connectivity import build_scenarios
+from tests.support.html_pages import parse_page
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
+from tests.support.served_members import serve_member
 from tests.support.voting import advance_time, get_coop_state
 from tests.support.web_harness import LocalCoop, MemberNode, running_node
 

@@ -25,8 +25,8 @@ from coopnode.node.server.control_operations import ControlOperations
 from coopnode.node.server.shutdown import ShutdownController
 from coopnode.node.state.rpc import mutation
 from coopnode.shop.taxes.rpc_schemas import ListTaxRates, SetTaxRate, TaxRateRow
-from tests.shop.site.test_access_control import start_session
 from tests.shop.webhooks.shop import serve_shop
+from tests.support.admin_session import start_session
 from tests.support.order_environment import OrderEnvironment, create_environment
 
 pytestmark = pytest.mark.slow

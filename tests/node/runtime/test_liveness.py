@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
@@ -27,12 +27,20 @@ from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.p2p import overlay
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.shop.notifications import scheduler
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
 from tests.support.cli_runner import NodeCli
+from tests.support.html_pages import parse_page
+from tests.support.liveness import (
+    create_coop,
+    create_settled_coop,
+    get_report,
+    get_step,
+    publish_urls,
+    wait_for_connections,
+)
 from tests.support.members import InMemoryCoop, set_initial_policy, sign_statement
 from tests.support.metrics import parse_unlabeled_metrics
-from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
+from tests.support.network import LiveNode, run_cluster, wait_until
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, get_coop_state, get_member_name, open_poll, sync_all
 from tests.support.web_harness import RunningNode
@@ -43,31 +51,8 @@ NAMES = ("anna", "bert", "cora", "dora", "emil")
 HOUR_MS = 3_600_000
 
 
-def create_coop(net: InMemoryCoop, *names: str) -> None:
-    """Create a co-op whose members have published their names and a direct address."""
-    net.create_coop(*names)
-    for name in names:
-        publish_urls(net, name, [f"http://{name}.test"])
-
-
-def publish_urls(net: InMemoryCoop, name: str, urls: list[str]) -> None:
-    net.run_operation(name, lambda tx, context: context.publish_contact(tx, urls))
-
-
-def get_report(net: InMemoryCoop, name: str = "anna", *, connected: Iterable[str] | None = None) -> LivenessReport:
-    """Return the report of a node that is connected to the given nodes, by default to all that are running."""
-    context = net[name].context
-    peers = [net[peer].member_id for peer in (net.members if connected is None else connected) if peer != name]
-    return context.database.read(liveness.build_report, context, peers)
-
-
 def get_codes(report: LivenessReport) -> list[str]:
     return [finding.code for finding in report.findings]
-
-
-def get_step(report: LivenessReport) -> str:
-    assert report.continuation is not None
-    return report.continuation.step
 
 
 def get_missing(report: LivenessReport) -> list[str]:
@@ -322,21 +307,6 @@ def test_applicant_is_told_the_obstacle(
 
 
 # Running nodes
-
-
-async def create_settled_coop(cluster: LiveCluster, *names: str) -> LiveNode:
-    """Create a co-op in which every node knows that all are tellers, and return the founder's node."""
-    shops = await cluster.create_coop(*names)
-    await wait_until(lambda: all(len(shop.context.require_state().tellers) == len(names) for shop in shops))
-    read = shops[0].context.database.read
-    topic = statements.CONTACT.encode()
-    await wait_until(lambda: len(read(lambda tx: tx.gossip_items.list_by_topic(topic))) == len(names), "for the names")
-    await wait_for_connections(shops[0], len(names) - 1)
-    return shops[0]
-
-
-async def wait_for_connections(shop: LiveNode, count: int) -> None:
-    await wait_until(lambda: len(shop.node.cut_off_monitor.list_connected_members()) == count, "for the connections")
 
 
 @asynccontextmanager

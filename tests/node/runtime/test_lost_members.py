@@ -10,9 +10,9 @@ import pytest
 
 from coopnode.node.governance.members.rpc_schemas import CallToReconvene
 from coopnode.node.governance.rpc_schemas import CreateProposal
-from tests.node.runtime.test_liveness import create_coop, get_report
-from tests.node.state.consensus.test_recovery import NAMES
+from tests.support.liveness import create_coop, get_report
 from tests.support.members import BEGIN_US, FakeClock, InMemoryCoop
+from tests.support.reconvening import NAMES
 from tests.support.rpc import rpc
 from tests.support.voting import assert_chain_consistent, cast_ballots, get_coop_state, get_member_name
 

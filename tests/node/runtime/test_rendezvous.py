@@ -21,17 +21,17 @@ from coopnode.node.runtime.backups import restore, search
 from coopnode.node.runtime.backups.rendezvous import HolderRendezvous
 from coopnode.node.runtime.backups.stores import MemberStore, StoreError
 from coopnode.protocol.backups import format_name
-from tests.node.runtime import test_continuous_backup
-from tests.node.runtime.test_continuous_backup import SHEET, BackedUpShop
+from tests.support.backed_up_shop import SHEET, BackedUpShop, patient_rounds, shop
 from tests.support.members import create_data_dir
 from tests.support.network import LiveNode, wait_until
 from tests.support.rpc import rpc
 from tests.system.network import find_free_port
 
+__all__ = ["patient_rounds", "shop"]
+
+
 pytestmark = [pytest.mark.slow, pytest.mark.on_file]
 OPTIONS = restore.RestoreOptions(SHEET)
-shop = test_continuous_backup.shop
-_patient_rounds = test_continuous_backup._patient_rounds
 
 
 async def keep_dialing(live: LiveNode, url: str) -> None:

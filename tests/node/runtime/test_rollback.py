@@ -17,7 +17,7 @@ from coopnode.common.errors import NodeError
 from coopnode.modules.hub.cli import migrate_database
 from coopnode.node.storage import StorageError, open_database, salvage, snapshot
 from coopnode.node.storage.migrations import _create_migration, is_additive
-from tests.node.storage.test_versions import KILLED_MIGRATION_SCRIPT, ROOT
+from tests.node.storage.old_databases import KILLED_MIGRATION_SCRIPT, ROOT
 from tests.support import postgres
 from tests.support.migrations import pending_migrations
 

@@ -16,7 +16,7 @@ from coopnode.node.runtime.backups import upgrade
 from coopnode.node.state import context, keystore
 from coopnode.node.storage import StorageError, open_database
 from coopnode.node.storage.image_store import get_image_path
-from tests.node.storage.test_versions import create_old_database, read_applied_migrations
+from tests.node.storage.old_databases import create_old_database, read_applied_migrations
 from tests.support.backups import read_single_copy
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 

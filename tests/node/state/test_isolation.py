@@ -28,10 +28,10 @@ from coopnode.protocol.governance import actions
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.shop.orders import handlers, treasury_reporting
 from coopnode.shop.orders.tables.orders import OrderTable
-from tests.node.server.api.test_governance import serve_member
 from tests.support.members import InMemoryCoop, sign_contact
 from tests.support.network import run_cluster, wait_until
 from tests.support.order_environment import OrderEnvironment, create_environment
+from tests.support.served_members import serve_member
 from tests.support.voting import advance_time, assert_chain_consistent, get_poll, open_poll, run_poll
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -13,8 +12,13 @@ import pytest
 from coopnode.protocol.crypto import keys
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
 from tests.protocol.builders import derive_bytes, raises_rejection
-
-VECTORS = Path(__file__).parents[3].parent / "shared" / "vectors"
+from tests.protocol.crypto.ed25519_vectors import (
+    LOW_ORDER,
+    NOT_CANONICAL,
+    VECTORS,
+    encode_little_endian,
+    load_published_vectors,
+)
 
 SEED = derive_bytes("signer")
 PUBLIC = keys.derive_public_key(SEED)
@@ -27,14 +31,6 @@ RFC_PUBLIC = bytes.fromhex("3d4017c3e843895a92b70aa74d1b7ebc9c982ccf2ec4968cc0cd
 RFC_SIGNATURE = bytes.fromhex(
     "92a009a9f0d4cab8720e820b5f642540a2b27b5416503f8fb3762223ebdb69da085ac1e43e15996e458f3613d0f11d8c387b2eaeb4302aeeb00d291612bb0c00"
 )
-
-
-def encode_little_endian(number: int, sign: int = 0) -> bytes:
-    return (number | sign << 255).to_bytes(32, "little")
-
-
-LOW_ORDER = sorted(keys.LOW_ORDER_Y)
-NOT_CANONICAL = [keys.FIELD_PRIME, keys.FIELD_PRIME + 1, 2**255 - 1]
 
 
 def test_own_signature_is_accepted() -> None:
@@ -155,19 +151,6 @@ def test_seed_of_wrong_length_raises_internal_error(act: Any) -> None:
 
 def test_key_id_is_hash_prefix() -> None:
     assert keys.compute_key_id(PUBLIC) == hashlib.sha256(PUBLIC).digest()[:8]
-
-
-@cache
-def load_published_vectors() -> dict[tuple[str, int], tuple[str, str, str]]:
-    """Return the hex public key, signature and message of each vector, keyed by set and number."""
-    cases: dict[tuple[str, int], tuple[str, str, str]] = {}
-    for number, case in enumerate(json.loads((VECTORS / "ed25519-speccheck" / "cases.json").read_bytes())):
-        cases["speccheck", number] = (case["pub_key"], case["signature"], case["message"])
-    wycheproof = json.loads((VECTORS / "wycheproof" / "ed25519_test.json").read_bytes())
-    for group in wycheproof["testGroups"]:
-        for case in group["tests"]:
-            cases["wyche", case["tcId"]] = (group["publicKey"]["pk"], case["sig"], case["msg"])
-    return cases
 
 
 @pytest.mark.skipif(not VECTORS.is_dir(), reason="shared: the published vectors were not found next to the repository")

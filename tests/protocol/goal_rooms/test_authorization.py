@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from tests.protocol.builders import FAST_SETTINGS
-from tests.protocol.goal_rooms.test_incremental_reducer import reduce_incrementally
+from tests.protocol.goal_rooms.histories import reduce_incrementally
 from tests.protocol.room_harness import (
     BUYER,
     EXPERT,

@@ -11,28 +11,10 @@ from coopnode.protocol.crypto import signing
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import InternalError, RejectionReason
 from coopnode.protocol.goal_rooms import entry
-from coopnode.protocol.goal_rooms.entry import RoomEntry
 from coopnode.protocol.limits import EPOCHS_PER_KEY, MAX_ENTRY_TEXT_BYTES
 from coopnode.protocol.messaging.messages import make_party_id
 from tests.protocol.builders import COOP, OTHER_COOP, derive_bytes, make_member, raises_rejection
-
-ANNA = make_member(1)
-SALT = derive_bytes("salt")[:16]
-COMMENTS = [{"type": "comment", "text": "Good morning"}]
-
-
-def make_entry(payload: bytes = b"", **overrides: Any) -> RoomEntry:
-    defaults: dict[str, Any] = {
-        "room_id": None,
-        "author": make_party_id(ANNA.member_id),
-        "epoch": 0,
-        "parents": (),
-        "at_ms": 1,
-        "is_chat": True,
-        "coop_id": COOP,
-        "seed": ANNA.seed,
-    }
-    return entry.sign_entry(payload or entry.encode_payload(COMMENTS, SALT), **{**defaults, **overrides})
+from tests.protocol.goal_rooms.entries import ANNA, COMMENTS, SALT, make_entry
 
 
 def make_entry_bytes(**overrides: Any) -> bytes:

@@ -8,39 +8,18 @@ from hypothesis import given
 
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.goal_rooms import causal_order
-from coopnode.protocol.goal_rooms import reducer as room_reducer
-from coopnode.protocol.goal_rooms.causal_order import CausalOrder
-from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from tests.protocol.builders import FAST_SETTINGS
-from tests.protocol.goal_rooms.test_reducer import (
+from tests.protocol.goal_rooms.histories import (
     CHANGE_FACTORIES,
     HALF_TERMS,
     PARTICIPANTS,
     STEPS,
     THIRD_TERMS,
     make_full_room,
+    reduce_incrementally,
 )
-from tests.protocol.room_harness import BUYER, EXPERT, SELLER, RoomReplica, copy_replica, make_room
-
-
-def reduce_incrementally(before: RoomReplica, after: RoomReplica) -> tuple[CausalOrder, GoalRoom] | None:
-    """Apply the new entries incrementally and check the result against a full reduce. Return None if not possible."""
-    previous_order = before.causal_order
-    new = [entry for entry_id, entry in after.entries.items() if entry_id not in before.entries]
-    causal = causal_order.extend_causal_order(previous_order, new)
-    if causal is None:
-        return None
-    assert causal == after.causal_order
-    previous_room = before.room
-    room = room_reducer.reduce_incrementally(
-        previous_room, causal, after.payloads, causal.order[len(previous_order.order) :]
-    )
-    assert previous_room == before.room, "the previous room may still be in use"
-    if room is None:
-        return None
-    assert room == after.room
-    return causal, room
+from tests.protocol.room_harness import BUYER, EXPERT, SELLER, copy_replica, make_room
 
 
 @FAST_SETTINGS

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -15,6 +14,14 @@ from coopnode.protocol.goal_rooms import reducer as room_reducer
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, SCENARIO, TASK
 from coopnode.protocol.messaging.messages import make_party_id
 from tests.protocol.builders import FAST_SETTINGS, derive_bytes
+from tests.protocol.goal_rooms.histories import (
+    CHANGE_FACTORIES,
+    HALF_TERMS,
+    PARTICIPANTS,
+    STEPS,
+    THIRD_TERMS,
+    make_full_room,
+)
 from tests.protocol.room_harness import (
     BUYER,
     EXPERT,
@@ -27,64 +34,12 @@ from tests.protocol.room_harness import (
     sync_replicas,
 )
 
-PARTICIPANTS = (BUYER, SELLER, EXPERT, OTHER)
-HALF_TERMS: dict[str, Any] = {"goal": "Half the bill", "metrics": []}
-THIRD_TERMS: dict[str, Any] = {"goal": "A third of it", "metrics": []}
-
-
-def make_full_room() -> RoomReplica:
-    """Return a room with a buyer, a seller and an expert."""
-    return make_room((SELLER, "seller"), (EXPERT, "expert"))
-
 
 def make_guest(number: int) -> bytes:
     return make_party_id(derive_bytes(f"guest {number}")[:20])
 
 
 # Convergence
-
-
-def get_proposal_ids(replica: RoomReplica) -> list[bytes]:
-    return sorted(replica.room.proposals) or [bytes(32)]
-
-
-CHANGE_FACTORIES: tuple[Callable[[RoomReplica, int, int], dict[str, Any]], ...] = (
-    lambda replica, a, b: {"type": "upsert", "kind": TASK, "key": item_key(a), "set": {"title": f"Task {b}"}},
-    lambda replica, a, b: {
-        "type": "upsert",
-        "kind": COMMITMENT,
-        "key": item_key(a + 4),
-        "set": {"text": f"Pump {b}", "assignee": PARTICIPANTS[b]},
-    },
-    lambda replica, a, b: {
-        "type": "upsert",
-        "kind": COMMITMENT,
-        "key": item_key(a + 4),
-        "set": {"response": ("accepted", "declined")[b % 2]},
-    },
-    lambda replica, a, b: {
-        "type": "invite",
-        "party": PARTICIPANTS[a],
-        "name": "Someone",
-        "role": ("seller", "colleague")[b % 2],
-        "history_access": "all",
-    },
-    lambda replica, a, b: {"type": "remove", "party": PARTICIPANTS[a], "reason": ""},
-    lambda replica, a, b: {"type": "leave", "reason": ""},
-    lambda replica, a, b: {"type": "propose", "terms": (HALF_TERMS, THIRD_TERMS)[b % 2]},
-    lambda replica, a, b: {"type": "agree", "proposal": get_proposal_ids(replica)[a % len(get_proposal_ids(replica))]},
-    lambda replica, a, b: {
-        "type": "decline",
-        "proposal": get_proposal_ids(replica)[a % len(get_proposal_ids(replica))],
-        "reason": "No",
-    },
-    lambda replica, a, b: {"type": "close", "result": "reached", "reason": "Done"},
-    lambda replica, a, b: {"type": "comment", "text": "Hello"},
-)
-SMALL_INTS = st.integers(0, 3)
-STEPS = st.lists(
-    st.tuples(SMALL_INTS, st.integers(0, len(CHANGE_FACTORIES) - 1), SMALL_INTS, SMALL_INTS, st.booleans()), max_size=16
-)
 
 
 @FAST_SETTINGS

@@ -11,28 +11,10 @@ from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.goal_rooms import testimonial
 from coopnode.protocol.goal_rooms.changes import GoalResult
-from coopnode.protocol.goal_rooms.testimonial import SignedTestimonial
-from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
 from coopnode.protocol.messaging.messages import make_party_id
-from tests.protocol.builders import COOP, OTHER_COOP, MemberSigner, make_member, raises_rejection
-from tests.protocol.governance.test_state_proofs import RecordingCoop, make_chain
-
-ANNA = make_member(4)
-BERT = make_member(1)
-FIELDS: dict[str, Any] = {
-    "buyer": make_party_id(ANNA.member_id),
-    "epoch": 0,
-    "subject": BERT.member_id,
-    "goal": "Half the energy bill",
-    "result": "reached",
-    "text": "Bert has stayed\nuntil it worked.",
-    "metrics": [["Electricity", "kWh", "900", "450", "430.5"], ["Noise", "", None, "30", None]],
-    "at_ms": 1,
-}
-
-
-def make_testimonial(by: MemberSigner = ANNA, coop_id: bytes = COOP, **changes: Any) -> SignedTestimonial:
-    return testimonial.sign_testimonial({**FIELDS, **changes}, coop_id=coop_id, seed=by.seed)
+from tests.protocol.builders import COOP, OTHER_COOP, make_member, raises_rejection
+from tests.protocol.goal_rooms.testimonials import ANNA, BERT, FIELDS, make_proof, make_testimonial
+from tests.protocol.governance.recording_coop import RecordingCoop, make_chain
 
 
 def test_testimonial_round_trips_and_is_signed_by_buyer() -> None:
@@ -83,13 +65,6 @@ def chain() -> RecordingCoop:
     result = make_chain(3, 1)
     result.commit_block()
     return result
-
-
-def make_proof(chain: RecordingCoop, signed: SignedTestimonial, about: MemberSigner = ANNA, **options: Any) -> bytes:
-    state_proof = chain.encode_proof(
-        chain.make_tellers_step(0), chain.make_step(-1, MEMBER_PREFIX + about.member_id), **options
-    )
-    return testimonial.encode_testimonial_proof(signed.signed.to_bytes(), state_proof)
 
 
 def test_testimonial_is_verified_from_coop_id_alone(chain: RecordingCoop) -> None:

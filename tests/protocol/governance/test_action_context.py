@@ -8,11 +8,7 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import state
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from tests.protocol.builders import CoopHarness, IdentityScenario, make_coop, make_member, raises_rejection, to_wire
-from tests.protocol.governance.test_member_actions import (
-    make_coop_with_key_history,
-    make_key_action,
-    make_member_action,
-)
+from tests.protocol.governance.member_statements import make_coop_with_key_history, make_key_action, make_member_action
 
 APPLICANT = make_member(50)
 

@@ -23,8 +23,8 @@ from tests.protocol.builders import (
     make_member,
     raises_rejection,
 )
-from tests.protocol.governance.test_admission import make_attestation
-from tests.protocol.governance.test_member_actions import (
+from tests.protocol.governance.member_statements import (
+    make_attestation,
     make_evidence_action,
     make_member_action,
     make_teller_statements,

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any
 
 import pytest
 
@@ -23,6 +22,7 @@ from tests.protocol.builders import (
     raises_rejection,
     to_wire,
 )
+from tests.protocol.governance.member_statements import make_attestation
 
 APPLICANT = make_member(50)
 
@@ -298,19 +298,6 @@ def test_newcomer_can_invite_during_waiting_period() -> None:
 
 
 # Criteria
-
-
-def make_attestation(
-    harness: CoopHarness,
-    by: MemberSigner,
-    about: MemberSigner,
-    criterion: str = "local",
-    days: float = 365,
-    **overrides: Any,
-) -> Action:
-    until_ms = harness.now_ms + int(days * DAY_MS) if days else 0
-    fields = {"about": about.member_id, "criterion": criterion, "until_ms": until_ms, "reason": "", **overrides}
-    return {"kind": "attest", "attestations": [to_wire(harness.sign_statement(by, "attestation", **fields))]}
 
 
 def make_coop_with_criteria(attesters: int = 2) -> CoopHarness:

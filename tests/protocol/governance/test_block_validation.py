@@ -15,7 +15,6 @@ from coopnode.protocol.governance import block_validation, reconvene
 from coopnode.protocol.governance.blocks import Block
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, CoopState
-from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, RECONVENE_EPOCH_GAP
 from tests.protocol.builders import (
     GENESIS_MS,
@@ -26,7 +25,8 @@ from tests.protocol.builders import (
     make_member,
     raises_rejection,
 )
-from tests.protocol.governance.test_member_actions import make_member_action
+from tests.protocol.governance.coop_histories import finalize_reconvened_block, reconvene_after
+from tests.protocol.governance.member_statements import make_member_action
 
 NEWCOMER = make_member(50)
 
@@ -237,20 +237,6 @@ def test_small_coop_changes_tellers_with_each_new_voter() -> None:
 
 
 # Reconvening
-
-
-def reconvene_after(harness: CoopHarness, callers: list[MemberSigner], days: float = 14) -> CoopState:
-    """Have `callers` call and confirm, then finalize their first block `days` later."""
-    calls = harness.make_confirmations(callers)
-    return finalize_reconvened_block(harness.advance_clock(days=days), calls)
-
-
-def finalize_reconvened_block(harness: CoopHarness, calls: list[SignedStatement]) -> CoopState:
-    before = harness.state
-    harness.state = reconvene.apply_calls(before, calls, harness.now_ms, harness.identities.get)
-    certificate = harness.make_certificate(harness.make_block(), calls=calls)
-    harness.state = before
-    return harness.apply_certificate(certificate)
 
 
 @pytest.mark.parametrize(

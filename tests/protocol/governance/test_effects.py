@@ -15,7 +15,9 @@ from coopnode.protocol.governance.polls import PollResult
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.protocol.limits import MAX_POLICY_PARAMETERS
 from tests.conformance import spec
-from tests.protocol.builders import CoopHarness, derive_bytes, make_coop, make_member, raises_rejection
+from tests.protocol.builders import derive_bytes, make_coop, make_member, raises_rejection
+from tests.protocol.governance.coop_histories import elect_members, get_office_holders
+from tests.protocol.governance.member_statements import make_leave_statement
 
 # Validation
 
@@ -148,21 +150,6 @@ def test_new_rule_applies_only_to_later_polls() -> None:
 # Offices
 
 
-def elect_members(
-    harness: CoopHarness, *indexes: int, office: str = "board", seats: int = 1, days: int = 300, **extra_fields: Any
-) -> None:
-    """Hold an election in which everyone ranks the members at the given indexes in that order."""
-    ids = [harness.members[number].member_id for number in indexes]
-    order = [list(range(len(ids)))] * len(harness.state.active)
-    poll_fields = {"options": [f"candidate {number}" for number in indexes], "method": "ranked", "seats": seats}
-    harness.enact("elect", order, office=office, candidates=ids, term_ms=days * DAY_MS, **poll_fields, **extra_fields)
-
-
-def get_office_holders(harness: CoopHarness, office: str = "board") -> list[int]:
-    terms = dict(harness.state.offices.get(office, ()))
-    return [number for number, who in enumerate(harness.members) if who.member_id in terms]
-
-
 def test_elected_member_holds_office_for_a_term_alongside_others() -> None:
     harness = make_coop(4)
     elect_members(harness, 0, 1, days=300)
@@ -198,11 +185,6 @@ def test_candidate_who_left_before_the_count_gets_no_office() -> None:
     harness.count_poll(poll, [[0, 1, 2]] * 3)
     harness.count_poll(poll, [[0, 1, 2]] * 3)
     assert get_office_holders(harness) == [1, 2]
-
-
-def make_leave_statement(harness: CoopHarness, number: int) -> bytes:
-    statement = harness.sign_statement(harness.members[number], "leave", slot=harness.state.slot, reason="")
-    return statement.signed.to_bytes()
 
 
 def test_office_holder_can_be_recalled() -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any
 
 import pytest
 
@@ -19,23 +18,19 @@ from tests.protocol.builders import (
     CoopHarness,
     IdentityScenario,
     MemberSigner,
-    derive_bytes,
     make_coop,
     make_member,
     raises_rejection,
-    to_wire,
+)
+from tests.protocol.governance.member_statements import (
+    make_coop_with_key_history,
+    make_evidence_action,
+    make_key_action,
+    make_member_action,
+    make_teller_statements,
 )
 
 # Members' own statements
-
-
-def make_member_action(harness: CoopHarness, author: MemberSigner, kind: str, **overrides: Any) -> Action:
-    fields: dict[str, Any] = {"slot": harness.state.slot, **overrides}
-    if kind == "leave":
-        fields["reason"] = ""
-    if kind == "return":
-        fields["nonce"] = bytes(16)
-    return {"kind": kind, "statement": to_wire(harness.sign_statement(author, kind, **fields))}
 
 
 def make_dormant(harness: CoopHarness, absentee: MemberSigner) -> None:
@@ -127,19 +122,6 @@ def test_member_action_needs_matching_statement_by_that_member() -> None:
 # Keys
 
 
-def make_coop_with_key_history(notation: str) -> tuple[CoopHarness, IdentityScenario, bytes]:
-    """Return a co-op with a founder using the first statement of `notation`; the later statements are known locally."""
-    keys = IdentityScenario(notation)
-    who = keys.member_at()
-    harness = make_coop([who, make_member(2)])
-    harness.identities[who.member_id] = keys.resolve()
-    return harness, keys, who.member_id
-
-
-def make_key_action(keys: IdentityScenario, member_id: bytes, *names: str) -> Action:
-    return {"kind": "key", "member": member_id, "log": [to_wire(keys.statements[name]) for name in names]}
-
-
 def test_block_records_latest_key_and_preceding_statements() -> None:
     harness, keys, member_id = make_coop_with_key_history("A1 -> A2 -> A3(e7) -> A4")
     entry = harness.commit_block(make_key_action(keys, member_id, "A2", "A3")).members[member_id]
@@ -198,25 +180,6 @@ def test_key_change_requires_member_with_known_identity() -> None:
 # Equivocation
 
 
-def make_teller_statements(
-    harness: CoopHarness, teller: MemberSigner, slot: int = 1, teller_epoch: int = 0
-) -> dict[str, SignedStatement]:
-    """Return samples of every statement a teller can sign for a slot."""
-    slot_fields = {"teller_epoch": teller_epoch, "slot": slot}
-    block_fields = {"parent": bytes(32), "time_ms": 0, "actions": [], "state": bytes(32)}
-    return {
-        "draft": harness.sign_statement(teller, "block", **slot_fields, **block_fields),
-        "another draft": harness.sign_statement(teller, "block", **slot_fields, **block_fields),
-        "accept": harness.sign_statement(teller, "accept", **slot_fields, block=derive_bytes("block")),
-        "accept another": harness.sign_statement(teller, "accept", **slot_fields, block=derive_bytes("other page")),
-        "skip": harness.sign_statement(teller, "skip", **slot_fields),
-        "skip again": harness.sign_statement(teller, "skip", **slot_fields),
-        "final": harness.sign_statement(teller, "final", **slot_fields, block=derive_bytes("block")),
-        "final another": harness.sign_statement(teller, "final", **slot_fields, block=derive_bytes("other page")),
-        "reactivate": harness.sign_statement(teller, "reactivate", slot=slot),
-    }
-
-
 CONFLICTING_PAIRS = {
     frozenset(pair)
     for pair in (
@@ -249,10 +212,6 @@ def test_statements_for_different_slots_or_epochs_do_not_conflict() -> None:
         make_teller_statements(harness, harness.members[0], teller_epoch=1),
     ):
         assert not is_equivocation(signed["accept"], elsewhere["accept another"])
-
-
-def make_evidence_action(first: SignedStatement, second: SignedStatement) -> Action:
-    return {"kind": "evidence", "first": to_wire(first), "second": to_wire(second)}
 
 
 def make_coop_with_elected_teller() -> tuple[CoopHarness, MemberSigner]:

@@ -21,7 +21,7 @@ from tests.protocol.builders import (
     raises_rejection,
     to_wire,
 )
-from tests.protocol.governance.test_member_actions import make_member_action
+from tests.protocol.governance.member_statements import make_member_action
 
 
 def is_suspended(harness: CoopHarness, target: MemberSigner) -> bool:

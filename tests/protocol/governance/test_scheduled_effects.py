@@ -8,8 +8,8 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import scheduled_effects
 from coopnode.protocol.governance.state import DORMANT
 from tests.protocol.builders import CoopHarness, make_coop, make_member
-from tests.protocol.governance.test_admission import make_attestation
-from tests.protocol.governance.test_effects import elect_members, get_office_holders, make_leave_statement
+from tests.protocol.governance.coop_histories import elect_members, get_office_holders
+from tests.protocol.governance.member_statements import make_attestation, make_leave_statement
 
 
 def test_idle_coop_has_nothing_scheduled() -> None:

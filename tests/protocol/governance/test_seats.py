@@ -13,7 +13,7 @@ from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import SeatEntry
 from coopnode.protocol.governance.state_restoration import restore_public_state, restore_state
 from tests.protocol.builders import make_coop
-from tests.protocol.governance.test_block_validation import reconvene_after
+from tests.protocol.governance.coop_histories import reconvene_after
 
 STATES = {size: make_coop(size, rules_version=2).state for size in (2, 3, 4, 5, 6, 7, 9, 14)}
 

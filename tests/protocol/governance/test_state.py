@@ -9,7 +9,6 @@ import sys
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass, replace
 from fractions import Fraction
-from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +18,6 @@ from hypothesis import strategies as st
 from msgspec import Struct, structs
 
 from coopnode.protocol.catalog import trie
-from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import state
 from coopnode.protocol.governance.charter import VotingRule
 from coopnode.protocol.governance.polls import InterimResult, PollResult
@@ -35,9 +33,8 @@ from coopnode.protocol.governance.state import (
     CoopState,
     ProxyEntry,
 )
-from tests.protocol.builders import FAST_SETTINGS, CoopHarness, make_coop, make_member
-from tests.protocol.governance.test_admission import make_attestation
-from tests.protocol.governance.test_effects import elect_members
+from tests.protocol.builders import FAST_SETTINGS, make_coop, make_member
+from tests.protocol.governance.coop_histories import elect_members, make_populated_coop
 
 
 def test_initial_state_contains_the_founders() -> None:
@@ -115,31 +112,6 @@ def test_elected_tellers_come_first_then_longest_serving_members() -> None:
 
 
 # State hash
-
-
-@cache
-def make_populated_coop() -> CoopHarness:
-    """Return a co-op whose state has at least one line of every kind."""
-    harness = make_coop(8, attesters=1, criterion_local="Is it near?", criterion_fair="Is it fair?")
-    for number in (50, 51):
-        for criterion in ("local", "fair"):
-            harness.commit_block(
-                *(
-                    make_attestation(harness, who, make_member(number), criterion, days=900)
-                    for who in harness.members[:3]
-                )
-            )
-        harness.admit(make_member(number))
-    elect_members(harness, 0, 1, 2, seats=2)
-    elect_members(harness, 3, office="treasurer")
-    elect_members(harness, 7, 6, office="tellers", seats=2)
-    harness.enact("suspend", member=harness.members[4].member_id, for_ms=170 * DAY_MS)
-    harness.decide_poll("expel", member=harness.members[5].member_id)
-    harness.decide_poll("set_parameter", name="fee_bp", value=200)
-    poll = harness.open_poll(method="ranked", options=["a", "b", "c"], seats=2)
-    harness.count_poll(poll, [[2, 0, 1]] * 6)
-    harness.open_poll("set_by_median", method="number", name="fee_bp")
-    return harness
 
 
 def test_populated_coop_has_lines_of_every_kind() -> None:
@@ -278,7 +250,7 @@ def test_poll_line_includes_signed_proposal() -> None:
 
 ROOT = Path(__file__).resolve().parents[3]
 SCRIPT = (
-    "\nfrom tests.protocol.governance.test_state import make_populated_coop\nstate = "
+    "\nfrom tests.protocol.governance.coop_histories import make_populated_coop\nstate = "
     "make_populated_coop().state\nprint(state.state_hash.hex(), state.block_id.hex())\n"
 )
 

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import blocks, state_restoration
 from tests.protocol.builders import FAST_SETTINGS, make_coop, make_member, raises_rejection
-from tests.protocol.governance.test_state import make_populated_coop
+from tests.protocol.governance.coop_histories import make_populated_coop
 
 HARNESS = make_populated_coop()
 ROWS = HARNESS.state.rows()

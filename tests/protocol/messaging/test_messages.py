@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
 
 import pytest
@@ -16,31 +15,8 @@ from coopnode.protocol.limits import MAX_DIRECT_MESSAGE_BYTES, MAX_MESSAGES_PER_
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage
 from tests.conformance.reference import messaging
-from tests.protocol.builders import COOP, FAST_SETTINGS, OTHER_COOP, derive_bytes, make_member, raises_rejection
-
-ANNA = make_member(1)
-BERT = make_member(2)
-A = messages.make_party_id(ANNA.member_id)
-B = messages.make_party_id(BERT.member_id)
-THREAD_ID = derive_bytes("thread")[:16]
-SALT = derive_bytes("salt")[:16]
-
-
-def make_message(
-    by: bytes = A, to: Mapping[bytes, int] | None = None, number: int = 0, **changes: Any
-) -> DirectMessage:
-    defaults: dict[str, Any] = {
-        "author": by,
-        "epoch": 0,
-        "thread_id": THREAD_ID,
-        "number": number,
-        "read_counts": {B if by == A else A: 0} if to is None else to,
-        "sent_at_ms": 1,
-        "salt": SALT,
-        "coop_id": COOP,
-        "seed": (ANNA if by == A else BERT).seed,
-    }
-    return messages.sign_direct_message("order", **{"body": {"text": "hello"}, **defaults, **changes})
+from tests.protocol.builders import COOP, FAST_SETTINGS, OTHER_COOP, raises_rejection
+from tests.protocol.messaging.sample_messages import ANNA, BERT, CUSTOMER, PRIVATE_PART, SALT, A, B, make_message
 
 
 def make_altered_message_bytes(**changes: Any) -> bytes:
@@ -113,9 +89,6 @@ def test_id_or_salt_of_wrong_length_raises_internal_error() -> None:
 
 
 # Private part
-
-CUSTOMER = {"name": "Ada", "address": "Quay 1"}
-PRIVATE_PART = messages.encode_private_part(CUSTOMER, SALT)
 
 
 def test_erasing_private_part_keeps_signature_valid() -> None:

@@ -24,7 +24,7 @@ from tests.conformance.reference.messaging import parse_message
 from tests.protocol.builders import FAST_SETTINGS
 from tests.protocol.order_harness import OrderHarness
 from tests.protocol.orders.strategies import QUOTE_LINES, SHIPPING_METHODS
-from tests.protocol.orders.test_totals import assert_follows_en_16931
+from tests.protocol.orders.total_checks import assert_follows_en_16931
 
 FEE_BP = 150
 AMENDMENTS = ("add", "substitute", "reweigh", "reprice", "discount", "discount", "shipping_fee")

@@ -9,7 +9,7 @@ from coopnode.protocol.orders import payments
 from coopnode.protocol.orders.transitions import OrderSide
 from tests.protocol.builders import raises_rejection
 from tests.protocol.order_harness import OrderHarness
-from tests.protocol.orders.test_reducer import FLOUR, PICKUP, QUOTE
+from tests.protocol.orders.sample_quote import FLOUR, PICKUP, QUOTE
 
 CASH = {"name": "cash", "kind": "pickup"}
 SELLER = OrderSide.SELLER

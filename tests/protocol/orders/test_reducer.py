@@ -22,13 +22,8 @@ from coopnode.protocol.orders.transitions import TRANSITIONS, OrderSide, OrderSt
 from tests.conformance.reference import RejectionError, orders
 from tests.protocol.builders import FAST_SETTINGS, derive_bytes, raises_rejection
 from tests.protocol.order_harness import BUYER, SELLER, OrderHarness
-from tests.protocol.orders.test_events import REQUIRED_FIELDS
-
-FLOUR = {"sku": "flour", "title": "Flour", "quantity": 6, "unit_price_minor": 250, "tax_bp": 700}
-SOAP = {"sku": "soap", "title": "Soap", "quantity": 2, "unit_price_minor": 400, "tax_bp": 1_900, "tax_included": False}
-PARCEL = {"name": "parcel", "kind": "ship", "fee_minor": 590, "tax_bp": 700}
-PICKUP = {"name": "pick-up", "kind": "pickup", "fee_minor": 0}
-QUOTE = {"currency": "EUR", "lines": [FLOUR, SOAP], "shipping_methods": [PARCEL, PICKUP], "until_ms": 1}
+from tests.protocol.orders.sample_events import REQUIRED_FIELDS
+from tests.protocol.orders.sample_quote import FLOUR, PARCEL, PICKUP, QUOTE, SOAP
 
 
 @pytest.fixture

@@ -64,7 +64,7 @@ from tests.protocol.builders import (
     open_sessions,
     pump,
 )
-from tests.protocol.p2p.test_messages import EXAMPLES
+from tests.protocol.p2p.sample_messages import EXAMPLES
 
 ALICE = make_member(1)
 BOB = make_member(2)

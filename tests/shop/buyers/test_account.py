@@ -2,28 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterator
-from pathlib import Path
-
 import pytest
 
 from coopnode.common.logging import redact_text
 from coopnode.modules.shopping.models import ShoppingList, encode_list_link
 from coopnode.shop.buyers.guests.rpc_schemas import EraseGuestData
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
-from coopnode.shop.cart import checkout_service
 from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.shop.users import admin_sessions
-from tests.modules.shopping.builders import create_default_coop
-from tests.shop.orders.test_pages import run_retention
-from tests.shop.products.test_catalog import parse_page
-from tests.support.buyer_browser import BuyerBrowser, enable_email, find_path, get_text, take_emails
+from tests.shop.buyers.account_shop import GIL, buy_flour, coop, shop
+from tests.shop.orders.guest_orders import run_retention
+from tests.support.buyer_browser import BuyerBrowser, find_path, get_text, take_emails
 from tests.support.guest_browser import hidden_fields, input_elements
+from tests.support.html_pages import parse_page
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
+
+__all__ = ["coop", "shop"]
+
 
 pytestmark = pytest.mark.slow
 
-GIL = "gil@example.org"
 EVE = "eve@example.org"
 MINUTE_MS = 60_000
 DAY_MS = 86_400_000
@@ -34,26 +32,6 @@ ADDRESS = {
     "shipping_city": "Berlin",
     "shipping_country": "DE",
 }
-
-
-@pytest.fixture
-def coop(tmp_path: Path) -> Iterator[LocalCoop]:
-    local_coop = create_default_coop(tmp_path)
-    yield local_coop
-    local_coop.close()
-
-
-@pytest.fixture
-async def shop(coop: LocalCoop, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
-    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
-    async with running_node(coop.shops[0]) as node:
-        enable_email(node)
-        yield node
-
-
-async def buy_flour(browser: BuyerBrowser, email: str) -> str:
-    await browser.add_to_cart((browser.shop.node.context.member_id.hex(), "w1", 2))
-    return str((await browser.check_out(email=email)).headers["Location"]).partition("?")[0]
 
 
 async def list_order_paths(browser: BuyerBrowser) -> list[str]:

@@ -14,9 +14,9 @@ from coopnode.node.storage import Transaction
 from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.shop.webhooks.rpc_schemas import AddWebhook
 from tests.modules.shopping.builders import create_default_coop
-from tests.shop.moderation.test_pages import REPORT
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.shop.moderation.reports import REPORT
 from tests.shop.webhooks.shop import ApiShop
+from tests.support.admin_session import log_in_admin
 from tests.support.guest_browser import GuestBrowser, member_ids
 from tests.support.jobs import run_due_jobs
 from tests.support.web_harness import RunningNode, running_node, wait_until

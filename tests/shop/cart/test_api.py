@@ -18,6 +18,7 @@ from coopnode.shop.orders.rpc_schemas import ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.users import admin_sessions
 from tests.modules.shopping.builders import create_default_coop
+from tests.shop.cart.api_checkout import checkout_body, post_json
 from tests.support.guest_browser import member_ids
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode, running_node
@@ -36,19 +37,6 @@ async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator
     async with running_node(coop.shops[0]) as node:
         yield node
     coop.close()
-
-
-async def post_json(shop: RunningNode, path: str, body: Any, status: int = 200) -> Any:
-    response = await shop.request("POST", f"/api/v1/{path}", json=body)
-    assert response.status == status, response.text
-    return response.json()
-
-
-def checkout_body(seller_id: str, sku: str, quantity: int, **extra: Any) -> dict[str, Any]:
-    return {
-        "customer": {"name": "Gil"},
-        "orders": [{"member": seller_id, "items": [{"sku": sku, "quantity": quantity}], **extra}],
-    }
 
 
 async def test_cart_estimate(shop: RunningNode) -> None:

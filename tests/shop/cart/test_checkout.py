@@ -14,10 +14,10 @@ from coopnode.shop.legal.rpc_schemas import SetLegalText
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import GetPickList, ListOrders
 from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, SetDeliveryDays, SetPickup, SetShippingMethod
-from tests.shop.cart.test_pages import MILL
-from tests.shop.cart.test_pages import shop as shop
-from tests.shop.products.test_catalog import HtmlPage, parse_page
+from tests.shop.cart.guest_shop import MILL
+from tests.shop.cart.guest_shop import shop as shop
 from tests.support.guest_browser import CUSTOMER, GuestBrowser, hidden_fields, input_elements, member_ids
+from tests.support.html_pages import HtmlPage, parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode
 

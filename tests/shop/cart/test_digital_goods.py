@@ -10,12 +10,12 @@ import pytest
 from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.taxes.rpc_schemas import SetTaxRate
-from tests.shop.cart.test_pages import MILL
-from tests.shop.cart.test_pages import shop as shop
+from tests.shop.cart.guest_shop import MILL
+from tests.shop.cart.guest_shop import shop as shop
 from tests.shop.imports.sample_files import listings_by_sku, write_file
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.admin_session import AdminSession, log_in_admin
 from tests.support.guest_browser import GuestBrowser, hidden_fields, member_ids
+from tests.support.html_pages import parse_page
 from tests.support.import_files import read_listings
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -19,26 +18,19 @@ from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.site import csrf
 from coopnode.shop.users import admin_sessions
 from tests.modules.shopping.builders import create_default_coop
-from tests.shop.products.test_catalog import parse_page
+from tests.shop.cart.guest_shop import MILL, shop
 from tests.support.guest_browser import CUSTOMER, GuestBrowser, hidden_fields, input_elements, member_ids
+from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode, running_node
 
+__all__ = ["shop"]
+
+
 pytestmark = pytest.mark.slow
 
-MILL = "The Mill"
 HARDWARE = "Bolts and More"
 CORNER = "Corner Shop"
-
-
-@pytest.fixture
-async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
-    """The mill's node; the other two nodes are offline."""
-    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
-    coop = create_default_coop(tmp_path)
-    async with running_node(coop.shops[0]) as node:
-        yield node
-    coop.close()
 
 
 async def test_cart_is_stored_only_in_the_browser(shop: RunningNode) -> None:

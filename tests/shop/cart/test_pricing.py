@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from coopnode.shop.orders.rpc_schemas import ListOrders
-from tests.shop.cart.test_api import checkout_body, post_json
-from tests.shop.cart.test_pages import MILL
-from tests.shop.cart.test_pages import shop as shop
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.shop.cart.api_checkout import checkout_body, post_json
+from tests.shop.cart.guest_shop import MILL
+from tests.shop.cart.guest_shop import shop as shop
+from tests.support.admin_session import log_in_admin
 from tests.support.guest_browser import GuestBrowser, member_ids
+from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode
 

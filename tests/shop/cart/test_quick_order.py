@@ -2,72 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
 from hashlib import sha256
-from pathlib import Path
-from typing import Any
 
 import aiohttp
 import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList, ListPriceLists
-from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
-from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.price_lines import PriceLine
-from coopnode.shop.cart import checkout_service, quick_order
+from coopnode.shop.cart import quick_order
 from coopnode.shop.orders.rpc_schemas import ListOrders
-from tests.shop.products import test_catalog
-from tests.shop.products.test_catalog import HtmlPage, parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
-from tests.support.buyer_browser import BuyerBrowser, enable_email
-from tests.support.companies import create_company
-from tests.support.guest_browser import GuestBrowser, hidden_fields, input_elements
-from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
+from tests.modules.trade_accounts.contract_shop import GTIN, PRICE, list_fields, shop, sign_in_company
+from tests.support import html_pages
+from tests.support.admin_session import log_in_admin
+from tests.support.guest_browser import GuestBrowser, hidden_fields
+from tests.support.html_pages import parse_page
+from tests.support.web_harness import RunningNode, listing_record
 
-GTIN = "4006381333931"
-EMAIL = "admin@canteen.example"
-PRICE = {"price_minor": 1_234, "currency": "EUR"}
-
-
-@pytest.fixture
-async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
-    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
-    coop = LocalCoop(tmp_path)
-    anna, bert = coop.create("anna", "bert")
-    anna.publish_records([listing_record("FL-25", "Flour", **PRICE), listing_record("pen", "Pen", gtin=GTIN, **PRICE)])
-    bert.publish_records([listing_record("P1", "Pen", gtin=GTIN, price_minor=1_100, currency="EUR")])
-    coop.sync()
-    async with running_node(anna) as node:
-        enable_email(node)
-        yield node
-    coop.close()
-
-
-async def sign_in_company(shop: RunningNode, email: str = EMAIL, price_list: str = "Canteens") -> BuyerBrowser:
-    context = shop.node.context
-    browser = BuyerBrowser(shop)
-
-    def open_account(tx: Transaction) -> None:
-        customer_id = create_company(tx, context, email)[0].customer_id
-        own_id = context.member_id
-        tx.table(TradeAccountTable).save(
-            TradeAccountRow(own_id, customer_id, own_id, "Canteen", "approved", price_list, "EUR")
-        )
-
-    await shop.node.write(open_account)
-    await browser.sign_in(email)
-    return browser
+__all__ = ["shop"]
 
 
 def upload(content: bytes, **fields: str) -> aiohttp.FormData:
     form = aiohttp.FormData(fields)
     form.add_field("file", content, filename="../lines.csv")
     return form
-
-
-def list_fields(page: HtmlPage, *names: str) -> list[tuple[Any, Any]]:
-    return [(field["name"], field["value"]) for field in input_elements(page) if field.get("name") in names]
 
 
 @pytest.mark.parametrize(
@@ -167,7 +125,7 @@ async def test_admin_edits_a_list_without_a_file(shop: RunningNode) -> None:
 
 
 async def test_company_orders_500_uploaded_lines(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(test_catalog, "MAX_HTML_BYTES", 1_000_000)
+    monkeypatch.setattr(html_pages, "MAX_HTML_BYTES", 1_000_000)
     skus = [sha256(b"%d" % number).hexdigest()[:20] for number in range(500)]
     await shop.publish(*(listing_record(sku, f"Part {sku}", **PRICE) for sku in skus))
     lines = [PriceLine(sku, 2, 100 + number, part_number=f"K{number}") for number, sku in enumerate(skus)]

@@ -12,8 +12,8 @@ from coopnode.node.server.middleware import response_cache
 from coopnode.shop.discounts.rpc_schemas import SetDiscount
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.site import rendering
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.admin_session import AdminSession, log_in_admin
+from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import HttpResponse, LocalCoop, RunningNode, listing_record, running_node, stock_record
 

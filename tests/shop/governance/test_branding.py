@@ -14,8 +14,8 @@ from coopnode.common.branding import CoopBranding, parse_branding, read_branding
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.governance.rpc_schemas import CastBallot, CreateProposal, SetPolicyEffect
 from coopnode.shop.site import colors
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.admin_session import AdminSession, log_in_admin
+from tests.support.html_pages import parse_page
 from tests.support.web_harness import HttpResponse, LocalCoop, RunningNode, running_node
 
 HOUR_MS = 3_600_000

@@ -11,10 +11,10 @@ from coopnode.node.governance.rpc_schemas import CommentOnProposal, ConcludeProp
 from coopnode.node.governance.schemas import PolicyHistoryEntrySchema, TallySchema
 from coopnode.node.state.charter_presets import CHARTER_PRESETS
 from coopnode.shop.governance import filters as governance_filters
-from tests.node.server.api.test_governance import ALL_YES, MEMBER_NAMES, four_members, serve_member
-from tests.shop.products.test_catalog import parse_page
+from tests.support.html_pages import parse_page
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
+from tests.support.served_members import ALL_YES, MEMBER_NAMES, four_members, serve_member
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
 
 pytestmark = pytest.mark.slow

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
+from tests.support.html_pages import parse_page
 from tests.support.members import InMemoryCoop
 from tests.support.network_runner import create_cli_runners
+from tests.support.served_members import serve_member
 from tests.support.voting import advance_time, get_poll, sync_all
 
 FIVE = ("anna", "bert", "carl", "dora", "emil")

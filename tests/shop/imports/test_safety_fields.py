@@ -12,7 +12,7 @@ from coopnode.node.inventory.detail_fields import parse_allergens
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.shop.imports.exporters import native_csv
 from coopnode.shop.imports.models import ImportedListing
-from tests.shop.imports.formats.test_native_csv import import_csv
+from tests.shop.imports.formats.csv_import import import_csv
 
 
 def test_german_columns_and_allergen_names(tmp_path: Path) -> None:

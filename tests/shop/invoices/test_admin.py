@@ -9,29 +9,24 @@ from typing import Any
 import pytest
 
 from coopnode.node.inventory.rpc_schemas import AddListing
-from coopnode.node.state.context import NodeContext
-from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.models import OrderState
-from coopnode.shop.cart import checkout
-from coopnode.shop.cart.checkout import SellerOrderDraft
-from coopnode.shop.invoices.rpc_schemas import GetInvoiceSettings, SetInvoiceSettings
-from coopnode.shop.orders.buyer_automation import PriceLimit
-from coopnode.shop.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from tests.shop.invoices import en16931_rules
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.shop.invoices.invoiced_orders import (
+    CUSTOMER,
+    ORDER_TOKEN,
+    apply_order_action,
+    create_order,
+    latest_document_number,
+    place_guest_order,
+)
+from tests.support.admin_session import AdminSession, log_in_admin
+from tests.support.html_pages import parse_page
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
-from tests.support.web_harness import LocalCoop, RunningNode, running_node
+from tests.support.web_harness import LocalCoop, running_node
 
 pytestmark = pytest.mark.slow
 
-CUSTOMER: dict[str, Any] = {
-    "name": "Clara <b>Muster</b>",
-    "email": "clara@example.org",
-    "billing_address": {"street": "Mill Lane 3", "postcode": "6000", "city": "Luzern", "country": "CH"},
-}
-ORDER_TOKEN = "a-private-link"
 IBAN = "DE89 3704 0044 0532 0130 00"
 
 
@@ -47,33 +42,6 @@ def coop(tmp_path: Path) -> Iterator[LocalCoop]:
 async def member(coop: LocalCoop) -> AsyncIterator[AdminSession]:
     async with running_node(coop.shops[0]) as node:
         yield await log_in_admin(node)
-
-
-def place_guest_order(tx: Transaction, context: NodeContext) -> str:
-    """Place a guest order with this node's own member."""
-    share = SellerOrderDraft(context.member_id, (("flour", 6), ("tin", 1)), PriceLimit(100_000, "EUR"))
-    checkout.check_out(tx, context, ORDER_TOKEN, [share], CUSTOMER, {})
-    return checkout.list_checkout_orders(tx, ORDER_TOKEN)[0].thread_id.hex()
-
-
-async def create_order(node: RunningNode) -> str:
-    flour = {"title": "Flour", "price_minor": 250, "currency": "EUR", "tax_bp": 700, "price_tiers": [[5, 230]]}
-    tin = {"title": "Tin", "price_minor": 11_903, "currency": "EUR", "tax_bp": 1_900}
-    for sku, listing in (("flour", flour), ("tin", tin)):
-        await node.perform(rpc(AddListing), sku=sku, listing=listing, quantity_milli=50_000)
-    if not (await node.perform(rpc(GetInvoiceSettings)))["name"]:
-        await node.perform(rpc(SetInvoiceSettings), **INVOICE_SETTINGS)
-    return str(await node.perform(place_guest_order))
-
-
-async def apply_order_action(node: RunningNode, order: str, action: str, **data: Any) -> None:
-    await node.perform(rpc(SubmitOrderAction), order=order, action=action, data=data, side="seller")
-
-
-async def latest_document_number(node: RunningNode, order: str, kind: str) -> str:
-    """Return the number of the latest document of a kind. It starts with the year."""
-    documents = (await node.perform(rpc(GetOrder), order=order))["documents"]
-    return str([document["number"] for document in documents if document["kind"] == kind][-1])
 
 
 async def save_invoice_settings(member: AdminSession, **fields: str) -> Any:

@@ -26,7 +26,7 @@ from coopnode.shop.invoices.rpc_schemas import CheckInvoice, IssueInvoice, SetIn
 from coopnode.shop.orders import handlers
 from coopnode.shop.orders.rpc_schemas import EraseCustomerData
 from tests.modules.trade_accounts.trade_environment import export_accounting
-from tests.shop.invoices.test_issuing import export_file, update_settings
+from tests.shop.invoices.documents import export_file, update_settings
 from tests.support.order_environment import INVOICE_SETTINGS, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 

@@ -13,11 +13,12 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.shop.invoices import tax_ids
-from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument, SetInvoiceSettings, VoidInvoice
+from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings, VoidInvoice
 from coopnode.shop.invoices.tax_ids import EU_COUNTRIES
 from coopnode.shop.orders import numbering
 from coopnode.shop.orders.rpc_schemas import EraseCustomerData
 from tests.shop.invoices import en16931_rules
+from tests.shop.invoices.documents import export_file, update_settings
 from tests.support import order_environment
 from tests.support.order_environment import SALT, OrderEnvironment
 from tests.support.rpc import rpc
@@ -41,19 +42,8 @@ def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
     environment.net.close()
 
 
-def update_settings(market: OrderEnvironment, **fields: Any) -> Any:
-    return market.net.run_operation("anna", rpc(SetInvoiceSettings), **fields)
-
-
 def export_document(market: OrderEnvironment, name: str, order: str, kind: str, number: str = "") -> str:
     return export_file(market, name, order, kind, number).decode()
-
-
-def export_file(
-    market: OrderEnvironment, name: str, order: str, kind: str, number: str = "", file_format: str = "ubl"
-) -> bytes:
-    request = {"order": order, "kind": kind, "number": number, "format": file_format}
-    return bytes(market.net.run_operation(name, rpc(ExportOrderDocument), **request)["content"])
 
 
 def list_documents(market: OrderEnvironment, order: str) -> list[tuple[str, str]]:

@@ -9,13 +9,13 @@ from coopnode.shop.legal import withdrawals
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.site.rendering import get_orders_cookie_name
-from tests.shop.cart.test_api import post_json
-from tests.shop.cart.test_pages import MILL
-from tests.shop.cart.test_pages import shop as shop
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.shop.cart.api_checkout import post_json
+from tests.shop.cart.guest_shop import MILL
+from tests.shop.cart.guest_shop import shop as shop
+from tests.support.admin_session import log_in_admin
 from tests.support.buyer_browser import enable_email, find_path, take_emails
 from tests.support.guest_browser import GuestBrowser, hidden_fields, member_ids
+from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from coopnode.shop.moderation import reports
-from tests.node.governance.test_elections import publish_names
-from tests.shop.moderation.test_pages import elect_steward
+from tests.shop.moderation.reports import elect_steward
+from tests.support.member_names import publish_names
 from tests.support.members import InMemoryCoop
 from tests.support.network_runner import create_cli_runners
 from tests.support.voting import advance_time, cast_ballots, run_poll

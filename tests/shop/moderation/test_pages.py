@@ -35,14 +35,15 @@ from coopnode.shop.moderation import reports
 from coopnode.shop.moderation.rpc_schemas import GetModerationLog, HideTarget, ListReports, ProposeHold, UnhideTarget
 from coopnode.shop.moderation.tables import ListingReportTable
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
-from tests.shop.site.test_members_only import find_secrets, serve_unlimited
+from tests.shop.moderation.reports import REPORT, elect_steward
+from tests.shop.site.crawling import find_secrets, serve_unlimited
+from tests.support.admin_session import log_in_admin
 from tests.support.guest_browser import GuestBrowser
+from tests.support.html_pages import parse_page
 from tests.support.members import InMemoryCoop
 from tests.support.notifications import take_due_emails
 from tests.support.rpc import rpc
+from tests.support.served_members import serve_member
 from tests.support.voting import WINDOW_MS, advance_time, cast_ballots, get_coop_state, run_poll
 from tests.support.web_harness import HttpResponse, RunningNode
 
@@ -62,7 +63,6 @@ KNIFE = PRICE | {
     "gtin": GTIN,
     "image_urls": [IMAGE_URL],
 }
-REPORT = {"category": "unsafe", "explanation": "Recalled in May", "name": "Rosa", "good_faith": "1"}
 
 
 def publish(net: InMemoryCoop, name: str, *rows: tuple[str, bytes, dict[str, Any] | None]) -> None:
@@ -76,11 +76,6 @@ def market(net: InMemoryCoop) -> InMemoryCoop:
         net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
     publish(net, "bert", ("listing", b"K-1", KNIFE), ("listing", b"F-1", PRICE | {"title": f"Fork {MEMBER_MARKER}"}))
     return net
-
-
-def elect_steward(net: InMemoryCoop) -> None:
-    effect = {"kind": "elect", "office": "steward", "term_ms": 999 * DAY_MS, "candidates": ["carl"]}
-    run_poll(net, dict.fromkeys(net.members, "carl"), effect=effect)
 
 
 def place_hold(net: InMemoryCoop, sku: str, by: str = "carl") -> str:

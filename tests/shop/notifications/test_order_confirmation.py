@@ -6,10 +6,9 @@ import pytest
 
 from coopnode.shop.buyers.guests.rpc_schemas import SetGuestLimits
 from coopnode.shop.legal.rpc_schemas import SetLegalText
-from coopnode.shop.payments.rpc_schemas import AddPaymentMethod, PaymentMethodSettings
-from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
-from tests.shop.buyers.test_account import GIL, buy_flour, coop, shop
-from tests.shop.orders.test_pages import CORNER, MILL, seller_action
+from tests.shop.buyers.account_shop import GIL, buy_flour, coop, shop
+from tests.shop.notifications.parcel_order import order_by_parcel, set_up_seller
+from tests.shop.orders.guest_orders import CORNER, MILL, seller_action
 from tests.support.buyer_browser import BuyerBrowser, find_path, get_text, take_emails
 from tests.support.guest_browser import member_ids
 from tests.support.web_harness import LocalCoop, RunningNode
@@ -17,22 +16,6 @@ from tests.support.web_harness import LocalCoop, RunningNode
 pytestmark = pytest.mark.slow
 
 __all__ = ["coop", "shop"]
-
-
-async def set_up_seller(shop: RunningNode) -> None:
-    transfer = PaymentMethodSettings("transfer", due_days=7, iban="DE89370400440532013000")
-    await shop.node.execute(AddPaymentMethod(transfer))
-    await shop.node.execute(SetShippingMethod("Parcel", 490, "EUR", days=(2, 3)))
-    await shop.node.execute(SetLegalText("terms", "en", "Terms of January."))
-    await shop.node.execute(SetLegalText("withdrawal", "en", "You may withdraw within 14 days."))
-    await shop.wait_for_index()
-
-
-async def order_by_parcel(browser: BuyerBrowser) -> str:
-    member = browser.shop.node.context.member_id.hex()
-    await browser.post("/cart", {"add": f"{member}:2:w1", "shipping_method": f"{member}:Parcel"})
-    response = await browser.check_out(email=GIL)
-    return str(response.headers["Location"]).partition("?")[0].removesuffix("/pay")
 
 
 async def test_confirmation_has_contents_payment_and_the_terms_in_force(shop: RunningNode) -> None:

@@ -7,14 +7,11 @@ import logging
 import re
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass, field, replace
-from email import message_from_bytes, policy
-from email.message import EmailMessage
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
-from aiosmtpd.smtp import SMTP, AuthResult, Envelope, Session
 
 from coopnode.common import config
 from coopnode.common.config import NodeConfig
@@ -26,57 +23,17 @@ from coopnode.shop.notifications import scheduler
 from coopnode.shop.notifications.channels import send_test_notification
 from coopnode.shop.notifications.rpc_schemas import ChannelTestResult
 from coopnode.shop.orders.buyer_automation import PriceLimit
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.notifications.test_scheduler import let_scheduler_run
+from tests.shop.notifications.scheduling import let_scheduler_run
 from tests.support import order_environment
 from tests.support.order_environment import OrderEnvironment
+from tests.support.served_members import serve_member
+from tests.support.smtp import PASSWORD, FakeSmtpServer, mail_settings, smtp
 from tests.support.web_harness import RunningNode, wait_until
 from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
 
 pytestmark = pytest.mark.slow
 
-__all__ = ["inbox"]
-PASSWORD = "seven brown loaves"
-
-
-@dataclass
-class FakeSmtpServer:
-    """A local SMTP server that records messages and returns scripted replies."""
-
-    port: int = 0
-    replies: list[str] = field(default_factory=list)
-    received: list[EmailMessage] = field(default_factory=list)
-    has_mail: asyncio.Event = field(default_factory=asyncio.Event)
-    logins: list[bytes] = field(default_factory=list)
-
-    async def handle_RCPT(self, _: Any, __: Any, envelope: Envelope, address: str, options: list[str]) -> str:  # noqa: N802
-        reply = self.replies.pop(0) if self.replies else "250 OK"
-        if reply.startswith("250"):
-            envelope.rcpt_tos.append(address)
-        return reply
-
-    async def handle_DATA(self, _: Any, __: Any, envelope: Envelope) -> str:  # noqa: N802
-        assert isinstance(envelope.content, bytes)
-        self.received.append(message_from_bytes(envelope.content, policy=policy.default))
-        self.has_mail.set()
-        return "250 OK"
-
-    def authenticate(self, _: SMTP, __: Session, ___: Envelope, mechanism: str, login: Any) -> AuthResult:
-        self.logins.append(login.password)
-        return AuthResult(success=True)
-
-
-@pytest.fixture
-async def smtp() -> AsyncIterator[FakeSmtpServer]:
-    handler = FakeSmtpServer()
-    loop = asyncio.get_running_loop()
-    server = await loop.create_server(
-        lambda: SMTP(handler, authenticator=handler.authenticate, auth_require_tls=False, loop=loop), "127.0.0.1", 0
-    )
-    handler.port = server.sockets[0].getsockname()[1]
-    yield handler
-    server.close()
-    await server.wait_closed()
+__all__ = ["inbox", "smtp"]
 
 
 @pytest.fixture
@@ -89,11 +46,6 @@ def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
 def configure(market: OrderEnvironment, name: str, **settings: Any) -> None:
     context = market.net[name].context
     context.config = replace(context.config, **settings)
-
-
-def mail_settings(office: FakeSmtpServer) -> dict[str, Any]:
-    server = f"127.0.0.1:{office.port}"
-    return {"smtp_server": server, "smtp_user": "anna", "smtp_password": PASSWORD, "email": "anna@mill.example"}
 
 
 @asynccontextmanager

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
-from typing import Any
 
 import pytest
 
@@ -15,9 +14,9 @@ from coopnode.shop.notifications import scheduler
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel
 from coopnode.shop.notifications.tasks import run_notifications
 from coopnode.shop.webhooks.tables.webhooks import WebhookTable
-from tests.node.server.api.test_governance import MEMBER_NAMES, four_members, serve_member
-from tests.support.jobs import run_due_jobs
+from tests.shop.notifications.scheduling import let_scheduler_run
 from tests.support.members import InMemoryCoop
+from tests.support.served_members import MEMBER_NAMES, four_members, serve_member
 from tests.support.voting import cast_ballots, open_poll
 from tests.support.web_harness import RunningNode, wait_until
 from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
@@ -40,22 +39,6 @@ async def running_reminders(net: InMemoryCoop, url: str) -> AsyncIterator[Runnin
             task.cancel()
             with suppress(asyncio.CancelledError):
                 await task
-
-
-async def let_scheduler_run(node: RunningNode) -> None:
-    """Wait until the scheduler has made a whole new pass over all sources on each channel, and its jobs have run."""
-    queue_due = scheduler._queue_due
-    finished = set()
-
-    async def record_pass(*arguments: Any) -> None:
-        await queue_due(*arguments)
-        finished.add(arguments)
-
-    task_count = 8 if node.node.context.config.smtp_server else 4
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(scheduler, "_queue_due", record_pass)
-        await wait_until(lambda: len(finished) == task_count)
-    await run_due_jobs(node.node.jobs)
 
 
 async def test_reminders_are_sent_at_open_and_a_day_before_close(

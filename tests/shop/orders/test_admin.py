@@ -20,12 +20,12 @@ from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import EraseCustomerData, GetOrder
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
 from tests.support import order_environment
+from tests.support.admin_session import AdminSession, log_in_admin
+from tests.support.html_pages import parse_page
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
+from tests.support.served_members import serve_member
 from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow

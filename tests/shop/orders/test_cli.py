@@ -11,9 +11,9 @@ import pytest
 
 from coopnode.node.p2p.cut_off import CUT_OFF_SINCE_KEY
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
-from tests.modules.group_buys.group_buy_environment import GroupBuyEnvironment
 from tests.support import order_environment
 from tests.support.cli_runner import NodeCli
+from tests.support.offline_cli import open_offline_cli
 from tests.support.order_environment import OrderEnvironment
 from tests.support.photos import get_phone_photo
 from tests.support.rpc import rpc
@@ -24,14 +24,6 @@ def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
     market = order_environment.create_environment(tmp_path, auto_accept=False)
     yield market
     market.net.close()
-
-
-def open_offline_cli(market: OrderEnvironment | GroupBuyEnvironment, name: str) -> NodeCli:
-    """Stop a member's node and return a CLI runner for its data directory."""
-    market.net.stop(name)
-    member = NodeCli(market.net.path / name)
-    member.home = market.net.path / name
-    return member
 
 
 def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:

@@ -50,8 +50,7 @@ from coopnode.shop.orders.rpc_schemas import (
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.schemas import PostalAddress
 from coopnode.shop.shipping.rpc_schemas import RemoveShippingMethod, SetPickup, SetShippingMethod
-from tests.support.order_environment import ADDRESS, CUSTOMER, FLOUR, OrderEnvironment, create_environment
-from tests.support.rpc import rpc
+from tests.support.order_environment import ADDRESS, CUSTOMER, FLOUR, OrderEnvironment, create_environment, run
 
 
 @pytest.fixture
@@ -59,10 +58,6 @@ def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
     environment = create_environment(tmp_path)
     yield environment
     environment.net.close()
-
-
-def run(env: OrderEnvironment, request_type: Any, /, **fields: Any) -> Any:
-    return env.post.execute("anna", rpc(request_type), **fields)
 
 
 def add_code(env: OrderEnvironment, **terms: Any) -> bytes:

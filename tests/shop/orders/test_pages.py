@@ -6,7 +6,6 @@ import re
 from collections.abc import AsyncIterator, Iterator
 from http.cookies import SimpleCookie
 from pathlib import Path
-from typing import Any
 from unittest.mock import patch
 
 import aiohttp
@@ -14,28 +13,26 @@ import pytest
 
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.inventory.rpc_schemas import SetStock
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.cart import checkout as cart_checkout
 from coopnode.shop.cart import checkout_service, guest_retention
 from coopnode.shop.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
-from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders, SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import GetOrder
 from coopnode.shop.site.rendering import get_orders_cookie_name
 from tests.modules.shopping.builders import create_default_coop
-from tests.shop.cart.test_api import checkout_body, post_json
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.shop.cart.api_checkout import checkout_body, post_json
+from tests.shop.orders.guest_orders import CORNER, MILL, list_orders, run_retention, seller_action
+from tests.support.admin_session import log_in_admin
 from tests.support.guest_browser import GuestBrowser, hidden_fields, input_elements, member_ids
+from tests.support.html_pages import parse_page
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, running_node, wait_until
 
 pytestmark = pytest.mark.slow
 
-MILL = "The Mill"
 HARDWARE = "Bolts and More"
-CORNER = "Corner Shop"
 DAY_MS = 86_400_000
 
 
@@ -52,18 +49,6 @@ async def shop(coop: LocalCoop, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
     monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
     async with running_node(coop.shops[0]) as node:
         yield node
-
-
-async def list_orders(shop: RunningNode, side: str = "seller") -> list[dict[str, Any]]:
-    rows: list[dict[str, Any]] = (await shop.perform(rpc(ListOrders), side=side))["orders"]
-    return rows
-
-
-async def seller_action(shop: RunningNode, action: str, **data: Any) -> None:
-    (order,) = await list_orders(shop)
-    await shop.perform(
-        rpc(SubmitOrderAction), order=order["id"], action=action, side="seller", data=data, ship_unpaid=True
-    )
 
 
 async def test_order_page_requires_the_access_token(shop: RunningNode) -> None:
@@ -266,14 +251,6 @@ async def count_personal_data(shop: RunningNode) -> int:
         return int(messages + tx.connection.execute("SELECT count(*) FROM price_limits").fetchone()[0])
 
     return await shop.node.read(count)
-
-
-async def run_retention(shop: RunningNode) -> None:
-    def apply_retention(tx: Transaction) -> None:
-        mailbox = MessageBox(tx, shop.node.context)
-        guest_retention.purge_expired_guests(mailbox)
-
-    await shop.node.run_action(apply_retention)
 
 
 async def test_guest_can_delete_their_data(shop: RunningNode) -> None:

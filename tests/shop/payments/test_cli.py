@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.shop.orders.test_cli import open_offline_cli
-from tests.shop.payments.test_methods import IBAN, add_method
+from tests.shop.payments.payment_steps import IBAN, add_method
+from tests.support.offline_cli import open_offline_cli
 from tests.support.order_environment import OrderEnvironment, create_environment
 
 pytestmark = pytest.mark.slow

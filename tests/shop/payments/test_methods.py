@@ -11,22 +11,12 @@ from coopnode.protocol.catalog.records import POLICY
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.payments import methods
-from coopnode.shop.payments.rpc_schemas import (
-    AddPaymentMethod,
-    ListPaymentMethods,
-    PaymentMethodSettings,
-    RemovePaymentMethod,
-)
+from coopnode.shop.payments.rpc_schemas import ListPaymentMethods, PaymentMethodSettings, RemovePaymentMethod
+from tests.shop.payments.payment_steps import IBAN, OTHER_IBAN, add_method
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 
-IBAN = "DE89370400440532013000"
-OTHER_IBAN = "DE02120300000000202051"
 BY_PICKUP = {"max_total_minor": 10_000, "currency": "EUR", "shipping_method": "pick-up"}
-
-
-def add_method(shop: OrderEnvironment, kind: str, **settings: Any) -> None:
-    shop.net.run_operation("anna", rpc(AddPaymentMethod), method={"kind": kind, **settings})
 
 
 def test_seller_without_methods_offers_pickup_and_invoice(shop: OrderEnvironment) -> None:

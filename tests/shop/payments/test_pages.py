@@ -19,10 +19,10 @@ from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders, OrderView
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod, ListPaymentMethods, PaymentMethodSettings
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
 from tests.support.bank_files import camt, camt_entry, parse_valid_pain
 from tests.support.guest_browser import GuestBrowser
+from tests.support.html_pages import parse_page
 from tests.support.jobs import run_due_jobs
 from tests.support.stripe_server import (
     API_KEY,

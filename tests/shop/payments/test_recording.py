@@ -6,43 +6,19 @@ import pytest
 from stdnum import iso11649
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.node.state.context import NodeContext
-from coopnode.node.storage import Transaction
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import references
-from coopnode.shop.payments.recording import PaymentOutcome, ReportedTransaction, record_payment
-from tests.shop.payments.test_methods import IBAN, OTHER_IBAN, add_method
+from coopnode.shop.payments.recording import PaymentOutcome
+from tests.shop.payments.payment_steps import DAY_MINUTES, IBAN, OTHER_IBAN, add_method, get_state, record
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
-
-DAY_MINUTES = 24 * 60
 
 
 @pytest.fixture
 def order(shop: OrderEnvironment) -> str:
     add_method(shop, "transfer", iban=IBAN, due_days=7)
     return shop.buy()
-
-
-def record(
-    shop: OrderEnvironment, order: str, payment_id: str, amount_minor: int, currency: str = "EUR", by: str = "anna"
-) -> PaymentOutcome:
-    def action(tx: Transaction, context: NodeContext) -> PaymentOutcome:
-        mailbox = MessageBox(tx, context)
-        payment = ReportedTransaction(payment_id, amount_minor, currency, "transfer")
-        return record_payment(mailbox, bytes.fromhex(order), payment)
-
-    return PaymentOutcome(shop.post.execute(by, action))
-
-
-def get_state(shop: OrderEnvironment, order: str) -> tuple[str, int]:
-    """Return the payment status and the balance, on which both sides must agree."""
-    seller = shop.view_order("anna", order)
-    buyer = shop.view_order("bert", order)
-    assert (seller["payment"], seller["balance_due"]) == (buyer["payment"], buyer["balance_due"])
-    return seller["payment"]["status"], seller["balance_due"]["minor"]
 
 
 def list_matching_filters(shop: OrderEnvironment) -> list[str]:

@@ -14,8 +14,8 @@ from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.shop.cart import checkout_service, guest_retention
 from coopnode.shop.orders.buyer_automation import PRICE_LIMIT_DAYS
-from tests.shop.products.test_catalog import parse_page
 from tests.support.guest_browser import GuestBrowser
+from tests.support.html_pages import parse_page
 from tests.support.members import set_initial_policy
 from tests.support.web_harness import LocalCoop, MemberNode, RunningNode, listing_record, running_node, stock_record
 

@@ -15,8 +15,9 @@ import pytest
 from PIL import Image
 
 from coopnode.node.inventory.rpc_schemas import GetInventoryItem, ListInventory, SetStock
-from tests.shop.products.test_catalog import HtmlPage, parse_page
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.admin_session import AdminSession, log_in_admin
+from tests.support.html_pages import HtmlPage, parse_page
+from tests.support.photos import make_png
 from tests.support.rpc import rpc
 from tests.support.web_harness import HttpResponse, LocalCoop, listing_record, running_node, stock_record
 
@@ -71,12 +72,6 @@ async def get_listing(member: AdminSession, sku: str) -> Any:
 
 async def list_stock(member: AdminSession) -> dict[str, str | None]:
     return {item["sku"]: item["quantity"] for item in (await member.node.perform(rpc(ListInventory)))["listings"]}
-
-
-def make_png(color: str) -> bytes:
-    png = BytesIO()
-    Image.new("RGB", (30, 20), color).save(png, "PNG")
-    return png.getvalue()
 
 
 async def test_product_is_created_edited_and_deleted(member: AdminSession) -> None:

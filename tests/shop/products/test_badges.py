@@ -10,7 +10,7 @@ import pytest
 from coopnode.common.i18n import format_date
 from coopnode.node.governance.members.rpc_schemas import AttestMember
 from coopnode.node.governance.rpc_schemas import CastBallot, CreateProposal
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, listing_record, running_node
 

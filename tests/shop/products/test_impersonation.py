@@ -12,7 +12,7 @@ import pytest
 
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, STOREFRONT
-from tests.shop.products.test_catalog import parse_page
+from tests.support.html_pages import parse_page
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
 
 IMITATION = "\u041cill Co."

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from coopnode.node.governance.rpc_schemas import CastBallot, CreateProposal, SetPolicyEffect
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
+from tests.support.html_pages import parse_page
 from tests.support.web_harness import LocalCoop, Record, RunningNode, listing_record, running_node, stock_record
 
 GTIN = "4006381333931"

@@ -15,7 +15,7 @@ from coopnode.node.catalog.listing_views import ListingView
 from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.shop.products.pages.search_urls import SearchParams
 from coopnode.shop.site.filters import get_gross_price_minor
-from tests.shop.products.test_catalog import parse_page
+from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 

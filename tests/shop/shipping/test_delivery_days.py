@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from datetime import date, datetime
+from datetime import date
 from pathlib import Path
 from typing import Any
 
@@ -13,8 +13,9 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders.rpc_schemas import GetPickList
 from coopnode.shop.shipping import delivery_days
-from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, RemoveDeliveryDays, SetDeliveryDays
+from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, RemoveDeliveryDays
 from coopnode.shop.shipping.schedules import DeliverySchedule
+from tests.shop.shipping.schedules import set_days, set_time, to_ms
 from tests.support.order_environment import OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
@@ -23,20 +24,6 @@ pytestmark = pytest.mark.slow
 TUESDAY = "2027-03-02"
 FRIDAY = "2027-03-05"
 NEXT_TUESDAY = "2027-03-09"
-
-
-def to_ms(text: str) -> int:
-    return int(datetime.fromisoformat(text).timestamp()) * 1_000
-
-
-def set_time(shop: OrderEnvironment, text: str) -> None:
-    clock = shop.net.clock
-    clock.tick((to_ms(text) - shop.net["anna"].context.env.now_ms()) / 60_000)
-
-
-def set_days(shop: OrderEnvironment, **fields: Any) -> None:
-    terms = {"method": "parcel", "weekdays": [2, 5], "cutoff_time": "18:00", "time_zone": "Europe/Berlin"}
-    shop.net.run_operation("anna", rpc(SetDeliveryDays), **terms | fields)
 
 
 def list_published_days(shop: OrderEnvironment) -> tuple[str, ...]:

@@ -14,13 +14,11 @@ import pytest
 from coopnode.common.permissions import Role
 from coopnode.node.server.app import create_app
 from coopnode.shop.orders.rpc_schemas import GetOrder
-from coopnode.shop.users import admin_sessions
 from coopnode.shop.users.rpc_schemas import AddUser
-from coopnode.shop.users.tables.users import UserTable
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.site.test_admin_pages import AdminSession
+from tests.support.admin_session import AdminSession, is_confirmation, is_denied, start_session
 from tests.support.order_environment import create_environment
-from tests.support.web_harness import HttpResponse, LocalCoop, RunningNode, running_node
+from tests.support.served_members import serve_member
+from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
 USERS = {
     "O": (Role.OWNER, False),
@@ -172,14 +170,6 @@ async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
     coop.close()
 
 
-async def start_session(node: RunningNode, username: str, *, is_fresh: bool = False) -> AdminSession:
-    env = node.node.context.env
-    token = await node.node.write(
-        lambda tx: admin_sessions.create_session(tx, env, "test", tx.table(UserTable).find(username), is_fresh=is_fresh)
-    )
-    return AdminSession(node, token, admin_sessions.get_csrf_token(token))
-
-
 def list_admin_routes(node: RunningNode) -> list[tuple[str, str, str]]:
     """Return the method, the pattern and a matching path of each route, with the logout last."""
     routes = []
@@ -202,14 +192,6 @@ def get_expected_access(method: str, pattern: str) -> str | None:
     prefixes = [prefix for prefix in ACCESS if f"{pattern}/".startswith(f"{prefix}/")]
     row = ACCESS.get(f"={pattern}") or ACCESS.get(max(prefixes, key=len, default=""))
     return None if row is None else row[method == "POST"]
-
-
-def is_denied(response: HttpResponse) -> bool:
-    return response.status == 403 and "You do not have permission" in response.text
-
-
-def is_confirmation(response: HttpResponse) -> bool:
-    return response.status == 401 and "Confirm that it is you" in response.text
 
 
 async def test_every_admin_route_admits_only_its_roles(node: RunningNode) -> None:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Iterator
-from dataclasses import dataclass, replace
+from collections.abc import AsyncIterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -18,85 +18,24 @@ from coopnode.shop.imports import admin as inventory_import
 from coopnode.shop.site import csrf
 from coopnode.shop.users import admin_sessions
 from coopnode.shop.users.tables.sessions import SessionTable
-from tests.shop.products.test_catalog import parse_page
-from tests.support.rpc import rpc
-from tests.support.web_harness import (
-    HttpResponse,
-    LocalCoop,
-    RunningNode,
-    listing_record,
-    running_node,
-    stock_record,
-    wait_until,
+from tests.shop.site.admin_shop import coop, member, node
+from tests.support.admin_session import (
+    AdminSession,
+    log_in_admin,
+    new_login_token,
+    session_cookie_name,
+    session_token,
+    submit_login,
 )
+from tests.support.html_pages import parse_page
+from tests.support.rpc import rpc
+from tests.support.served_members import wait_until_poll_opens
+from tests.support.web_harness import HttpResponse, LocalCoop, RunningNode, listing_record, running_node, stock_record
+
+__all__ = ["coop", "member", "node"]
+
 
 pytestmark = pytest.mark.slow
-
-USER_AGENT = "Mozilla/5.0 (X11; Linux x86_64) Firefox/140.0"
-
-
-@dataclass
-class AdminSession:
-    """A logged-in browser. It has no cookie jar, so each test shows exactly what is sent."""
-
-    node: RunningNode
-    token: str
-    form: str
-
-    @property
-    def cookie(self) -> str:
-        return f"{session_cookie_name(self.node)}={self.token}"
-
-    async def get(self, path: str) -> HttpResponse:
-        return await self.node.get(path, headers={"Cookie": self.cookie})
-
-    async def post_form(self, path: str, headers: dict[str, str] | None = None, /, **fields: str) -> HttpResponse:
-        origin = {"Origin": self.node.url, "Sec-Fetch-Site": "same-origin", "Cookie": self.cookie}
-        return await self.node.request(
-            "POST", path, data={"form": self.form, **fields}, headers=origin | (headers or {})
-        )
-
-
-def session_cookie_name(node: RunningNode) -> str:
-    return admin_sessions.get_session_cookie_name(node.node.context.member_id)
-
-
-async def new_login_token(node: RunningNode) -> str:
-    return await node.node.write(admin_sessions.create_login_token, node.node.context.env)
-
-
-async def submit_login(node: RunningNode, headers: dict[str, str] | None = None, **fields: str) -> HttpResponse:
-    request_headers = {"Origin": node.url, "User-Agent": USER_AGENT} | (headers or {})
-    return await node.request("POST", "/login", data=fields, headers=request_headers)
-
-
-def session_token(response: HttpResponse, node: RunningNode) -> str:
-    match = re.match(f"{session_cookie_name(node)}=([0-9a-f]+);", response.headers.get("Set-Cookie", ""))
-    return "" if match is None else match[1]
-
-
-async def log_in_admin(node: RunningNode) -> AdminSession:
-    token = session_token(await submit_login(node, token=await new_login_token(node)), node)
-    return AdminSession(node, token, admin_sessions.get_csrf_token(token))
-
-
-@pytest.fixture
-def coop(tmp_path: Path) -> Iterator[LocalCoop]:
-    local_coop = LocalCoop(tmp_path)
-    local_coop.create("Anna's Tools")
-    yield local_coop
-    local_coop.close()
-
-
-@pytest.fixture
-async def node(coop: LocalCoop) -> AsyncIterator[RunningNode]:
-    async with running_node(coop.shops[0]) as server:
-        yield server
-
-
-@pytest.fixture
-async def member(node: RunningNode) -> AdminSession:
-    return await log_in_admin(node)
 
 
 async def stock_quantity(node: RunningNode, sku: str) -> Any:
@@ -590,13 +529,6 @@ async def test_dashboard_health_and_profile_pages(node: RunningNode, member: Adm
         "Enter the location as coordinates"
         in parse_page(await member.post_form("/admin/profile", **fields | {"place": "x"}), 400).text
     )
-
-
-async def wait_until_poll_opens(node: RunningNode, path: str) -> None:
-    poll = bytes.fromhex(path.rpartition("/")[2])
-    await wait_until(lambda: poll in node.node.context.require_state().polls)
-    poll_state = node.node.context.require_state().polls[poll]
-    await wait_until(lambda: node.node.context.env.now_ms() >= poll_state.opens_at_ms)
 
 
 async def test_member_creates_a_storefront(node: RunningNode, member: AdminSession) -> None:

@@ -17,7 +17,8 @@ from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction, salvage
 from coopnode.shop.site import panels
 from coopnode.shop.site.panels import report_failure
-from tests.shop.site.test_admin_pages import AdminSession, coop, member, node
+from tests.shop.site.admin_shop import coop, member, node
+from tests.support.admin_session import AdminSession
 from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow

@@ -24,12 +24,12 @@ from coopnode.shop.cart import checkout_service
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
 from coopnode.shop.orders import notifications
 from coopnode.shop.orders.rpc_schemas import EraseCustomerData
-from tests.modules.companies.test_account_pages import ADA, DETAILS, PATH
+from tests.modules.companies.company_shop import ADA, DETAILS, PATH
 from tests.modules.shopping.builders import create_default_coop
-from tests.shop.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.support.admin_session import log_in_admin
 from tests.support.buyer_browser import BuyerBrowser, find_path
 from tests.support.jobs import run_due_jobs
+from tests.support.smtp import FakeSmtpServer, mail_settings, smtp
 from tests.support.web_harness import RunningNode, running_node, wait_until
 
 __all__ = ["smtp"]

@@ -15,7 +15,7 @@ from coopnode.common import logging as logging_module
 from coopnode.node.server import app
 from coopnode.shop.cart import checkout_service
 from tests.modules.shopping.builders import create_default_coop
-from tests.shop.site.test_admin_pages import new_login_token, submit_login
+from tests.support.admin_session import new_login_token, submit_login
 from tests.support.guest_browser import GuestBrowser, hidden_fields, member_ids
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 

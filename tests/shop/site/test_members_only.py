@@ -9,8 +9,7 @@ from __future__ import annotations
 import base64
 import json
 import re
-from collections.abc import AsyncIterator, Iterable, Iterator
-from contextlib import asynccontextmanager
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import product
 from typing import Any, get_args
@@ -19,8 +18,6 @@ import pytest
 from aiohttp import hdrs, web
 from msgspec.structs import replace
 
-from coopnode.common import config
-from coopnode.common.config import NodeConfig
 from coopnode.node.governance.members.rpc_schemas import LeaveCoop
 from coopnode.node.governance.procedure.rpc_schemas import AmendProposal, GiveProxy
 from coopnode.node.governance.rpc_schemas import CastBallot, CommentOnProposal, ConcludeProposal, GetProposal
@@ -36,13 +33,14 @@ from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.blocks import decode_certificate
 from coopnode.protocol.governance.invitation import format_invitation, parse_invitation
 from coopnode.protocol.p2p import messages, tunnel
-from tests.node.server.api.test_catalog import assert_problem, post_application
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import log_in_admin
+from tests.shop.site.crawling import find_secrets, serve_unlimited
+from tests.support.admin_session import log_in_admin
+from tests.support.api_requests import assert_problem, post_application
+from tests.support.html_pages import parse_page
 from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.network import connect_peer, wait_until
 from tests.support.rpc import rpc
+from tests.support.served_members import serve_member
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, get_sent_statements, open_poll, run_poll
 from tests.support.web_harness import RunningNode
 
@@ -136,30 +134,6 @@ def planted(net: InMemoryCoop, request: pytest.FixtureRequest) -> PlantedCoop:
     )
     assert (len(state.proxies), state.polls[bytes.fromhex(amended)].revisions.version) == (1, 1)
     return coop
-
-
-@asynccontextmanager
-async def serve_unlimited(net: InMemoryCoop) -> AsyncIterator[RunningNode]:
-    """Run Anna's node without a rate limit, which would hide pages from the crawl."""
-    net.stop("anna")
-    config.save_config(net.get_data_dir("anna").config, NodeConfig(name="anna", discovery=False, requests_per_minute=0))
-    net.start("anna")
-    async with serve_member(net) as node:
-        yield node
-
-
-def find_secrets(secrets: Iterable[bytes], bodies: dict[str, bytes]) -> dict[bytes, str]:
-    """Return where each secret occurs: raw (as in MessagePack), in hex, or in base64 at any alignment."""
-    everything = b"\0".join(set(bodies.values()))
-    leaks = {}
-    for secret in secrets:
-        forms = [secret, secret.hex().encode(), secret.hex().upper().encode()]
-        for skipped, to_base64 in product(range(3), (base64.b64encode, base64.urlsafe_b64encode)):
-            forms.append(to_base64(secret[skipped:])[:-4])
-        for form in forms:
-            if form in everything:
-                leaks[secret] = next(source for source, body in bodies.items() if form in body)
-    return leaks
 
 
 def list_paths(app: web.Application, coop: PlantedCoop) -> list[str]:

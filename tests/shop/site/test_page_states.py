@@ -21,18 +21,14 @@ from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import BuyItems, ListOrders
 from coopnode.shop.payments.schemas import PaymentStatusName
-from coopnode.shop.users import admin_sessions
-from coopnode.shop.users.rpc_schemas import AddUser
-from coopnode.shop.users.tables.users import UserTable
-from tests.node.server.api.test_governance import serve_member
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.admin_session import AdminSession, log_in_admin, log_in_as
 from tests.support.dashboard import get_tasks
+from tests.support.html_pages import parse_page
 from tests.support.members import InMemoryCoop
 from tests.support.order_environment import ADDRESS, CUSTOMER, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
+from tests.support.served_members import serve_member
 from tests.support.voting import advance_time, open_poll, run_poll
-from tests.support.web_harness import RunningNode
 
 pytestmark = pytest.mark.slow
 
@@ -145,15 +141,6 @@ async def test_order_pages_render_in_every_state(market: OrderEnvironment, membe
         session = await log_in_admin(node)
         overdue, *_ = (await node.perform(rpc(ListOrders), payment="overdue"))["orders"]
         assert "overdue" in parse_page(await session.get(f"/admin/orders/{overdue['id']}")).text
-
-
-async def log_in_as(node: RunningNode, role: Role) -> AdminSession:
-    await node.perform(rpc(AddUser), username=f"a-{role}", role=role, can_vote=role is Role.OWNER)
-    env = node.node.context.env
-    token = await node.node.write(
-        lambda tx: admin_sessions.create_session(tx, env, "test", tx.table(UserTable).find(f"a-{role}"), is_fresh=True)
-    )
-    return AdminSession(node, token, admin_sessions.get_csrf_token(token))
 
 
 async def test_each_role_is_offered_only_what_it_may_use(market: OrderEnvironment) -> None:

@@ -18,28 +18,23 @@ from coopnode.node.runtime.backups import files, status
 from coopnode.node.runtime.connectivity import report as connectivity
 from coopnode.node.runtime.rpc_schemas import GetProfile
 from coopnode.node.runtime.settings import SettingsService, revert_trial
-from coopnode.node.state import keystore
 from coopnode.node.state.keystore import format_recovery_key
 from coopnode.shop.notifications.channels import send_test_notification
 from coopnode.shop.notifications.scheduler import run_notification_scheduler
-from tests.shop.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
-from tests.shop.site.test_admin_pages import AdminSession, coop, member, node
+from tests.shop.site.admin_shop import cheap_key_derivation, coop, member, node
+from tests.support.admin_session import AdminSession
+from tests.support.smtp import FakeSmtpServer, mail_settings, smtp
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, wait_until
 
 pytestmark = pytest.mark.slow
 
-__all__ = ["coop", "member", "node", "smtp"]
+__all__ = ["cheap_key_derivation", "coop", "member", "node", "smtp"]
 PASSPHRASE = "seven sacks of rye"
 HOUR_MS = 3_600_000
 
 
 def read_file(node: RunningNode) -> dict[str, Any]:
     return tomllib.loads(node.node.context.data_dir.config.read_text())
-
-
-@pytest.fixture(autouse=True)
-def cheap_key_derivation(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(keystore, "ARGON2_KIB", 64)
 
 
 @pytest.fixture

@@ -12,8 +12,8 @@ import coopnode
 from coopnode.node.runtime.rpc_schemas import GetProfile
 from coopnode.node.state import keystore
 from coopnode.protocol.governance.state import LEFT
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.admin_session import AdminSession, log_in_admin
+from tests.support.html_pages import parse_page
 from tests.support.web_harness import LocalCoop, running_node
 
 pytestmark = pytest.mark.slow

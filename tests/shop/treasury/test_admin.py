@@ -24,8 +24,8 @@ from coopnode.shop.treasury import filters as treasury_filters
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry, TreasuryMonthView
 from coopnode.shop.treasury.totals import LedgerSnapshot
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.admin_session import AdminSession, log_in_admin
+from tests.support.html_pages import parse_page
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
 pytestmark = pytest.mark.slow

@@ -8,7 +8,6 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.modules.bank.direct_debits.rpc_schemas import GetCollectionPlan
-from coopnode.node.governance.members.rpc_schemas import LeaveCoop
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
@@ -19,18 +18,23 @@ from coopnode.protocol.messaging.messages import make_party_id, make_thread_id
 from coopnode.protocol.treasury import audits
 from coopnode.shop.orders import buyer_automation, treasury_reporting
 from coopnode.shop.orders.buyer_automation import GUEST_SEAT, PriceLimit
-from coopnode.shop.orders.rpc_schemas import BuyItems, GetOrder, SubmitOrderAction
-from coopnode.shop.treasury.rpc_schemas import GetStatement, GetTreasuryReport, MarkStatementPaid, RequestProof
+from coopnode.shop.orders.rpc_schemas import GetOrder
+from coopnode.shop.treasury.rpc_schemas import GetStatement, GetTreasuryReport, MarkStatementPaid
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.shop.treasury.test_reports import appoint_treasurer, publish_all_accounts, set_policy
+from tests.shop.treasury.audit_steps import (
+    ANVIL,
+    MONTH,
+    buy_anvil,
+    leave,
+    list_outstanding,
+    pass_days,
+    request_proof,
+    send_as_seller,
+)
+from tests.shop.treasury.treasury_coop import appoint_treasurer, publish_all_accounts, set_policy
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
-from tests.support.voting import advance_time
-
-ANVIL = {"title": "Anvil", "price_minor": 100_000, "currency": "EUR", "tax_bp": 1_900, "tax_included": False}
-MONTH = "2027-01"
-DAY_MINUTES = 24 * 60
 
 
 @pytest.fixture
@@ -43,20 +47,6 @@ def transport(net: InMemoryCoop) -> FakeTransport:
     set_policy(net, "fee_bp", 100)
     appoint_treasurer(net, "cara")
     return transport
-
-
-def buy_anvil(transport: FakeTransport, *seller_events: str) -> str:
-    limit = {"max_total_minor": 119_000, "currency": "EUR"}
-    anna = transport.net["anna"].member_id.hex()
-    order = str(transport.execute("bert", rpc(BuyItems), member=anna, items=[["anvil", 1]], price_limit=limit)["id"])
-    send_as_seller(transport, order, *seller_events)
-    return order
-
-
-def send_as_seller(transport: FakeTransport, order: str, *events: str) -> None:
-    for event in events:
-        data = {"amount_minor": 119_000} if event == "confirm_payment" else {}
-        transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action=event, data=data)
 
 
 def drop_sales(transport: FakeTransport, name: str, order: str) -> None:
@@ -74,22 +64,11 @@ def forge_purchase(transport: FakeTransport) -> None:
     )
 
 
-def request_proof(transport: FakeTransport, name: str = "cara") -> None:
-    anna, bert = (transport.net[party].member_id.hex() for party in ("anna", "bert"))
-    transport.execute(name, rpc(RequestProof), seller=anna, buyer=bert, period=MONTH)
-
-
 def get_report(transport: FakeTransport, name: str) -> tuple[int, Any]:
     """Return anna's fee and the disputes, as the named member's node computes them."""
     report = transport.net.run_operation(name, rpc(GetTreasuryReport))
     rows = [row for totals in report["currencies"] for row in totals["members"] if row["member_name"] == "anna"]
     return sum(row["fee"]["minor"] for row in rows), report["discrepancies"]
-
-
-def pass_days(transport: FakeTransport, days: int) -> None:
-    transport.net.clock.tick(days * DAY_MINUTES)
-    transport.run_maintenance()
-    transport.deliver_all()
 
 
 @pytest.mark.parametrize("host", ["anna", "bert"])
@@ -212,18 +191,6 @@ def test_orders_are_disclosed_only_to_a_treasurer_and_only_in_a_dispute(transpor
     assert count_responses(b"3" * 16) == 0
     with pytest.raises(NodeError, match="Only the treasurer"):
         request_proof(transport)
-
-
-def leave(transport: FakeTransport, name: str, treasurer: str = "cara") -> None:
-    transport.execute(name, rpc(LeaveCoop))
-    transport.net.clock.tick(15 * DAY_MINUTES)
-    advance_time(transport.net, 10)
-    appoint_treasurer(transport.net, treasurer)
-
-
-def list_outstanding(transport: FakeTransport, name: str = "cara") -> list[int]:
-    [summary] = transport.net.run_operation(name, rpc(GetStatement), period=MONTH)["currencies"]
-    return [row["outstanding"]["minor"] for row in summary["members"]]
 
 
 @pytest.mark.parametrize("name", ["anna", "bert"])

@@ -15,7 +15,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.governance.versions import SUPPORTED_VERSION
 from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument, SetInvoiceSettings
 from coopnode.shop.orders import buyer_automation
-from coopnode.shop.orders.rpc_schemas import BuyItems, GetOrder, SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.shop.treasury.rpc_schemas import (
     ExportJournal,
     ExportStatements,
@@ -27,23 +27,15 @@ from coopnode.shop.treasury.rpc_schemas import (
     SetTreasuryAccount,
 )
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.shop.treasury.test_audits import pass_days
-from tests.shop.treasury.test_reports import (
-    FLOUR,
-    PRICE_LIMIT,
-    appoint_treasurer,
-    publish_all_accounts,
-    set_policy,
-    write_accounts,
-)
+from tests.shop.treasury.audit_steps import pass_days
+from tests.shop.treasury.billed_orders import MONTH, complete_order
+from tests.shop.treasury.treasury_coop import FLOUR, appoint_treasurer, publish_all_accounts, set_policy, write_accounts
 from tests.support.dashboard import get_tasks
 from tests.support.members import InMemoryCoop
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
-
-MONTH = "2027-01"
 
 
 @pytest.fixture
@@ -57,17 +49,6 @@ def transport(net: InMemoryCoop) -> FakeTransport:
     for name in ("anna", "bert", "cara"):
         net.run_operation(name, rpc(AddListing), sku="flour", listing=FLOUR, quantity_milli=100_000)
     return transport
-
-
-def complete_order(transport: FakeTransport, seller: str, buyer: str, quantity: int) -> str:
-    """Run an order for flour from request to receipt."""
-    member = transport.net[seller].member_id.hex()
-    order = transport.execute(
-        buyer, rpc(BuyItems), member=member, items=[["flour", quantity]], price_limit=PRICE_LIMIT
-    )["id"]
-    transport.execute(seller, rpc(SubmitOrderAction), order=order, side="seller", action="shipment")
-    transport.execute(buyer, rpc(SubmitOrderAction), order=order, side="buyer", action="receive")
-    return str(order)
 
 
 def get_balances(transport: FakeTransport, name: str = "cara", field: str = "balance") -> dict[str, int]:

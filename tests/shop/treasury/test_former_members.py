@@ -15,11 +15,11 @@ from coopnode.protocol.catalog import countersignatures
 from coopnode.shop.treasury.former_members import preserve_accounts
 from coopnode.shop.treasury.rpc_schemas import GetStatement, GetTreasuryReport
 from coopnode.shop.treasury.tasks import preserve_former_accounts
-from tests.node.governance.members.test_key_recovery import start_recovery
-from tests.node.governance.test_countersignatures import get_record_keys, publish_rows
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.shop.treasury.test_audits import ANVIL, MONTH, buy_anvil, list_outstanding, pass_days, request_proof
-from tests.shop.treasury.test_reports import appoint_treasurer, publish_all_accounts
+from tests.shop.treasury.audit_steps import ANVIL, MONTH, buy_anvil, list_outstanding, pass_days, request_proof
+from tests.shop.treasury.raw_records import get_record_keys, publish_rows
+from tests.shop.treasury.treasury_coop import appoint_treasurer, publish_all_accounts
+from tests.support.key_recovery import start_recovery
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time

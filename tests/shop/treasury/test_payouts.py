@@ -28,16 +28,15 @@ from coopnode.shop.treasury.rpc_schemas import (
     GetStatement,
     GetTreasuryReport,
     MarkStatementPaid,
-    RecordJournalEntry,
     ReverseJournalEntry,
     SetTreasuryAccount,
 )
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.shop.treasury.test_reports import appoint_treasurer, publish_all_accounts, set_policy
+from tests.shop.treasury.journal_steps import MONTH, get_figure, get_report, list_items, record
+from tests.shop.treasury.treasury_coop import appoint_treasurer, publish_all_accounts, set_policy
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 
-MONTH = "2027-01"
 PAN = {"title": "Pan", "price_minor": 11_900, "currency": "EUR", "tax_bp": 1_900}
 
 
@@ -80,33 +79,6 @@ def sell(transport: FakeTransport, seller: str, node: str, quantity: int = 1, *,
     act(transport, seller, order, "shipment")
     act(transport, seller, order, "complete")
     return order
-
-
-def record(transport: FakeTransport, kind: str, amount: str, member: str = "", **fields: Any) -> str:
-    member_hex = transport.net[member].member_id.hex() if member else ""
-    return str(
-        transport.execute("mill", rpc(RecordJournalEntry), kind=kind, amount=amount, member=member_hex, **fields)["id"]
-    )
-
-
-def get_report(transport: FakeTransport, period: str = "2027") -> Any:
-    return transport.net.run_operation("tools", rpc(GetTreasuryReport), period=period)["currencies"][0]
-
-
-def get_figure(transport: FakeTransport, name: str, field: str) -> int:
-    reports = transport.net.run_operation("tools", rpc(GetTreasuryReport), period="2027")["currencies"]
-    return sum(row[field]["minor"] for report in reports for row in report["members"] if row["member_name"] == name)
-
-
-def list_items(transport: FakeTransport, name: str) -> list[tuple[str, str, str, int]]:
-    (statement,) = transport.net.run_operation(name, rpc(GetStatement), period=MONTH)["statements"]
-    rows = [
-        (section["kind"], item["order_number"], item["member_name"], item["amount"]["minor"])
-        for section in statement["sections"]
-        for item in section["items"]
-    ]
-    assert sum(row[-1] for row in rows) == statement["balance"]["minor"]
-    return rows
 
 
 def test_invented_sale_brings_less_than_its_fee_and_a_later_refund_is_taken_back(transport: FakeTransport) -> None:

@@ -6,7 +6,6 @@ import shutil
 import subprocess
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any
 
 import pytest
 from msgspec import structs
@@ -14,13 +13,8 @@ from msgspec import structs
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.governance.rpc_schemas import GetPolicyParameter
 from coopnode.node.inventory.rpc_schemas import AddListing
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
 from coopnode.node.state.charter_presets import CHARTER_PRESETS
-from coopnode.node.state.context import NodeContext
-from coopnode.node.storage import Transaction
-from coopnode.protocol.governance.parameters import PolicyValue
-from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.orders import seller_automation, treasury_reporting
 from coopnode.shop.orders.rpc_schemas import BuyItems, GetOrder, SubmitOrderAction
@@ -28,71 +22,21 @@ from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.rpc_schemas import ExportJournal, GetTreasuryReport, RecordJournalEntry, SetNodeCost
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from tests.node.p2p.messaging.fake_transport import FakeTransport
+from tests.shop.treasury.treasury_coop import (
+    FLOUR,
+    PRICE_LIMIT,
+    appoint_treasurer,
+    buy_flour,
+    get_member_totals,
+    publish_all_accounts,
+    set_policy,
+    write_accounts,
+)
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_poll, open_poll, sync_all
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
-
-FLOUR = {"title": "Flour 1 kg", "price_minor": 1_070, "currency": "EUR", "tax_bp": 700}
-PRICE_LIMIT = {"max_total_minor": 100_000, "currency": "EUR"}
-
-
-@pytest.fixture
-def transport(net: InMemoryCoop) -> FakeTransport:
-    """Return three members, with one completed order for two units of anna's flour."""
-    net.create_coop("anna", "bert", "cara")
-    transport = FakeTransport(net)
-    transport.publish_contacts()
-    net.run_operation("anna", rpc(AddListing), sku="flour", listing=FLOUR, quantity_milli=100_000)
-    buy_flour(transport, "bert", 2)
-    return transport
-
-
-def buy_flour(transport: FakeTransport, buyer: str, quantity: int) -> str:
-    """Run an order for anna's flour from request to receipt."""
-    anna = transport.net["anna"].member_id.hex()
-    order = transport.execute(buyer, rpc(BuyItems), member=anna, items=[["flour", quantity]], price_limit=PRICE_LIMIT)[
-        "id"
-    ]
-    transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="shipment")
-    transport.execute(buyer, rpc(SubmitOrderAction), order=order, side="buyer", action="receive")
-    return str(order)
-
-
-def publish_all_accounts(transport: FakeTransport) -> None:
-    """Advance the clock by an hour and have every member publish their accounts."""
-    transport.net.clock.tick(61)
-    for name in transport.net.get_online_names():
-        transport.net.run_operation(name, write_accounts)
-
-
-def write_accounts(tx: Transaction, context: NodeContext) -> None:
-    box = MessageBox(tx, context)
-    treasury_reporting.publish_accounts(box)
-
-
-def appoint_treasurer(net: InMemoryCoop, name: str, until_ms: int = 2**50) -> None:
-    """Make a member the treasurer without holding an election."""
-    for shop in net.members.values():
-        coop = shop.context.require_coop()
-        coop.state.offices["treasurer"] = ((net[name].member_id, until_ms),)  # type: ignore[index]
-
-
-def set_policy(net: InMemoryCoop, name: str, value: PolicyValue, since_ms: int = 0) -> None:
-    """Set a policy parameter without holding a vote."""
-    for shop in net.members.values():
-        state = shop.context.require_state()
-        state.policy_entries[name] = PolicyEntry(value, 0, since_ms)  # type: ignore[index]
-        state.__dict__.pop("policy", None)
-        state.__dict__.pop("rules_version", None)
-        state.__dict__.pop("needed_version", None)
-
-
-def get_member_totals(report: Any, name: str) -> dict[str, str]:
-    (currency,) = report["currencies"]
-    (totals,) = [item for item in currency["members"] if item["member_name"] == name]
-    return {field: totals[field]["text"] for field in ("sold", "bought", "fee", "fee_paid", "fee_outstanding")}
 
 
 def test_all_nodes_compute_the_same_totals(transport: FakeTransport) -> None:

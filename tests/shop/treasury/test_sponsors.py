@@ -13,7 +13,7 @@ from coopnode.node.state import own_records
 from coopnode.protocol.governance import parameters
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.rpc_schemas import RecordJournalEntry
-from tests.shop.treasury.test_reports import appoint_treasurer
+from tests.shop.treasury.treasury_coop import appoint_treasurer
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 

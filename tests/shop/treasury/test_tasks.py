@@ -12,8 +12,8 @@ from coopnode.shop.treasury.tables.treasury_totals import TreasuryTotalsTable
 from coopnode.shop.treasury.tasks import BUSY_INTERVAL_S, update_treasury_totals
 from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.shop.treasury.test_reports import buy_flour, publish_all_accounts
-from tests.shop.treasury.test_reports import transport as transport
+from tests.shop.treasury.treasury_coop import buy_flour, publish_all_accounts
+from tests.shop.treasury.treasury_coop import transport as transport
 
 pytestmark = pytest.mark.slow
 

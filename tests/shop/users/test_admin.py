@@ -5,9 +5,8 @@ from __future__ import annotations
 import base64
 import hmac
 import re
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator
 from dataclasses import replace
-from pathlib import Path
 from unittest.mock import patch
 
 import pytest
@@ -29,57 +28,35 @@ from coopnode.shop.payments.rpc_schemas import ListPaymentMethods
 from coopnode.shop.users import admin_sessions
 from coopnode.shop.users.rpc_schemas import AddUser, ListUsers, RemoveUser, SetUser
 from coopnode.shop.users.tables.users import PasskeyRow, UserTable
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_access_control import is_confirmation, is_denied, start_session
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin, new_login_token, session_token, submit_login
+from tests.shop.users.owner_shop import PASSWORD, coop, log_in, node, owner, submit
+from tests.support.admin_session import (
+    AdminSession,
+    is_confirmation,
+    is_denied,
+    log_in_admin,
+    new_login_token,
+    session_token,
+    start_session,
+    submit_login,
+)
+from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
-from tests.support.web_harness import HttpResponse, LocalCoop, RunningNode, running_node
+from tests.support.web_harness import HttpResponse, LocalCoop, RunningNode
+
+__all__ = ["coop", "node", "owner"]
+
 
 pytestmark = pytest.mark.slow
 
-PASSWORD = "seven brown loaves"
 NEW_PASSWORD = "nine purple kettles"
 IBAN = "DE89370400440532013000"
 MINUTE_MS = 60_000
 DAY_MS = 86_400_000
 
 
-@pytest.fixture
-def coop(tmp_path: Path) -> Iterator[LocalCoop]:
-    local_coop = LocalCoop(tmp_path)
-    local_coop.create("Anna's Tools")
-    yield local_coop
-    local_coop.close()
-
-
-@pytest.fixture
-async def node(coop: LocalCoop) -> AsyncIterator[RunningNode]:
-    async with running_node(coop.shops[0]) as server:
-        yield server
-
-
-@pytest.fixture
-async def owner(node: RunningNode) -> AdminSession:
-    """The owner, who has opened a login link and set a password."""
-    session = await log_in_admin(node)
-    assert (await submit(session, "/admin/account/password", new_password=PASSWORD)).status == 303
-    return session
-
-
-async def submit(session: AdminSession, path: str, /, **fields: str) -> HttpResponse:
-    """Post a form as a browser does: keep a new cookie and follow a 307."""
-    response = await session.post_form(path, **fields)
-    session.token = session_token(response, session.node) or session.token
-    return await submit(session, response.headers["Location"], **fields) if response.status == 307 else response
-
-
 async def confirm(session: AdminSession, prompt: HttpResponse, **credentials: str) -> HttpResponse:
     hidden = dict(re.findall(r'type="hidden" name="(next|saved_form)" value="([^"]*)"', prompt.text))
     return await submit(session, "/admin/confirm", **hidden, **credentials)
-
-
-async def log_in(node: RunningNode, headers: dict[str, str] | None = None, **fields: str) -> HttpResponse:
-    return await submit_login(node, headers, **{"username": "owner", "password": PASSWORD} | fields)
 
 
 def to_session(node: RunningNode, response: HttpResponse) -> AdminSession:

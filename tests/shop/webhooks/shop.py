@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from coopnode.modules.admin_api.rpc_schemas import AddApiToken
-from tests.modules.hub.postgres.test_transfer import dump_tables
-from tests.node.server.api.test_governance import serve_member
 from tests.support.order_environment import OrderEnvironment, create_environment
+from tests.support.served_members import serve_member
+from tests.support.table_dump import dump_tables
 from tests.support.web_harness import HttpResponse, RunningNode
 
 

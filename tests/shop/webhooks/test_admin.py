@@ -12,8 +12,9 @@ from coopnode.modules.admin_api.rpc_schemas import ListApiTokens
 from coopnode.node.server.api.endpoints import list_endpoints
 from coopnode.node.storage.tables.jobs import JobStatus
 from coopnode.shop.webhooks.rpc_schemas import ListWebhooks
-from tests.shop.site.test_admin_pages import AdminSession, coop, member, node
-from tests.shop.webhooks.test_webhooks import wait_for_attempts
+from tests.shop.site.admin_shop import coop, member, node
+from tests.shop.webhooks.deliveries import wait_for_attempts
+from tests.support.admin_session import AdminSession
 from tests.support.web_harness import LocalCoop, RunningNode
 from tests.support.webhooks import WebhookInbox, inbox
 

@@ -4,63 +4,32 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
-from datetime import datetime, tzinfo
+from datetime import datetime
 from typing import Any
 
 import pytest
 from standardwebhooks import Webhook, WebhookVerificationError
-from standardwebhooks import webhooks as reference_library
 
 from coopnode.common.errors import NodeError
-from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.shop.orders.rpc_schemas import EraseCustomerData
 from coopnode.shop.webhooks.rpc_schemas import (
-    AddWebhook,
-    ListWebhookDeliveries,
     ListWebhooks,
     RedeliverWebhooks,
     RotateWebhookSecret,
     SendTestWebhook,
     SetWebhook,
-    WebhookDeliveryView,
 )
+from tests.shop.webhooks.deliveries import add_endpoint, share_clock, wait_for_attempts
 from tests.shop.webhooks.shop import read_database, serve_shop
 from tests.support.order_environment import OrderEnvironment
-from tests.support.rpc import rpc
 from tests.support.web_harness import wait_until
 from tests.support.webhooks import ReceivedWebhook, WebhookInbox
 
-
-@pytest.fixture(autouse=True)
-def share_clock(market: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The library rejects timestamps that are five minutes off."""
-
-    class NodeDatetime(datetime):
-        @classmethod
-        def now(cls, tz: tzinfo | None = None) -> NodeDatetime:
-            return cls.fromtimestamp(market.net["anna"].context.env.now_ms() / 1_000, tz)
-
-    monkeypatch.setattr(reference_library, "datetime", NodeDatetime)
-
-
-def add_endpoint(market: OrderEnvironment, url: str, *events: str, name: str = "erp") -> str:
-    arguments = {"name": name, "url": url, "events": list(events or ["order.*"])}
-    return str(market.net.run_operation("anna", rpc(AddWebhook), **arguments)["secret"])
+__all__ = ["share_clock"]
 
 
 def verify(secret: str, request: ReceivedWebhook) -> Any:
     return Webhook(secret).verify(request.body, request.headers)
-
-
-async def wait_for_attempts(node: NodeRuntime, count: int) -> list[WebhookDeliveryView]:
-    """Wait until the log shows this many attempts in all, and return it."""
-
-    def count_attempts(tx: Any) -> int:
-        return sum(job.attempts for job in tx.jobs.list_latest(100, kind="webhook"))
-
-    node.jobs.wake()
-    await wait_until(lambda: node.context.database.read(count_attempts) == count)
-    return (await node.execute(ListWebhookDeliveries())).deliveries
 
 
 async def test_deliveries_verify_and_carry_the_order(market: OrderEnvironment, inbox: WebhookInbox) -> None:

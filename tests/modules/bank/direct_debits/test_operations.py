@@ -22,12 +22,12 @@ from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.treasury import reports
 from coopnode.shop.treasury.rpc_schemas import MarkStatementPaid
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.shop.orders.test_cli import open_offline_cli
-from tests.shop.treasury.test_billing_statements import MONTH, complete_order
-from tests.shop.treasury.test_reports import FLOUR, appoint_treasurer, publish_all_accounts, set_policy, write_accounts
+from tests.shop.treasury.billed_orders import MONTH, complete_order
+from tests.shop.treasury.treasury_coop import FLOUR, appoint_treasurer, publish_all_accounts, set_policy, write_accounts
 from tests.support.bank_files import parse_valid_pain
 from tests.support.members import InMemoryCoop
 from tests.support.module_hooks import list_obligations
+from tests.support.offline_cli import open_offline_cli
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 

@@ -10,9 +10,9 @@ import pytest
 
 from coopnode.modules.hub.postgres.transfer import PROGRESS_KEY, clear_database, transfer_database
 from coopnode.node.storage import Database, StorageError, Transaction, open_database, snapshot
-from coopnode.node.storage.table_layouts import get_table_layouts
 from coopnode.protocol.catalog.head import StreamId
 from tests.support import postgres
+from tests.support.table_dump import dump_tables
 
 LISTING_COUNT = 3_000
 
@@ -38,19 +38,6 @@ def source(tmp_path: Path) -> Database:
 
     db.write(fill)
     return db
-
-
-def dump_tables(db: Database) -> dict[str, list[tuple[object, ...]]]:
-    def read_all(tx: Transaction) -> dict[str, list[tuple[object, ...]]]:
-        return {
-            name: [
-                tuple(row)
-                for row in tx.connection.execute(f"SELECT * FROM {name} ORDER BY {', '.join(table.order_key)}")
-            ]
-            for name, table in get_table_layouts().items()
-        }
-
-    return db.read(read_all)
 
 
 def test_round_trip_preserves_all_rows(tmp_path: Path, source: Database) -> None:

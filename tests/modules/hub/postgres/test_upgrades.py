@@ -16,7 +16,7 @@ from coopnode.node.runtime.backups import upgrade
 from coopnode.node.state import keystore
 from coopnode.node.storage import StorageError
 from coopnode.node.storage.migrations import MIGRATIONS
-from tests.node.storage.test_versions import read_applied_migrations
+from tests.node.storage.old_databases import read_applied_migrations
 from tests.support import postgres
 from tests.support.backups import read_single_copy
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations

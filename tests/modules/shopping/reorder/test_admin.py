@@ -10,8 +10,8 @@ import pytest
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.shopping.reorder.rpc_schemas import SetReorderRule
 from coopnode.node.inventory.rpc_schemas import AddListing, GetInventoryItem, SetStock
-from tests.shop.products.test_catalog import parse_page
-from tests.shop.site.test_admin_pages import AdminSession, log_in_admin
+from tests.support.admin_session import AdminSession, log_in_admin
+from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, listing_record, running_node, stock_record, wait_until
 

@@ -17,10 +17,10 @@ from coopnode.node.storage import Database, Transaction, open_database
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK, make_stock_key
-from coopnode.protocol.limits import CHUNK_ENTRIES, STREAM_PUBLIC
+from coopnode.protocol.limits import CHUNK_ENTRIES
+from tests.node.catalog.builders import ANNA, BERT
 from tests.support.web_harness import wait_until
 
-ANNA, BERT = (StreamId(bytes([byte]) * 20, STREAM_PUBLIC) for byte in (1, 2))
 HAMMER = records.encode_record(LISTING, b"1", {"title": "Hammer"})
 IN_STOCK = records.encode_record(STOCK, make_stock_key("1"), {"updated_at_ms": 1, "quantity_milli": 1_000})
 

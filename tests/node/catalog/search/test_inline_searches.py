@@ -14,8 +14,8 @@ import pytest
 from coopnode.common.inline_work import InlineRunner
 from coopnode.node.catalog.models import ProductGrouping, SearchResults
 from coopnode.node.catalog.product_grouping import merge_products
-from tests.common.test_inline_work import runs_inline
 from tests.node.catalog.builders import SearchHarness
+from tests.support.inline_work import runs_inline
 
 
 @pytest.fixture

@@ -26,7 +26,7 @@ from coopnode.protocol.catalog.moderation import ModerationTarget, compute_finge
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError
-from tests.node.catalog.search.test_indexer import ANNA, BERT
+from tests.node.catalog.builders import ANNA, BERT
 
 WORDS = ("Hammer", "Chisel", "Müsli")
 TITLES = {number: f"{WORDS[number % 3]}, {number} g" for number in range(1_200)}

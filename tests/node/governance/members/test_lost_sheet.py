@@ -26,7 +26,7 @@ from coopnode.node.state.publisher import NUMBER_SERIES_KEY, PublisherPhase
 from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.p2p.items import ItemKind
-from tests.node.governance.members.test_key_recovery import start_recovery
+from tests.support.key_recovery import start_recovery
 from tests.support.members import InMemoryCoop, MemberNode, make_environment
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, assert_chain_consistent, cast_ballots, get_coop_state, sync_all

@@ -3,39 +3,18 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeVar, cast
+from collections.abc import Iterable
+from typing import Any, cast
 
 from coopnode.node.p2p.host import PeerHost
 from coopnode.node.p2p.messaging.delivery import RELAY_FETCH_PATH, MessageDeliveryService
 from coopnode.node.p2p.peer_client import PeerClient, TunnelResponse
 from coopnode.node.state.context import NodeContext
-from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol.messaging import envelopes
 from tests.node.p2p.messaging import builders
+from tests.node.p2p.messaging.fake_host import FakeHost
 from tests.support.order_environment import OrderEnvironment
-
-T = TypeVar("T")
-
-
-class FakeHost:
-    """A node without threads or peer connections."""
-
-    def __init__(self, context: NodeContext) -> None:
-        self.context = context
-
-    def get_connections(self) -> Mapping[bytes, Any]:
-        return {}
-
-    async def read(self, function: Callable[..., T], *args: Any, **kwargs: Any) -> T:
-        return self.context.database.read(function, *args, **kwargs)
-
-    async def run_action(self, action: Callable[[Transaction], T]) -> T:
-        return self.context.write(action)
-
-    async def write_without_sync(self, function: Callable[[Transaction], T]) -> T:
-        return self.context.write(function)
 
 
 class RepeatingRelayClient(PeerClient):

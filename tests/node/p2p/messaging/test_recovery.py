@@ -16,6 +16,7 @@ from coopnode.protocol.p2p.messages import ChangesRequest
 from coopnode.shop.orders.descriptions import describe_pending_delivery
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from tests.support import members, order_environment
+from tests.support.message_recovery import back_up, catch_up, restore
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 
@@ -32,32 +33,6 @@ def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
     scenario.net.run_operation("anna", rpc(SetStock), sku="bread", available=True)
     yield scenario
     scenario.net.close()
-
-
-def back_up(market: OrderEnvironment, name: str) -> None:
-    market.net.back_up(name, "backup")
-    market.net.start(name)
-    market.net.connect(name)
-
-
-def restore(market: OrderEnvironment, name: str) -> None:
-    """Restore the backup and let the node catch up."""
-    market.post.run_maintenance()
-    market.net.connect(name)
-    market.net.stop(name)
-    market.net.restore(name, "backup")
-    market.net.start(name)
-    catch_up(market, name)
-
-
-def catch_up(market: OrderEnvironment, name: str) -> None:
-    market.net.connect(name)
-    for _ in range(3):
-        market.post.publish_contacts()
-        market.post.deliver_all()
-        market.net.clock.tick(1)
-        market.post.run_maintenance()
-    market.post.deliver_all()
 
 
 def stock_quantity(market: OrderEnvironment, sku: str = "flour") -> int:

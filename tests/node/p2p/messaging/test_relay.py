@@ -23,8 +23,8 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import RELAY_RETENTION_MS
 from coopnode.protocol.messaging import envelopes
 from tests.node.p2p.messaging.builders import make_envelope, make_message
+from tests.node.p2p.messaging.fake_host import FakeHost
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.node.p2p.messaging.test_delivery import FakeHost
 from tests.support.members import InMemoryCoop, MemberNode
 
 QUOTE_REQUEST = {"event": "request_quote", "items": [["flour", 1]]}

@@ -39,10 +39,9 @@ from coopnode.protocol.encoding import encode
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI, STREAM_PUBLIC
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
+from tests.support.api_requests import assert_problem, post_application
 from tests.support.rpc import rpc
-from tests.support.tunnels import tunnel_session
 from tests.support.web_harness import (
-    HttpResponse,
     LocalCoop,
     RunningNode,
     listing_record,
@@ -85,15 +84,6 @@ async def solo_node(coop: LocalCoop) -> AsyncIterator[RunningNode]:
 
 def own_id(node: RunningNode) -> str:
     return node.node.context.member_id.hex()
-
-
-def assert_problem(response: Any, status: int, kind: str) -> None:
-    assert response.status == status, response.text
-    assert response.headers["Content-Type"] == "application/problem+json; charset=utf-8"
-    body = response.json()
-    assert set(body) == {"type", "title", "status", "detail"}
-    assert (body["type"], body["status"]) == (f"urn:coopnode:problem:{kind}", status)
-    assert body["detail"].endswith(".")
 
 
 # Listings
@@ -418,14 +408,6 @@ async def test_write_methods_are_not_allowed(solo_node: RunningNode, method: str
         assert_problem(response, 405, "method_not_allowed")
         assert response.headers["Allow"] == "GET,HEAD,OPTIONS"
     assert (await solo_node.request(method, "/")).status == 405
-
-
-async def post_application(node: RunningNode, body: bytes, content_type: str) -> HttpResponse:
-    async with (
-        tunnel_session(node.node.context, node.url) as client,
-        client.post("/coop/v1/applications", data=body, headers={"Content-Type": content_type}) as response,
-    ):
-        return HttpResponse(response.status, response.headers.copy(), await response.text())
 
 
 async def test_oversized_or_malformed_body_is_rejected(solo_node: RunningNode) -> None:

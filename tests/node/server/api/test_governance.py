@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from dataclasses import replace
 from typing import Any
 
@@ -11,31 +9,16 @@ import pytest
 
 from coopnode.node.governance.rpc_schemas import CommentOnProposal, ConcludeProposal
 from coopnode.protocol.governance import state_proofs
-from tests.support.members import InMemoryCoop, set_initial_policy
+from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
+from tests.support.served_members import ALL_YES, MEMBER_NAMES, four_members, serve_member
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
-from tests.support.web_harness import MemberNode, RunningNode, running_node
+from tests.support.web_harness import RunningNode
 
-MEMBER_NAMES = ("anna", "bert", "carl", "dora")
-ALL_YES = dict.fromkeys(MEMBER_NAMES, "yes")
+__all__ = ["four_members"]
+
+
 FEE_EFFECT = {"kind": "set_by_median", "name": "fee_bp"}
-
-
-@pytest.fixture
-def four_members(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> InMemoryCoop:
-    """A co-op whose charter chooses full publicity. See test_members_only.py for the default."""
-    set_initial_policy(monkeypatch, {"publicity": "public"})
-    net.create_coop(*MEMBER_NAMES)
-    for name in MEMBER_NAMES:
-        net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
-    return net
-
-
-@asynccontextmanager
-async def serve_member(net: InMemoryCoop, name: str = "anna") -> AsyncIterator[RunningNode]:
-    """Run a member's node."""
-    async with running_node(MemberNode(net[name].context, net[name].lock)) as node:
-        yield node
 
 
 async def test_open_proposals_are_listed_first_by_deadline(four_members: InMemoryCoop) -> None:

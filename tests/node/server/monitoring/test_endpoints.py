@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
 from dataclasses import replace
-from pathlib import Path
 from typing import Any
 
 import pytest
-from aiohttp import HttpVersion11, web
-from aiohttp.test_utils import make_mocked_request
 
 from coopnode.common.config import parse_networks
 from coopnode.node.governance.operator_alerts import get_alerts
@@ -20,26 +16,10 @@ from coopnode.node.server.monitoring.readiness import ReadinessChecker
 from coopnode.node.server.monitoring.request_metrics import RequestMetrics
 from coopnode.node.state.publisher import HaltReason, PublisherPhase
 from coopnode.node.storage import StorageUnavailableError
-from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
+from tests.support.monitoring import node, read_metrics, request_from
+from tests.support.web_harness import RunningNode
 
-
-@pytest.fixture
-async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
-    """A shop with three listings in a two-member co-op."""
-    coop = LocalCoop(tmp_path)
-    shop, _ = coop.create("Anna", "Ben")
-    shop.publish_records([listing_record(f"s{number}", f"Nail {number} mm") for number in range(3)])
-    async with running_node(shop) as server:
-        yield server
-    coop.close()
-
-
-async def read_metrics(node: RunningNode) -> dict[str, float]:
-    """Return metric values keyed by name and labels."""
-    response = await node.get("/metrics")
-    assert response.status == 200, response.text
-    lines = (line.rpartition(" ") for line in response.text.splitlines() if not line.startswith("#"))
-    return {name: float(value) for name, _, value in lines}
+__all__ = ["node"]
 
 
 async def test_healthy_node_is_live_and_ready(node: RunningNode) -> None:
@@ -108,12 +88,6 @@ async def test_idle_node_probes_its_disk(node: RunningNode, monkeypatch: pytest.
     monkeypatch.setattr(node.node, "write", fail)
     assert len(await probe.get_unready_reasons()) == 1
     assert len(await probe.get_unready_reasons()) == 1, "the probe is not repeated immediately"
-
-
-def request_from(remote: str, *, version: Any = HttpVersion11, **headers: str) -> Any:
-    """Return a mock request from a remote address."""
-    headers.setdefault("Host", "127.0.0.1:8420")
-    return make_mocked_request("GET", "/metrics", headers, version=version, app=web.Application()).clone(remote=remote)
 
 
 async def test_untrusted_proxy_is_detected() -> None:

@@ -12,8 +12,8 @@ from coopnode.node.governance.rpc_schemas import CreateProposal
 from coopnode.node.p2p import peer_clocks
 from coopnode.node.runtime.liveness import report as liveness_report
 from coopnode.protocol.governance.statements import HEARTBEAT, RECONVENE
-from tests.node.state.consensus.test_recovery import NAMES, call_reconvene
 from tests.support.members import InMemoryCoop, set_initial_policy
+from tests.support.reconvening import NAMES, call_reconvene
 from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,

@@ -20,7 +20,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.protocol.p2p.items import ItemKind
-from tests.node.runtime.test_liveness import get_report, get_step
+from tests.support.liveness import get_report, get_step
 from tests.support.members import MINUTE_US, InMemoryCoop, sign_statement
 from tests.support.rpc import rpc
 from tests.support.voting import (

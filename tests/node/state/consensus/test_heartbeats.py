@@ -7,8 +7,8 @@ import pytest
 from coopnode.node.state.consensus.heartbeats import HeartbeatMonitor
 from coopnode.protocol.governance.state import ACTIVE, DORMANT
 from coopnode.protocol.governance.statements import BLOCK, HEARTBEAT, RECONVENE
-from tests.node.state.consensus.test_recovery import NAMES, call_reconvene
 from tests.support.members import InMemoryCoop, set_initial_policy
+from tests.support.reconvening import NAMES, call_reconvene
 from tests.support.voting import (
     advance_time,
     assert_chain_consistent,

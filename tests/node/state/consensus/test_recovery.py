@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from coopnode.node.governance.members.rpc_schemas import CallToReconvene
 from coopnode.node.governance.rpc_schemas import CreateProposal
 from coopnode.node.state.ingest.statement_rules import CONSENSUS_KINDS
 from coopnode.protocol.governance import statements
@@ -12,6 +11,7 @@ from coopnode.protocol.governance.state import DORMANT
 from coopnode.protocol.governance.statements import FINAL, RECONVENE
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from tests.support.members import InMemoryCoop, sign_statement
+from tests.support.reconvening import NAMES, call_reconvene
 from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,
@@ -28,16 +28,9 @@ from tests.support.voting import (
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 
-NAMES = ("anna", "bert", "cora", "dora", "emil", "fine", "gina", "hans", "ines", "jack")
 HOUR_MS = 3_600_000
 WAIT_S = 5
 """`reconvene_ms` of the `fast` charter, in seconds."""
-MAJORITY_WAIT_S = 10
-
-
-def call_reconvene(net: InMemoryCoop, *names: str) -> None:
-    for name in names:
-        net.run_operation(name, rpc(CallToReconvene))
 
 
 def get_dormant_ids(net: InMemoryCoop) -> set[bytes]:

@@ -13,8 +13,8 @@ from coopnode.node.governance.operator_alerts import get_alerts
 from coopnode.node.state.context import NodeContext
 from coopnode.protocol.governance import invitation, statements, versions
 from coopnode.protocol.p2p.items import ItemKind
-from tests.node.state.consensus.test_recovery import NAMES, call_reconvene
 from tests.support.members import InMemoryCoop, decode_statement, set_initial_policy
+from tests.support.reconvening import NAMES, call_reconvene
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, heal_network, open_poll, run_poll
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]

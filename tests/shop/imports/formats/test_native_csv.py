@@ -7,16 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.shop.imports.models import BadRow, ImportedListing, ImportedStockLevel, RowResult, SkippedRow
+from coopnode.shop.imports.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow
 from coopnode.shop.imports.table_sources import UnreadableFileError
+from tests.shop.imports.formats.csv_import import import_csv
 from tests.shop.imports.sample_files import read_example, summarize_bad_rows, write_file
 from tests.support.import_files import read_listings
-
-
-def import_csv(directory: Path, content: str, currency: str = "EUR") -> list[RowResult]:
-    path = directory / "stock.csv"
-    path.write_text(content, encoding="utf-8")
-    return list(read_listings(path, currency=currency))
 
 
 def test_every_column_maps_to_its_field(tmp_path: Path) -> None:

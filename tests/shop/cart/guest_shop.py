@@ -1,0 +1,24 @@
+"""A running shop for the tests of a guest's cart and checkout."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.shop.cart import checkout_service
+from tests.modules.shopping.builders import create_default_coop
+from tests.support.web_harness import RunningNode, running_node
+
+MILL = "The Mill"
+
+
+@pytest.fixture
+async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
+    """The mill's node; the other two nodes are offline."""
+    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
+    coop = create_default_coop(tmp_path)
+    async with running_node(coop.shops[0]) as node:
+        yield node
+    coop.close()
