@@ -14,6 +14,7 @@ import tempfile
 import threading
 from collections.abc import Generator, Iterator
 from contextlib import closing
+from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -148,7 +149,8 @@ def raise_panel_errors() -> Iterator[None]:
         raise
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("coopnode.shop.site.panels.report_failure", raise_again)
+        if find_spec("coopnode.shop"):
+            patch.setattr("coopnode.shop.site.panels.report_failure", raise_again)
         yield
 
 

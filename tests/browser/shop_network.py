@@ -17,8 +17,8 @@ from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.node.state.context import open_context
 from coopnode.node.storage import Transaction
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
-from tests.modules.shopping.builders import create_default_coop
 from tests.support.rpc import rpc
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import LocalCoop, MemberNode, RunningNode, running_node, wait_until
 
 SHOPPING_LIST = "2 kg wheat flour\nM8x40 bolts x 60"

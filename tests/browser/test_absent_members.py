@@ -8,7 +8,6 @@ import aiohttp
 import pytest
 from playwright.async_api import Page, expect
 
-from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.governance.rpc_schemas import CreateProposal
 from tests.browser.login import log_in
 from tests.browser.page_checks import check_page
@@ -25,7 +24,7 @@ async def test_member_is_led_from_the_warning_to_the_way_on(page: Page, tmp_path
         await cluster.stop("cora")
         await wait_for_connections(anna, 1)
         await anna.node.execute(CreateProposal(title="Open on Mondays?"))
-        await log_in(page, RunningNode(anna.node, anna.node.url, client, WorkerPool(anna.node)))
+        await log_in(page, RunningNode(anna.node, anna.node.url, client))
         await check_page(page, "dashboard-waiting")
 
         await page.locator("p", has_text="Decisions have been waiting for cora").get_by_role("link").click()

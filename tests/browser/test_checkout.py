@@ -18,9 +18,9 @@ from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.shop.users import admin_sessions
 from tests.browser.page_checks import PHONE, check_page, expand_details
 from tests.browser.shop_network import ShopNetwork, fill_cart, refresh_until_shown
-from tests.modules.shopping.builders import create_default_coop
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, wait_until
 
 pytestmark = pytest.mark.slow

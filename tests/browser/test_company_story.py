@@ -27,11 +27,11 @@ from tests.browser.login import log_in
 from tests.browser.page_checks import DESKTOP, check_page
 from tests.browser.shop_network import ShopNetwork
 from tests.conformance.einvoices import schematron
-from tests.modules.shopping.builders import product_records, profile_record
 from tests.support.backups import restore_file, write_file
 from tests.support.buyer_browser import enable_email, find_path, get_text, take_emails
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
+from tests.support.sample_coop import product_records, profile_record
 from tests.support.web_harness import LocalCoop, MemberNode, RunningNode
 
 pytestmark = pytest.mark.slow

@@ -27,10 +27,10 @@ from coopnode.shop.treasury.rpc_schemas import SetTreasuryAccount
 from tests.browser.login import log_in_seller
 from tests.browser.page_checks import check_page
 from tests.browser.shop_network import ShopNetwork, fill_cart
-from tests.modules.shopping.builders import create_default_coop
 from tests.support.bank_files import camt, camt_entry, parse_valid_pain
 from tests.support.buyer_browser import enable_email, get_text, take_emails
 from tests.support.rpc import rpc
+from tests.support.sample_coop import create_default_coop
 from tests.support.stripe_server import API_KEY, StripeServer, running_stripe
 from tests.support.web_harness import RunningNode, wait_until
 

@@ -15,10 +15,10 @@ from coopnode.shop.orders.rpc_schemas import ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.login import log_in_seller
 from tests.browser.page_checks import check_page
-from tests.modules.shopping.builders import create_default_coop
 from tests.support import cxml
 from tests.support.buyer_browser import BuyerBrowser, enable_email
 from tests.support.companies import create_company
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node
 
 pytestmark = pytest.mark.slow

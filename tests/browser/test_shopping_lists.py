@@ -10,7 +10,7 @@ import pytest
 from playwright.async_api import Browser, Page, expect
 
 from tests.browser.page_checks import PHONE, check_page, expand_details
-from tests.modules.shopping.builders import create_default_coop
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node
 
 pytestmark = pytest.mark.slow

@@ -15,10 +15,10 @@ from coopnode.shop.orders.rpc_schemas import ListOrders
 from coopnode.shop.users import admin_sessions
 from tests.browser.page_checks import PHONE, check_page
 from tests.browser.shop_network import ShopNetwork
-from tests.modules.shopping.builders import create_default_coop
 from tests.modules.storefronts.storefront_environment import create_environment
 from tests.support.admin_session import log_in_admin
 from tests.support.rpc import rpc
+from tests.support.sample_coop import create_default_coop
 from tests.support.served_members import serve_member
 from tests.support.web_harness import RunningNode
 

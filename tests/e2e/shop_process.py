@@ -20,6 +20,7 @@ from coopnode.common import config as config_module
 from coopnode.common.data_dir import DataDirectory
 from coopnode.node.runtime.control_client import SocketRpcClient
 from coopnode.node.state import keystore
+from coopnode.node.storage.engines import open_read_only
 from tests.support.fork_server import ForkedCommand, list_changed_variables, run_forked
 
 TIMEOUT_SECONDS = 60.0
@@ -174,9 +175,7 @@ class ShopProcess:
     def query_rows(self, sql: str) -> list[Any]:
         """Run a read-only SQL query on the node's database."""
         if url := config_module.load_config(self.home / "config.toml").database_url:
-            from coopnode.modules.hub.postgres.database import open_read_only
-
-            with open_read_only(url) as tables:
+            with open_read_only(self.home / "node.db", url) as tables:
                 return tables.connection.execute(sql).fetchall()
         with closing(sqlite3.connect(f"file:{self.home / 'node.db'}?mode=ro", uri=True, timeout=5)) as connection:
             return connection.execute(sql).fetchall()

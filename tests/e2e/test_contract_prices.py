@@ -46,7 +46,7 @@ async def test_buyer_only_member_on_a_light_node(tmp_path: Path, monkeypatch: py
             ),
             "for the price list",
         )
-        shop = RunningNode(bert.node, bert.node.url, client, None)  # type: ignore[arg-type]
+        shop = RunningNode(bert.node, bert.node.url, client)
         buyer = GuestBrowser(shop)
         name, _, token = (await log_in_admin(shop)).cookie.partition(";")[0].partition("=")
         buyer.cookies[name] = token

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from tests.modules.group_buys.group_buy_environment import GroupBuyEnvironment
 from tests.support.cli_runner import NodeCli
-from tests.support.order_environment import OrderEnvironment
+from tests.support.members import InMemoryCoop
 
 
-def open_offline_cli(market: OrderEnvironment | GroupBuyEnvironment, name: str) -> NodeCli:
+def open_offline_cli(net: InMemoryCoop, name: str) -> NodeCli:
     """Stop a member's node and return a CLI runner for its data directory."""
-    market.net.stop(name)
-    member = NodeCli(market.net.path / name)
-    member.home = market.net.path / name
+    net.stop(name)
+    member = NodeCli(net.path / name)
+    member.home = net.path / name
     return member

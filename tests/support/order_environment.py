@@ -14,6 +14,8 @@ from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 
+BILLING = {"address": {"name": "Gil Guest", "street": "Elm 3", "postcode": "10115", "city": "Berlin", "country": "DE"}}
+
 ADDRESS = {"street": "Mill Lane 3", "postcode": "6000", "city": "Lucerne", "country": "CH"}
 CUSTOMER: dict[str, Any] = {"name": "Clara Muster", "shipping_address": {"name": "Clara Muster"} | ADDRESS}
 INVOICE_SETTINGS: dict[str, Any] = {

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.common.features import get_modules
 from coopnode.node.storage import Database
 
 BIN_DIR_GLOB = "/usr/lib/postgresql/*/bin"
@@ -227,8 +228,10 @@ def start_server(*, is_durable: bool = False) -> PostgresServer:
 def get_server() -> PostgresServer:
     """Return this process's server, starting it on first use. tests/conftest.py removes it.
 
-    Skips the test if PostgreSQL or its driver is not installed.
+    Skips the test if PostgreSQL, its driver or the hub module is not installed.
     """
+    if "hub" not in get_modules():
+        pytest.skip("the hub module is not installed")
     if find_bin_dir() is None:
         pytest.skip("PostgreSQL is not installed: apt install postgresql")
     if find_spec("pg8000") is None:

@@ -24,9 +24,6 @@ from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
 from coopnode.common.schemas import ApiRequest
-from coopnode.modules.hosting.service import HostingService
-from coopnode.modules.hosting.supervisor import TenantSupervisor
-from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.governance.members.rpc_schemas import CreateCoop, CreateInvitation
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.api.endpoints import ApiEndpoint, ResponseT
@@ -243,7 +240,6 @@ class RunningNode:
     node: NodeRuntime
     url: str
     client: aiohttp.ClientSession
-    workers: WorkerPool
 
     async def get(self, path: str, **options: Any) -> HttpResponse:
         return await self.request("GET", path, **options)
@@ -307,17 +303,10 @@ async def wait_until(condition: Callable[[], bool], seconds: float = 20.0) -> No
 
 
 @asynccontextmanager
-async def running_node(
-    shop: MemberNode,
-    pool_class: type[WorkerPool] = WorkerPool,
-    supervisor: TenantSupervisor | None = None,
-    *,
-    index_timeout_s: float = 20.0,
-) -> AsyncIterator[RunningNode]:
-    """Run a member's node on a free port, hosting the tenants of *supervisor*. The database is closed on exit."""
+async def running_node(shop: MemberNode, *, index_timeout_s: float = 20.0) -> AsyncIterator[RunningNode]:
+    """Run a member's node on a free port. The database is closed on exit."""
     node = NodeRuntime(shop.context)
     node.cut_off_monitor.grace_period_ms = 2**62  # members are synced by copying, so they never connect
-    workers = node.services.get(pool_class)
     runner = create_runner(node)
     await runner.setup()
     site = web.TCPSite(runner, "127.0.0.1", 0)
@@ -326,9 +315,7 @@ async def running_node(
     async with aiohttp.ClientSession() as client:
         try:
             await node.start(url)
-            if supervisor is not None:
-                node.services.get(HostingService).supervisor = supervisor
-            server = RunningNode(node, url, client, workers)
+            server = RunningNode(node, url, client)
             await server.wait_for_index(index_timeout_s)
             yield server
         finally:

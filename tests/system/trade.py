@@ -10,6 +10,7 @@ from hashlib import sha256
 from http.client import HTTPException
 from typing import Any
 
+from tests.support.order_environment import BILLING
 from tests.system.coop import Coop
 from tests.system.machine import Machine
 from tests.system.model import BOX_SKU, INITIAL_STOCK, PRICE_MINOR, Order
@@ -17,7 +18,6 @@ from tests.system.network import PUBLIC_PREFIX
 
 CROWD_SIZE = 4
 UNANSWERED_STATES = ("requested", "quoted", "ordered")
-BILLING = {"address": {"name": "Gil Guest", "street": "Elm 3", "postcode": "10115", "city": "Berlin", "country": "DE"}}
 
 
 def create_order(coop: Coop, seller: Machine, site: Machine) -> Order:

@@ -21,7 +21,6 @@ from typing import Any
 import aiohttp
 from aiosmtpd.smtp import SMTP, Envelope
 
-from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.governance.rpc_schemas import CastBallot, CreateProposal, GetProposal
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.app import serve
@@ -197,7 +196,7 @@ async def serve_founder(coop: LocalCoop, **settings: Any) -> AsyncIterator[Hones
             serving.result()
         node = ready.result()
         async with aiohttp.ClientSession() as client:
-            yield HonestNode(coop, RunningNode(node, node.local_url, client, WorkerPool(node)), mail)
+            yield HonestNode(coop, RunningNode(node, node.local_url, client), mail)
     finally:
         serving.cancel()
         await asyncio.gather(serving, return_exceptions=True)

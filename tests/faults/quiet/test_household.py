@@ -30,7 +30,6 @@ from coopnode.shop.notifications.scheduler import get_due_reminders
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
-from tests.modules.shopping.builders import create_default_coop
 from tests.node.p2p.circuits.relay_harness import RelayHarness, assert_spliced, harness, list_tokens, receive
 from tests.shop.users.owner_shop import coop, log_in, node, owner
 from tests.support.admin_session import log_in_admin
@@ -38,6 +37,7 @@ from tests.support.buyer_browser import BuyerBrowser, find_path
 from tests.support.jobs import run_due_jobs
 from tests.support.network import run_cluster, wait_until
 from tests.support.rpc import rpc
+from tests.support.sample_coop import create_default_coop
 from tests.support.smtp import FakeSmtpServer, mail_settings, smtp
 from tests.support.web_harness import HttpResponse, RunningNode, running_node
 

@@ -26,8 +26,8 @@ def test_buyer_pays_by_file_and_seller_imports_the_statement(market: OrderEnviro
     add_method(market, "transfer", iban=ACCOUNT)
     first = market.buy()
     second = market.buy(("salt", 1))
-    bert = open_offline_cli(market, "bert")
-    anna = open_offline_cli(market, "anna")
+    bert = open_offline_cli(market.net, "bert")
+    anna = open_offline_cli(market.net, "anna")
     file = tmp_path / "file"
     assert "Enter the account holder and the IBAN" in bert.run_failing("bank", "pay", str(file))
     assert (

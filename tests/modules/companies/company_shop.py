@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from coopnode.shop.cart import checkout_service
-from tests.modules.shopping.builders import create_default_coop
 from tests.support.buyer_browser import BuyerBrowser, enable_email, take_emails
 from tests.support.guest_browser import hidden_fields
 from tests.support.html_pages import parse_page
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
 ADA = "ada@canteen.example"

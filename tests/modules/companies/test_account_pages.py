@@ -8,12 +8,12 @@ import io
 from coopnode.modules.shopping.models import ShoppingList, encode_list_link
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from tests.modules.companies.company_shop import ADA, PATH, RITA, coop, open_checkout, set_up_company, shop
-from tests.modules.shopping.builders import product_records
 from tests.shop.orders.guest_orders import run_retention
 from tests.support.admin_session import log_in_admin
 from tests.support.buyer_browser import BuyerBrowser, find_path, take_emails
 from tests.support.guest_browser import hidden_fields, input_elements
 from tests.support.html_pages import parse_page
+from tests.support.sample_coop import product_records
 from tests.support.web_harness import LocalCoop, RunningNode
 
 __all__ = ["coop", "shop"]

@@ -23,7 +23,7 @@ def environment(tmp_path: Path) -> Iterator[GroupBuyEnvironment]:
 
 def test_member_joins_and_leaves(environment: GroupBuyEnvironment) -> None:
     group_buy = environment.create_group_buy(allows_withdrawal=True, text="Cold pressed.")
-    cora = open_offline_cli(environment, "cora")
+    cora = open_offline_cli(environment.net, "cora")
     assert cora.invoke("group-buy", "join", "olive", "6").stdout == ("Your share: 6 x oil. This is binding.\n")
     assert "8 x oil" in cora.invoke("group-buy", "join", "olive", "oil=8").stdout
     assert "no product 'tea'" in cora.run_failing("group-buy", "join", "olive", "tea=1")
@@ -39,7 +39,7 @@ def test_member_joins_and_leaves(environment: GroupBuyEnvironment) -> None:
 def test_organizer_opens_inspects_and_closes(environment: GroupBuyEnvironment) -> None:
     environment.create_group_buy()
     environment.join("olive", cora=24)
-    bert = open_offline_cli(environment, "bert")
+    bert = open_offline_cli(environment.net, "bert")
     assert "cora" in bert.invoke("group-buy", "show", "olive").stdout
     output = bert.invoke("group-buy", "add", "anna", "oil=12", "--title", "Oil", "--max-price", "5.50").stdout
     assert "5.50 EUR" in output

@@ -311,7 +311,7 @@ def test_organizer_cannot_skim_more_than_rounding(env: GroupBuyEnvironment) -> N
     with pytest.raises(NodeError, match=r"dora reports purchases of 86.00 EUR, but the organizers report 85.92"):
         env.execute("anna", rpc(DivideRebate), **record_rebate(env, "104"))
     assert not env.execute("cora", rpc(ListRebates))["own_purchases"][0]["is_understated"]
-    assert "too low" in open_offline_cli(env, "dora").invoke("ownership", "rebates").stdout
+    assert "too low" in open_offline_cli(env.net, "dora").invoke("ownership", "rebates").stdout
 
 
 @pytest.mark.parametrize(("supplier", "year"), [("Far Food", 2027), ("Far Foods", 2028)])
@@ -344,7 +344,7 @@ def test_goods_billed_as_freight_stop_the_division(env: GroupBuyEnvironment, mon
     # Anna is treasurer only in memory, so her node answers the command.
     monkeypatch.setattr(CliContext, "execute", lambda _, r: env.execute("anna", rpc(DivideRebate), **asdict(r)))
     command = "ownership", "divide", division["rebate"], "--year", "2027", "--total", "24"
-    message = " ".join(open_offline_cli(env, "cora").run_failing(*command).split())
+    message = " ".join(open_offline_cli(env.net, "cora").run_failing(*command).split())
     assert "21.72 EUR as tax, deposits and freight (the largest part of a member's bills: dora, 78%)" in message
     assert message.endswith("add --checked.")
 
@@ -426,7 +426,7 @@ def test_share_names_the_piece_and_leaves_the_organizers_stock_alone(env: GroupB
 
 
 def test_round_in_the_terminal(env: GroupBuyEnvironment, tmp_path: Path) -> None:
-    bert = open_offline_cli(env, "bert")
+    bert = open_offline_cli(env.net, "bert")
     file = tmp_path / "list.csv"
     assert "import the price list first" in bert.run_failing("group-buy", "add", "Far", "x")
     file.write_text("sku,title,price\ntea,Tea,2.00\n")

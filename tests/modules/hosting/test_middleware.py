@@ -15,6 +15,7 @@ from coopnode.common.errors import NotFoundError
 from coopnode.modules.admin_api.rpc_schemas import AddApiToken
 from coopnode.modules.hosting import service as tenant_proxy
 from coopnode.modules.hosting import tenant_export
+from coopnode.modules.hosting.service import HostingService
 from coopnode.modules.hosting.supervisor import TenantSupervisor
 from coopnode.modules.hosting.tenants import HostedTenant
 from coopnode.modules.storefronts.rpc_schemas import SetStorefront
@@ -87,7 +88,8 @@ async def nodes(tmp_path: Path) -> AsyncIterator[tuple[RunningNode, RunningNode,
     coop = LocalCoop(tmp_path)
     host, mill = coop.create("harbour", "mill")
     supervisor = FakeSupervisor(host.context.data_dir, Environment())
-    async with running_node(host, supervisor=supervisor) as host_node, running_node(mill) as tenant:
+    async with running_node(host) as host_node, running_node(mill) as tenant:
+        host_node.node.services.get(HostingService).supervisor = supervisor
         supervisor.set_tenant(tenant)
         supervisor.configure_tenant(tenant, host_node)
         yield host_node, tenant, supervisor

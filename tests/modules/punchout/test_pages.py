@@ -26,12 +26,12 @@ from coopnode.shop.cart.models import decode_cart
 from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetDeliveryDays, SetShippingMethod
 from coopnode.shop.site.rendering import get_cart_cookie_name
-from tests.modules.shopping.builders import product_records
 from tests.support import cxml
 from tests.support.buyer_browser import BuyerBrowser, enable_email
 from tests.support.companies import create_company
 from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
+from tests.support.sample_coop import product_records
 from tests.support.web_harness import LocalCoop, RunningNode, running_node, wait_until
 
 pytestmark = cxml.needs_cxml_files

@@ -15,7 +15,7 @@ from coopnode.modules.shopping.planner.cp_sat import is_solver_available
 from coopnode.modules.shopping.schemas import LinePreferenceInput, ListMatchRequest, TripPlanRequest
 from coopnode.modules.shopping.service import ShoppingService
 from coopnode.node.catalog.models import SearchQuery
-from tests.modules.shopping.builders import create_default_coop
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node, wait_until
 
 SHOPPING_LIST = "2 kg wheat flour\nM8x40 bolts x 60\nprinter toner"

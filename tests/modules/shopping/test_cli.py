@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from coopnode.modules.shopping.planner.cp_sat import is_solver_available
-from tests.modules.shopping.builders import create_default_coop
 from tests.support.cli_runner import NodeCli, wait_until
+from tests.support.sample_coop import create_default_coop
 
 pytestmark = pytest.mark.slow
 

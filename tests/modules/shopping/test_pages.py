@@ -15,9 +15,9 @@ from coopnode.modules.shopping import service as shopping
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.pages import trips
 from coopnode.modules.shopping.planner.cp_sat import is_solver_available
-from tests.modules.shopping.builders import create_default_coop
 from tests.support.admin_session import log_in_admin
 from tests.support.html_pages import HtmlPage, parse_page
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import HttpResponse, RunningNode, running_node
 
 pytestmark = pytest.mark.slow

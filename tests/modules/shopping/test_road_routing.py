@@ -13,8 +13,8 @@ from aiohttp import web
 from coopnode.modules.shopping.endpoints import SHOPPING_LIST_PLAN
 from coopnode.modules.shopping.schemas import TripPlanRequest, TripPlanSchema
 from coopnode.node.runtime import map_servers
-from tests.modules.shopping.builders import create_default_coop
 from tests.support.network import run_canary
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]

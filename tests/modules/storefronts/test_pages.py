@@ -38,12 +38,12 @@ from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from coopnode.shop.site import colors
 from tests.modules.bills.billing_coop import PARTY
-from tests.modules.shopping.builders import create_default_coop
 from tests.support.admin_session import AdminSession, log_in_admin
 from tests.support.guest_browser import GuestBrowser, hidden_fields, member_ids
 from tests.support.html_pages import parse_page
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import LocalCoop, RunningNode, running_node, wait_until
 
 MILL = "The Mill"

@@ -8,7 +8,6 @@ from typing import Any
 import aiohttp
 import pytest
 
-from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.governance.ballot_status import get_ballot_status
 from coopnode.node.governance.rpc_schemas import CastBallot, CreateProposal, GetProposal
 from coopnode.node.p2p import anti_entropy, ballot_confirmation, dialer
@@ -122,7 +121,7 @@ async def test_running_node_warns_until_it_reaches_the_teller(tmp_path: Path, mo
         monkeypatch.setattr(dialer.PeerDialer, "dial_missing_peers", lambda self: None)
         bert = await cluster.restart("bert")
         assert get_stage() == "delivered", "confirmations survive a restart"
-        admin = await log_in_admin(RunningNode(bert.node, bert.node.url, client, WorkerPool(bert.node)))
+        admin = await log_in_admin(RunningNode(bert.node, bert.node.url, client))
         with monkeypatch.context() as patch:
             patch.setattr(ballot_confirmation, "MAX_POLLS", 1)
             assert (await admin.post_form(f"/admin/votes/{poll}/ballot", choice="no")).status == 303

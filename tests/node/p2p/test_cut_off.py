@@ -9,7 +9,6 @@ import aiohttp
 import pytest
 
 from coopnode.common import i18n
-from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.p2p.cut_off import get_cut_off_since_ms
 from coopnode.node.runtime.connectivity.report import get_report
 from tests.support.admin_session import log_in_admin
@@ -36,7 +35,7 @@ async def test_cut_off_is_reported_everywhere_and_survives_a_restart(tmp_path: P
     async with run_cluster(tmp_path) as cluster, aiohttp.ClientSession() as client:
         anna, bert = await cluster.create_coop("anna", "bert")
         await bert.add_listing("rye", "Rye bread")
-        site = RunningNode(anna.node, anna.node.url, client, WorkerPool(anna.node))
+        site = RunningNode(anna.node, anna.node.url, client)
         admin = await log_in_admin(site)
         listing_path = f"/api/v1/listings/{bert.context.member_id.hex()}/rye"
         await wait_until(

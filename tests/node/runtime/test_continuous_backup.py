@@ -50,7 +50,7 @@ from coopnode.shop.notifications.security import get_backup_warnings
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel
 from coopnode.shop.orders.rpc_schemas import CreateOrder
 from coopnode.shop.schemas import OrderItemInput
-from tests.support.backed_up_shop import SHEET, BackedUpShop, configure, patient_rounds, shop
+from tests.support.backed_up_node import SHEET, BackedUpNode, configure, patient_rounds, shop
 from tests.support.backups import get_sheet, write_file
 from tests.support.cli_runner import NodeCli
 from tests.support.network import LiveNode, run_cluster, wait_until
@@ -63,7 +63,7 @@ __all__ = ["patient_rounds", "shop"]
 pytestmark = [pytest.mark.slow, pytest.mark.on_file]
 
 
-async def test_sheet_restores_every_table_and_image_but_no_other_catalog(shop: BackedUpShop) -> None:
+async def test_sheet_restores_every_table_and_image_but_no_other_catalog(shop: BackedUpNode) -> None:
     anna = shop.anna
     bert = shop.cluster.nodes["bert"]
     assert shop.get_report().findings[0].code == "no_copy"
@@ -99,7 +99,7 @@ async def test_sheet_restores_every_table_and_image_but_no_other_catalog(shop: B
 
 
 @pytest.mark.parametrize("fault", ["old", "truncated", "forged"])
-async def test_one_good_holder_is_enough_and_none_is_believed(shop: BackedUpShop, fault: str) -> None:
+async def test_one_good_holder_is_enough_and_none_is_believed(shop: BackedUpNode, fault: str) -> None:
     await shop.save(b"old")
     size = shop.list_held()[0].stat().st_size
     old_ms = Environment().now_ms()
@@ -116,7 +116,7 @@ async def test_one_good_holder_is_enough_and_none_is_believed(shop: BackedUpShop
     assert any("cut off" in str(problem) for problem in result.problems) or fault != "truncated"
 
 
-async def test_failed_restores_overwrite_nothing(shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_failed_restores_overwrite_nothing(shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(NodeError, match="No backup for this recovery key"):
         await shop.restore()
     await shop.save(b"first")
@@ -139,7 +139,7 @@ async def test_failed_restores_overwrite_nothing(shop: BackedUpShop, monkeypatch
 @pytest.mark.parametrize(
     "when", ["before the first backup", "in this generation", "in an earlier generation", "before a rotation"]
 )
-async def test_old_file_catches_up_with_the_sheet(shop: BackedUpShop, when: str) -> None:
+async def test_old_file_catches_up_with_the_sheet(shop: BackedUpNode, when: str) -> None:
     context = shop.anna.context
     if when != "before the first backup":
         await shop.save(b"old")
@@ -159,7 +159,7 @@ async def test_old_file_catches_up_with_the_sheet(shop: BackedUpShop, when: str)
     assert not restored.context.database.read(fork_report.load_report).has_other_copy
 
 
-async def test_backup_from_before_a_new_sheet_needs_both_sheets(shop: BackedUpShop) -> None:
+async def test_backup_from_before_a_new_sheet_needs_both_sheets(shop: BackedUpNode) -> None:
     await shop.save(b"old")
     sheet = await shop.rotate_key(SHEET)
     with pytest.raises(NodeError, match="previous recovery sheet"):
@@ -172,7 +172,7 @@ async def test_backup_from_before_a_new_sheet_needs_both_sheets(shop: BackedUpSh
         await shop.restore(sheet=sheet, before_ms=1)
 
 
-async def test_restore_from_a_disconnected_disk_asks_the_members_too(shop: BackedUpShop) -> None:
+async def test_restore_from_a_disconnected_disk_asks_the_members_too(shop: BackedUpNode) -> None:
     (disk := shop.cluster.path / "disk").mkdir()
     for directory, note in ((str(disk), b"old"), ("", b"new")):
         configure(shop.anna, backup_directory=directory)
@@ -181,7 +181,7 @@ async def test_restore_from_a_disconnected_disk_asks_the_members_too(shop: Backe
     assert shop.get_restored_note() == b"new"
 
 
-async def test_old_machine_cannot_undo_a_restore(shop: BackedUpShop) -> None:
+async def test_old_machine_cannot_undo_a_restore(shop: BackedUpNode) -> None:
     await shop.save(b"old")
     await shop.restore()
     await shop.cluster.start(shop.target.path.name)
@@ -191,7 +191,7 @@ async def test_old_machine_cannot_undo_a_restore(shop: BackedUpShop) -> None:
 
 
 @pytest.mark.parametrize("source", ["sheet", "file"])
-async def test_restore_to_before_a_theft_undoes_prices_but_not_sales(shop: BackedUpShop, source: str) -> None:
+async def test_restore_to_before_a_theft_undoes_prices_but_not_sales(shop: BackedUpNode, source: str) -> None:
     anna = shop.anna
     bert = shop.cluster["bert"]
     stream = StreamId(anna.context.member_id, 0)
@@ -235,7 +235,7 @@ async def test_restore_to_before_a_theft_undoes_prices_but_not_sales(shop: Backe
     assert len((await restored.node.execute(ListInventory())).listings) == 3, "the rollback happens only once"
 
 
-async def test_thief_cannot_displace_backups_but_they_expire(shop: BackedUpShop) -> None:
+async def test_thief_cannot_displace_backups_but_they_expire(shop: BackedUpNode) -> None:
     await shop.save(b"good")
     theft_ms = Environment().now_ms() + 1
     originals = shop.list_held()
@@ -255,7 +255,7 @@ async def test_thief_cannot_displace_backups_but_they_expire(shop: BackedUpShop)
 
 
 @pytest.mark.parametrize("fault", ["full", "damaged", "forgetful", "offline"])
-async def test_failing_holder_is_replaced(shop: BackedUpShop, fault: str) -> None:
+async def test_failing_holder_is_replaced(shop: BackedUpNode, fault: str) -> None:
     configure(shop.anna, backup_holders=1)
     await shop.save(b"first")
     [file] = shop.list_held()
@@ -277,14 +277,14 @@ async def test_failing_holder_is_replaced(shop: BackedUpShop, fault: str) -> Non
     assert shop.get_restored_note() == b"second"
 
 
-async def test_late_news_of_a_thief_does_not_halt_the_recovered_node(shop: BackedUpShop) -> None:
+async def test_late_news_of_a_thief_does_not_halt_the_recovered_node(shop: BackedUpNode) -> None:
     stolen_key = shop.anna.context.keys.identity.current.key
     await shop.rotate_key(SHEET)
     await shop.anna.node.halt_publishing("a thief answered", bytes(8), stolen_key)
     assert shop.anna.phase is PublisherPhase.READY
 
 
-async def test_disk_image_goes_on_in_a_branch_of_its_own(shop: BackedUpShop) -> None:
+async def test_disk_image_goes_on_in_a_branch_of_its_own(shop: BackedUpNode) -> None:
     await shop.save(b"old")
     await shop.cluster.stop("anna")
     shutil.copytree(shop.anna.data_dir.path, shop.target.path)
@@ -311,7 +311,7 @@ async def test_disk_image_goes_on_in_a_branch_of_its_own(shop: BackedUpShop) -> 
 
 @pytest.mark.parametrize("is_asked_for", [False, True])
 async def test_holder_keeps_the_last_backup_while_its_owner_asks_for_it(
-    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch, *, is_asked_for: bool
+    shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch, *, is_asked_for: bool
 ) -> None:
     """An owner who is halted writes nothing, like one who has moved to other holders, but keeps asking."""
     await shop.save(b"last")
@@ -332,7 +332,7 @@ async def test_holder_keeps_the_last_backup_while_its_owner_asks_for_it(
 
 @pytest.mark.parametrize("is_dismissed", [False, True])
 async def test_sale_that_a_restore_missed_is_kept_until_its_owner_decides(
-    shop: BackedUpShop, *, is_dismissed: bool
+    shop: BackedUpNode, *, is_dismissed: bool
 ) -> None:
     await shop.anna.node.execute(AddListing("flour", FLOUR, quantity_milli=10_000))
     await shop.back_up()
@@ -365,7 +365,7 @@ async def test_sale_that_a_restore_missed_is_kept_until_its_owner_decides(
     assert not shop.anna.context.database.read(fork_report.load_report).has_other_copy
 
 
-async def test_old_image_adds_the_sales_in_its_backup_and_joins_the_branches(shop: BackedUpShop) -> None:
+async def test_old_image_adds_the_sales_in_its_backup_and_joins_the_branches(shop: BackedUpNode) -> None:
     async def sell(live: LiveNode, quantity: int) -> str:
         request = CreateOrder([OrderItemInput(sku="flour", quantity=quantity)])
         return (await live.node.execute(request)).id
@@ -393,7 +393,7 @@ async def test_old_image_adds_the_sales_in_its_backup_and_joins_the_branches(sho
     assert ((await shop.restore()).notes, len(shop.list_restored_orders())) == ([], 2)
 
 
-async def put_back_old_image(shop: BackedUpShop, rotation: str) -> tuple[LiveNode, str]:
+async def put_back_old_image(shop: BackedUpNode, rotation: str) -> tuple[LiveNode, str]:
     """Start an image that lacks two sales, of 3 and 1 out of 10, and return it with the current recovery key."""
     await shop.anna.node.execute(AddListing("flour", FLOUR, quantity_milli=10_000))
     await shop.back_up()
@@ -417,7 +417,7 @@ async def put_back_old_image(shop: BackedUpShop, rotation: str) -> tuple[LiveNod
 
 @pytest.mark.parametrize("rotation", ["plain", "recovery", "none"])
 async def test_new_keys_on_an_old_image_leave_a_warning_until_its_lost_orders_are_added(
-    shop: BackedUpShop, rotation: str
+    shop: BackedUpNode, rotation: str
 ) -> None:
     image, sheet = await put_back_old_image(shop, rotation)
     if rotation != "none":
@@ -440,7 +440,7 @@ async def test_new_keys_on_an_old_image_leave_a_warning_until_its_lost_orders_ar
     [("y", (), "6", []), ("n", (), "10", []), ("", ("--from", "backup"), "6", []), ("", (), "10", ["outdated_copy"])],
 )
 async def test_recover_asks_who_replaced_the_key(
-    shop: BackedUpShop,
+    shop: BackedUpNode,
     monkeypatch: pytest.MonkeyPatch,
     *,
     answer: str,
@@ -465,7 +465,7 @@ async def test_recover_asks_who_replaced_the_key(
 
 @pytest.mark.parametrize("is_compared_before", [False, True])
 async def test_copy_that_was_merged_from_its_files_is_not_reported_again_by_a_holder(
-    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch, is_compared_before: bool
+    shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch, is_compared_before: bool
 ) -> None:
     await shop.save(b"old")
     await shop.cluster.stop("anna")
@@ -484,7 +484,7 @@ async def test_copy_that_was_merged_from_its_files_is_not_reported_again_by_a_ho
     assert len(set(shop.list_held()) - held) == 2, "each holder has a new generation"
 
 
-async def test_holder_cannot_raise_an_alarm_by_replaying_entries(shop: BackedUpShop) -> None:
+async def test_holder_cannot_raise_an_alarm_by_replaying_entries(shop: BackedUpNode) -> None:
     await shop.save(b"first")
     file = shop.list_held()[0]
     file.write_bytes(file.read_bytes() * 2)
@@ -492,7 +492,7 @@ async def test_holder_cannot_raise_an_alarm_by_replaying_entries(shop: BackedUpS
     assert (await shop.anna.node.execute(DiagnoseNode())).accidents == []
 
 
-async def test_holders_cannot_raise_an_alarm_by_passing_its_backup_on(shop: BackedUpShop) -> None:
+async def test_holders_cannot_raise_an_alarm_by_passing_its_backup_on(shop: BackedUpNode) -> None:
     configure(shop.anna, backup_holders=1)
     await shop.save(b"first")
     held = shop.list_held()[0].parents[1]
@@ -503,7 +503,7 @@ async def test_holders_cannot_raise_an_alarm_by_passing_its_backup_on(shop: Back
 
 
 async def test_thief_can_neither_backdate_changes_nor_crowd_out_the_recovery(
-    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+    shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(holder, "MAX_LOGS", 10)
     await shop.save(b"good")
@@ -523,7 +523,7 @@ async def test_thief_can_neither_backdate_changes_nor_crowd_out_the_recovery(
     assert [copy.problem for copy in shop.get_report().copies] == ["", ""]
 
 
-async def test_tenant_neither_relies_on_its_host_nor_holds_backups(shop: BackedUpShop) -> None:
+async def test_tenant_neither_relies_on_its_host_nor_holds_backups(shop: BackedUpNode) -> None:
     bert = shop.cluster.nodes["bert"]
     cora = shop.cluster.nodes["cora"]
     for tenant in (shop.anna, cora):
@@ -562,7 +562,7 @@ async def test_coop_of_one_uses_its_own_storage(tmp_path: Path, request: pytest.
     location = request.getfixturevalue("s3_url") if setting == "backup_s3_url" else str(tmp_path)
     async with run_cluster(tmp_path) as cluster:
         [anna] = await cluster.create_coop("anna", settings={"anna": {setting: location}})
-        shop = BackedUpShop(cluster, anna)
+        shop = BackedUpNode(cluster, anna)
         note = os.urandom(700_000)
         for value, days in ((b"first", 15), (b"second", 0), (note, 0)):
             await shop.save(value)
@@ -583,7 +583,7 @@ def test_missing_period_within_one_minute_does_not_look_empty() -> None:
     assert "without a backup on 2 Jan 1970" in str(describe_missing_period(0, 86_400_000).text)
 
 
-async def test_holder_that_has_just_gone_off_is_not_said_to_have_the_newest_backup(shop: BackedUpShop) -> None:
+async def test_holder_that_has_just_gone_off_is_not_said_to_have_the_newest_backup(shop: BackedUpNode) -> None:
     await shop.save(b"first")
     assert "kept by bert, cora." in str(shop.get_report().findings[0].text)
     await shop.cluster.stop("bert")
@@ -592,7 +592,7 @@ async def test_holder_that_has_just_gone_off_is_not_said_to_have_the_newest_back
 
 
 async def test_confirmed_orders_and_invoices_survive_the_disk(
-    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+    shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await shop.wait_for_holders()
     await shop.back_up()
@@ -616,7 +616,7 @@ async def test_confirmed_orders_and_invoices_survive_the_disk(
 
 
 async def test_order_tries_the_next_holder_and_then_goes_on_unprotected(
-    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+    shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await shop.back_up()
     answers = asyncio.Event()
@@ -644,7 +644,7 @@ async def test_order_tries_the_next_holder_and_then_goes_on_unprotected(
     assert shop.get_report().is_current
 
 
-async def test_blobs_are_sent_once_and_an_erased_document_leaves_within_30_days(shop: BackedUpShop) -> None:
+async def test_blobs_are_sent_once_and_an_erased_document_leaves_within_30_days(shop: BackedUpNode) -> None:
     def count_copies() -> Counter[str]:
         """Read Bert's packs as the sheet can."""
         directory = holder.get_directory(shop.cluster["bert"].data_dir, shop.anna.context.member_id)
@@ -677,7 +677,7 @@ async def test_blobs_are_sent_once_and_an_erased_document_leaves_within_30_days(
     assert (await shop.restore()).problems == []
 
 
-async def test_documents_that_a_restore_did_not_get_are_kept_and_added_later(shop: BackedUpShop) -> None:
+async def test_documents_that_a_restore_did_not_get_are_kept_and_added_later(shop: BackedUpNode) -> None:
     def hash_documents(data_dir: DataDirectory) -> set[bytes]:
         with open_read_only(data_dir.database) as tx:
             return ChangeLog(tx.connection).hash_documents()
@@ -709,7 +709,7 @@ async def test_documents_that_a_restore_did_not_get_are_kept_and_added_later(sho
 
 
 async def test_holders_of_the_previous_release_get_new_packs_before_theirs_expire(
-    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+    shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(holder, "HOLDER_VERSION", 1)
     await shop.sell(is_invoiced=True)
@@ -722,7 +722,7 @@ async def test_holders_of_the_previous_release_get_new_packs_before_theirs_expir
     assert ((await shop.restore()).problems, len(shop.list_restored_orders())) == ([], 1)
 
 
-async def test_restore_tries_again_after_a_timeout(shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_restore_tries_again_after_a_timeout(shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch) -> None:
     await shop.sell(is_invoiced=True)
     await shop.back_up()
     read = MemberStore.read
@@ -739,7 +739,7 @@ async def test_restore_tries_again_after_a_timeout(shop: BackedUpShop, monkeypat
 
 
 @pytest.mark.parametrize("cause", ["full", "off"])
-async def test_stopped_backup_fails_doctor_and_notifies(shop: BackedUpShop, cause: str) -> None:
+async def test_stopped_backup_fails_doctor_and_notifies(shop: BackedUpNode, cause: str) -> None:
     def get_state() -> tuple[bool, list[str]]:
         context = shop.anna.context
         arguments = context, "", DeliveryChannel.EMAIL
@@ -761,7 +761,7 @@ async def test_stopped_backup_fails_doctor_and_notifies(shop: BackedUpShop, caus
     assert get_state() == (True, ["backup"])
 
 
-async def test_sheet_is_asked_for_once_a_year(shop: BackedUpShop) -> None:
+async def test_sheet_is_asked_for_once_a_year(shop: BackedUpNode) -> None:
     def is_due() -> bool:
         return "sheet_test_due" in [finding.code for finding in shop.get_report().findings]
 
@@ -777,7 +777,7 @@ async def test_sheet_is_asked_for_once_a_year(shop: BackedUpShop) -> None:
     assert (result.order_count, result.places, is_due()) == (1, ["bert", "cora"], False)
 
 
-async def test_five_years_of_twenty_invoices_a_day_fit_the_default_quota(shop: BackedUpShop) -> None:
+async def test_five_years_of_twenty_invoices_a_day_fit_the_default_quota(shop: BackedUpNode) -> None:
     async def measure() -> tuple[int, int, int]:
         """Return the bytes of a holder's packs, of the generation that has just ended, and of a new snapshot."""
         await shop.back_up()
@@ -798,7 +798,7 @@ async def test_five_years_of_twenty_invoices_a_day_fit_the_default_quota(shop: B
 
 
 async def test_log_that_is_replaced_during_a_slow_comparison_raises_no_alarm(
-    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+    shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await shop.save(b"old")
     writer = shop.anna.node.continuous_backup._writer
@@ -813,7 +813,7 @@ async def test_log_that_is_replaced_during_a_slow_comparison_raises_no_alarm(
     assert not shop.anna.context.database.read(fork_report.load_report).has_other_copy
 
 
-async def test_long_run_goes_on_in_a_new_generation(shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_long_run_goes_on_in_a_new_generation(shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("coopnode.node.runtime.backups.writer.MAX_COMMITS", 2)
     for number in range(5):
         await shop.save(b"%d" % number)
@@ -821,7 +821,7 @@ async def test_long_run_goes_on_in_a_new_generation(shop: BackedUpShop, monkeypa
     assert ((await shop.restore()).problems, shop.get_restored_note()) == ([], b"4")
 
 
-async def test_restore_needs_no_choice_if_the_holders_lack_the_end_of_the_previous_chain(shop: BackedUpShop) -> None:
+async def test_restore_needs_no_choice_if_the_holders_lack_the_end_of_the_previous_chain(shop: BackedUpNode) -> None:
     await shop.save(b"first")
     sizes = {file: file.stat().st_size for file in shop.list_held()}
     await shop.save(b"second")
@@ -832,7 +832,7 @@ async def test_restore_needs_no_choice_if_the_holders_lack_the_end_of_the_previo
     assert ((await shop.restore()).notes, shop.get_restored_note()) == ([], b"third")
 
 
-async def test_restore_needs_no_choice_after_a_rollback_to_the_previous_release(shop: BackedUpShop) -> None:
+async def test_restore_needs_no_choice_after_a_rollback_to_the_previous_release(shop: BackedUpNode) -> None:
     def rewrite_state(tx: Transaction) -> None:
         tx.meta.set(BACKUP_STATE_KEY, msgspec.msgpack.encode({"known_sizes": state.load_state(tx).known_sizes}))
 
@@ -852,7 +852,7 @@ def test_generation_of_the_previous_release_includes_those_before_it() -> None:
     assert [min(state.get_included_size(sizes, name), 999) for name in (first, second, third)] == [999, 500, 0]
 
 
-async def test_only_the_chosen_branch_is_added(shop: BackedUpShop) -> None:
+async def test_only_the_chosen_branch_is_added(shop: BackedUpNode) -> None:
     await shop.sell()
     await shop.back_up()
     await shop.cluster.stop("anna")

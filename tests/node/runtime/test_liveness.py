@@ -12,7 +12,6 @@ import aiohttp
 import pytest
 
 from coopnode.common import i18n
-from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.governance.members.rpc_schemas import CallToReconvene
 from coopnode.node.governance.rpc_schemas import CreateProposal
 from coopnode.node.p2p.join import save_invitation
@@ -324,7 +323,7 @@ async def open_cli(shop: LiveNode, tmp_path: Path) -> AsyncIterator[NodeCli]:
 async def test_loss_of_two_of_five_is_explained_everywhere(tmp_path: Path) -> None:
     async with run_cluster(tmp_path) as cluster, aiohttp.ClientSession() as client:
         anna = await create_settled_coop(cluster, *NAMES)
-        site = RunningNode(anna.node, anna.node.url, client, WorkerPool(anna.node))
+        site = RunningNode(anna.node, anna.node.url, client)
         admin = await log_in_admin(site)
         metrics = parse_unlabeled_metrics((await site.get("/metrics")).text)
         assert (metrics["coopnode_decisions_stalled_seconds"], metrics["coopnode_spare_tellers"]) == (0, 1)
@@ -367,7 +366,7 @@ async def test_loss_of_two_of_five_is_explained_everywhere(tmp_path: Path) -> No
 async def test_one_member_continues_from_the_dashboard(tmp_path: Path) -> None:
     async with run_cluster(tmp_path) as cluster, aiohttp.ClientSession() as client:
         anna = await create_settled_coop(cluster, *NAMES[:3])
-        site = RunningNode(anna.node, anna.node.url, client, WorkerPool(anna.node))
+        site = RunningNode(anna.node, anna.node.url, client)
         admin = await log_in_admin(site)
         assert "/admin/continue" not in parse_page(await admin.get("/admin")).attribute_values("a", "href")
         assert "nothing to do" in parse_page(await admin.get("/admin/continue")).text

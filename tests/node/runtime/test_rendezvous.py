@@ -21,7 +21,7 @@ from coopnode.node.runtime.backups import restore, search
 from coopnode.node.runtime.backups.rendezvous import HolderRendezvous
 from coopnode.node.runtime.backups.stores import MemberStore, StoreError
 from coopnode.protocol.backups import format_name
-from tests.support.backed_up_shop import SHEET, BackedUpShop, patient_rounds, shop
+from tests.support.backed_up_node import SHEET, BackedUpNode, patient_rounds, shop
 from tests.support.members import create_data_dir
 from tests.support.network import LiveNode, wait_until
 from tests.support.rpc import rpc
@@ -42,7 +42,7 @@ async def keep_dialing(live: LiveNode, url: str) -> None:
 class WaitingRestore:
     """A restore at *url* whose wait for the members lasts until the test ends it."""
 
-    def __init__(self, shop: BackedUpShop, url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    def __init__(self, shop: BackedUpNode, url: str, monkeypatch: pytest.MonkeyPatch) -> None:
         self.progress: list[Message] = []
         self._searches: set[search.HolderSearch] = set()
         self._skipped_ms = 0
@@ -70,7 +70,7 @@ class WaitingRestore:
 
 
 async def test_https_address_needs_no_certificate_and_another_coop_cannot_interfere(
-    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+    shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await shop.save(b"kept")
     await shop.cluster.stop("anna")
@@ -91,7 +91,7 @@ async def test_https_address_needs_no_certificate_and_another_coop_cannot_interf
 
 
 async def test_deadline_uses_the_copies_so_far_and_names_the_absent(
-    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+    shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await shop.save(b"kept")
     url = shop.anna.node.url
@@ -106,12 +106,12 @@ async def test_deadline_uses_the_copies_so_far_and_names_the_absent(
 
 
 async def test_false_coop_made_with_the_old_disk_cannot_win_by_dialing_first(
-    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+    shop: BackedUpNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await shop.save(b"kept")
     await shop.cluster.stop("anna")
     create_data_dir(shop.cluster.path / "finder", "anna", port=0)  # the same name gives the same keys
-    false_shop = BackedUpShop(shop.cluster, await shop.cluster.start("finder"))
+    false_shop = BackedUpNode(shop.cluster, await shop.cluster.start("finder"))
     await false_shop.anna.run_operation(rpc(CreateCoop), name="North", charter="fast")
     invited = await false_shop.anna.run_operation(rpc(CreateInvitation), endpoints=[false_shop.anna.node.url])
     holder = await shop.cluster.join("mole", invited["invitation"])
@@ -134,7 +134,7 @@ async def test_false_coop_made_with_the_old_disk_cannot_win_by_dialing_first(
     assert not shop.target.exists()
 
 
-async def test_stranger_at_the_address_gets_no_backup_and_visitors_get_nothing(shop: BackedUpShop) -> None:
+async def test_stranger_at_the_address_gets_no_backup_and_visitors_get_nothing(shop: BackedUpNode) -> None:
     await shop.save(b"kept")
     url = shop.anna.node.url
     for name in ("anna", "cora"):

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from coopnode.shop.cart import checkout_service
-from tests.modules.shopping.builders import create_default_coop
 from tests.support.buyer_browser import BuyerBrowser, enable_email
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
 GIL = "gil@example.org"

@@ -13,12 +13,12 @@ from coopnode.node.runtime import node_runtime
 from coopnode.node.storage import Transaction
 from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.shop.webhooks.rpc_schemas import AddWebhook
-from tests.modules.shopping.builders import create_default_coop
 from tests.shop.moderation.reports import REPORT
 from tests.shop.webhooks.shop import ApiShop
 from tests.support.admin_session import log_in_admin
 from tests.support.guest_browser import GuestBrowser, member_ids
 from tests.support.jobs import run_due_jobs
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node, wait_until
 from tests.support.webhooks import WebhookInbox, inbox
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.shop.cart import checkout_service
-from tests.modules.shopping.builders import create_default_coop
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node
 
 MILL = "The Mill"

@@ -17,10 +17,10 @@ from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.users import admin_sessions
-from tests.modules.shopping.builders import create_default_coop
 from tests.shop.cart.api_checkout import checkout_body, post_json
 from tests.support.guest_browser import member_ids
 from tests.support.rpc import rpc
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node
 
 MILL = "The Mill"

@@ -17,11 +17,11 @@ from coopnode.shop.orders.rpc_schemas import ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.site import csrf
 from coopnode.shop.users import admin_sessions
-from tests.modules.shopping.builders import create_default_coop
 from tests.shop.cart.guest_shop import MILL, shop
 from tests.support.guest_browser import CUSTOMER, GuestBrowser, hidden_fields, input_elements, member_ids
 from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node
 
 __all__ = ["shop"]

@@ -28,7 +28,7 @@ def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
 
 def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:
     order = market.buy()
-    anna = open_offline_cli(market, "anna")
+    anna = open_offline_cli(market.net, "anna")
     assert "Accept order" in anna.invoke("order", "list", "--needs-action").stdout
     output = anna.invoke("order", "accept", order[:6], "--line", "flour=2", "--line", "salt").stdout
     number = anna.run_json("order", "show", order[:6])["number"]
@@ -57,14 +57,14 @@ def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:
 
 def test_cut_off_node_says_that_an_order_is_queued(market: OrderEnvironment) -> None:
     market.net["bert"].context.write(lambda tx: tx.meta.set_int(CUT_OFF_SINCE_KEY, 1))
-    bert = open_offline_cli(market, "bert")
+    bert = open_offline_cli(market.net, "bert")
     output = bert.invoke("order", "buy", "anna", "flour=2").stdout
     assert output.startswith("This node is cut off from the co-op, so the request to anna is queued.")
     assert "this node is cut off from the co-op" in bert.invoke("outbox").stdout
 
 
 def test_buyer_requests_places_and_disputes_an_order(market: OrderEnvironment) -> None:
-    bert = open_offline_cli(market, "bert")
+    bert = open_offline_cli(market.net, "bert")
     address = ("--address", "Mill Lane 3", "--postcode", "6000", "--city", "Lucerne", "--country", "ch")
     output = bert.invoke("order", "buy", "anna", "flour=2", "salt", "--name", "Clara", *address).stdout
     assert output.startswith("Request sent to anna.")
@@ -74,7 +74,7 @@ def test_buyer_requests_places_and_disputes_an_order(market: OrderEnvironment) -
     assert "add --purchases" in bert.invoke("order", "list").stdout
     market.net.start("bert")
     market.post.deliver_all()
-    bert = open_offline_cli(market, "bert")
+    bert = open_offline_cli(market.net, "bert")
     assert "is not an available shipping method: parcel, pick-up" in bert.run_failing(
         "order", "place", order["id"], "--shipping", "drone"
     )
@@ -85,7 +85,7 @@ def test_buyer_requests_places_and_disputes_an_order(market: OrderEnvironment) -
     market.post.deliver_all()
     market.send_event("anna", order["id"], "accept")
     market.send_event("anna", order["id"], "shipment")
-    bert = open_offline_cli(market, "bert")
+    bert = open_offline_cli(market.net, "bert")
     for args in (
         ("receive",),
         ("dispute", "It is open."),
@@ -105,7 +105,7 @@ def test_buyer_requests_places_and_disputes_an_order(market: OrderEnvironment) -
 def test_invoice_is_issued_and_saved(market: OrderEnvironment) -> None:
     order = market.buy()
     market.send_event("anna", order, "accept")
-    anna = open_offline_cli(market, "anna")
+    anna = open_offline_cli(market.net, "anna")
     assert anna.invoke("order", "invoice", "2027-00001", "--line", "flour").exit_code == 0
     file = market.net.path / "invoice.xml"
     command = ("order", "document", "2027-00001", "invoice", "--file", str(file))
@@ -124,7 +124,7 @@ def test_invoice_is_issued_and_saved(market: OrderEnvironment) -> None:
 
 def test_incomplete_invoice_suggests_the_missing_options(market: OrderEnvironment) -> None:
     market.send_event("anna", market.buy(customer={}), "accept")
-    anna = open_offline_cli(market, "anna")
+    anna = open_offline_cli(market.net, "anna")
     anna.invoke("invoice", "settings", "set", "--tax-number", "")
     message = anna.run_failing("order", "invoice", "2027-00001")
     assert "coopnode invoice settings set --tax-number ..." in message
@@ -138,7 +138,7 @@ def test_incomplete_invoice_suggests_the_missing_options(market: OrderEnvironmen
 def test_orders_are_exported_as_csv(market: OrderEnvironment) -> None:
     market.send_event("anna", market.buy(("flour", 2), customer={"name": "=1+1"}), "accept")
     market.buy(("salt", 1))
-    anna = open_offline_cli(market, "anna")
+    anna = open_offline_cli(market.net, "anna")
     file = market.net.path / "orders.csv"
     assert anna.invoke("order", "export", str(file)).stdout.startswith("Exported 2 orders to ")
     with file.open(encoding="utf-8-sig", newline="") as table:
@@ -167,7 +167,7 @@ def test_orders_are_exported_as_csv(market: OrderEnvironment) -> None:
 )
 def test_invalid_order_commands_are_reported(market: OrderEnvironment, args: tuple[str, ...], message: str) -> None:
     order = market.buy()
-    anna = open_offline_cli(market, "anna")
+    anna = open_offline_cli(market.net, "anna")
     assert message in anna.run_failing("order", *(order[:8] if word == "ORDER" else word for word in args))
 
 
@@ -177,8 +177,8 @@ def test_seller_amends_an_order_and_buyer_answers(market: OrderEnvironment) -> N
     for name in (order, other):
         market.send_event("anna", name, "accept")
         market.post.execute("anna", rpc(AmendOrder), order=name, changes={"quantities": [["salt", 1]]})
-    anna = open_offline_cli(market, "anna")
-    bert = open_offline_cli(market, "bert")
+    anna = open_offline_cli(market.net, "anna")
+    bert = open_offline_cli(market.net, "bert")
     assert "Salt: 0 -> 1" in bert.invoke("order", "show", order).stdout
     assert bert.run_json("order", "accept-amendment", order, "--yes")["total"]["minor"] == 1_100
     assert bert.run_json("order", "reject-amendment", other)["total"]["minor"] == 1_000
@@ -217,7 +217,7 @@ def test_daily_work_in_the_terminal(tmp_path: Path) -> None:
 def test_month_end_books_a_sale_without_an_address(market: OrderEnvironment, tmp_path: Path) -> None:
     market.send_event("anna", order := market.buy(customer={}), "accept")
     market.send_event("anna", order, "shipment")
-    anna = open_offline_cli(market, "anna")
+    anna = open_offline_cli(market.net, "anna")
     file = tmp_path / "journal.csv"
     anna.run_json("order", "confirm-payment", order, "--date", "2020-05-31", "--method", "Cash")
     assert "coopnode books complete" in anna.invoke("books", "show", "2027").output

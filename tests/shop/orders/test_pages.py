@@ -20,7 +20,6 @@ from coopnode.shop.cart import checkout_service, guest_retention
 from coopnode.shop.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import GetOrder
 from coopnode.shop.site.rendering import get_orders_cookie_name
-from tests.modules.shopping.builders import create_default_coop
 from tests.shop.cart.api_checkout import checkout_body, post_json
 from tests.shop.orders.guest_orders import CORNER, MILL, list_orders, run_retention, seller_action
 from tests.support.admin_session import log_in_admin
@@ -28,6 +27,7 @@ from tests.support.guest_browser import GuestBrowser, hidden_fields, input_eleme
 from tests.support.html_pages import parse_page
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import LocalCoop, RunningNode, running_node, wait_until
 
 pytestmark = pytest.mark.slow

@@ -22,7 +22,7 @@ def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
 
 
 def test_methods_are_added_listed_and_removed(market: OrderEnvironment) -> None:
-    anna = open_offline_cli(market, "anna")
+    anna = open_offline_cli(market.net, "anna")
     assert "These are the defaults" in anna.invoke("payment", "list").output
     anna.run_json("payment", "add", "transfer", "--iban", IBAN, "--days", "7")
     assert "starts with rk_ or sk_" in anna.run_failing("payment", "add", "stripe")
@@ -39,8 +39,8 @@ def test_buyer_chooses_a_method_and_the_seller_follows_up(market: OrderEnvironme
     add_method(market, "transfer", iban=IBAN, due_days=7)
     quoted = market.buy(price_limit=None)
     accepted = market.buy(payment_method="transfer")
-    bert = open_offline_cli(market, "bert")
-    anna = open_offline_cli(market, "anna")
+    bert = open_offline_cli(market.net, "bert")
+    anna = open_offline_cli(market.net, "anna")
     assert "Choose one of: invoice, transfer" in bert.run_failing("order", "place", quoted, "--payment", "cash")
     assert bert.run_json("order", "place", quoted, "--payment", "transfer")["payment"]["account"]["iban"] == IBAN
     assert f"IBAN {IBAN}" in bert.invoke("order", "show", accepted).stdout
@@ -53,7 +53,7 @@ def test_buyer_chooses_a_method_and_the_seller_follows_up(market: OrderEnvironme
 
 
 def test_guest_limits_are_set_and_nodes_blocked(market: OrderEnvironment) -> None:
-    anna = open_offline_cli(market, "anna")
+    anna = open_offline_cli(market.net, "anna")
     assert anna.run_json("guest", "set", "--stock-percent", "20")["limits"]["stock_percent"] == 20
     assert "Blocked buyers: bert" in anna.invoke("guest", "block", "bert").output
     anna.run_json("guest", "unblock", "bert")

@@ -18,11 +18,11 @@ from PIL import Image
 from coopnode.node.runtime import map_servers
 from coopnode.shop.products import maps
 from coopnode.shop.products.maps import MapMarker
-from tests.modules.shopping.builders import create_default_coop
 from tests.support.admin_session import log_in_admin
 from tests.support.html_pages import HtmlPage, parse_page
 from tests.support.network import run_canary
 from tests.support.places import PLACES_FILE
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node
 
 SEARCH = "/?q=flour&sort=distance&near="

@@ -25,10 +25,10 @@ from coopnode.shop.notifications.tables.notifications import DeliveryChannel, No
 from coopnode.shop.orders import notifications
 from coopnode.shop.orders.rpc_schemas import EraseCustomerData
 from tests.modules.companies.company_shop import ADA, DETAILS, PATH
-from tests.modules.shopping.builders import create_default_coop
 from tests.support.admin_session import log_in_admin
 from tests.support.buyer_browser import BuyerBrowser, find_path
 from tests.support.jobs import run_due_jobs
+from tests.support.sample_coop import create_default_coop
 from tests.support.smtp import FakeSmtpServer, mail_settings, smtp
 from tests.support.web_harness import RunningNode, running_node, wait_until
 

@@ -14,9 +14,9 @@ import pytest
 from coopnode.common import logging as logging_module
 from coopnode.node.server import app
 from coopnode.shop.cart import checkout_service
-from tests.modules.shopping.builders import create_default_coop
 from tests.support.admin_session import new_login_token, submit_login
 from tests.support.guest_browser import GuestBrowser, hidden_fields, member_ids
+from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
 CUSTOMER = {

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.inventory.rpc_schemas import SetStock
 from coopnode.shop.moderation.rpc_schemas import HideTarget
@@ -35,7 +36,7 @@ async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
     )
     anna.context.config = replace(anna.context.config, workers=1)
     async with running_node(anna) as server:
-        await wait_until(lambda: server.workers.ready_count == 1)
+        await wait_until(lambda: server.node.services.get(WorkerPool).ready_count == 1)
         yield server
     coop.close()
 
@@ -52,7 +53,7 @@ def workers_only(monkeypatch: pytest.MonkeyPatch) -> None:
 
 async def test_worker_response_matches_main_process(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     by_worker = [await node.get(path) for path in PATHS]
-    await node.workers.stop()
+    await node.node.services.get(WorkerPool).stop()
     await node.perform(rpc(SetStock), sku="a", quantity_milli=1_000)  # invalidates the response cache
     for path, worker_response in zip(PATHS, by_worker, strict=True):
         main_response = await node.get(path)
@@ -82,13 +83,13 @@ async def test_worker_sees_every_change(node: RunningNode) -> None:
 
 
 async def test_dead_worker_is_replaced_without_failed_requests(node: RunningNode) -> None:
-    for worker in list(node.workers.workers.values()):
+    for worker in list(node.node.services.get(WorkerPool).workers.values()):
         worker.process.kill()
         assert (await node.json("/api/v1/products?q=hammer"))["total"] == 1
         await worker.process.wait()
     assert (await node.json("/api/v1/products?q=claw"))["total"] == 1
-    await wait_until(lambda: node.workers.ready_count == 0)
-    await wait_until(lambda: node.workers.ready_count == 1)
+    await wait_until(lambda: node.node.services.get(WorkerPool).ready_count == 0)
+    await wait_until(lambda: node.node.services.get(WorkerPool).ready_count == 1)
     assert (await node.json("/api/v1/products?q=claw+hammer"))["total"] == 1
 
 

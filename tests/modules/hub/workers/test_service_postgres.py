@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.common import config
+from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.inventory.rpc_schemas import SetStock
 from coopnode.node.storage import database
@@ -27,7 +28,7 @@ async def test_worker_reads_from_postgresql(tmp_path: Path, monkeypatch: pytest.
     config.update_setting(directory.config, "database_url", postgres.get_server().url(directory.database))
     anna.context.config = replace(anna.context.config, workers=1)
     async with running_node(anna) as node:
-        await wait_until(lambda: node.workers.ready_count == 1)
+        await wait_until(lambda: node.node.services.get(WorkerPool).ready_count == 1)
         monkeypatch.setattr(SearchService, "search", None)  # searches fail in the main process
         assert (await node.json("/api/v1/products?q=hammer"))["total"] == 1
         await node.perform(rpc(SetStock), sku="a", quantity_milli=0)
