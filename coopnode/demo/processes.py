@@ -26,7 +26,7 @@ from coopnode.node.runtime.control_client import SocketRpcClient
 from coopnode.node.server.api.endpoints import ApiEndpoint, ResponseT
 
 STOP_TIMEOUT_S = 10
-_RESPONSE_TIMEOUT_S = 10
+_RESPONSE_TIMEOUT_S = 60
 
 
 class DemoFailedError(NodeError):

@@ -50,6 +50,7 @@ from coopnode.shop.site.frames import get_referral
 from coopnode.shop.site.hooks import page_frame
 from coopnode.shop.site.panels import PanelPage, render_panels
 from coopnode.shop.site.redirects import see_other
+from coopnode.shop.site.template_whitespace import WhitespaceExtension
 from coopnode.shop.treasury import filters as treasury_filters
 from coopnode.shop.treasury import reports
 from coopnode.shop.users import admin_sessions, users
@@ -164,6 +165,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         finalize=filters.sanitize_output,
         trim_blocks=True,
         lstrip_blocks=True,
+        extensions=[WhitespaceExtension],
     )
     for module in (filters, governance_filters, order_filters, treasury_filters):
         jinja_env.filters.update(module.FILTERS)

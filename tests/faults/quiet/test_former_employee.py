@@ -381,7 +381,7 @@ async def test_hosted_owner_recovers_in_the_browser_and_the_thief_stays_out(scen
     page = await scene.read(owner, "/admin/recover") or ""
     assert "host.example" not in page.partition("<fieldset>")[2].partition("</fieldset>")[0]
     await scene.execute(AddWebhook("late", "https://thief.example/hook", ["order.*"]))  # a request that was under way
-    (mallory,) = re.findall(r'value="(\w+)"><span>Password of mallory', page)
+    (mallory,) = re.findall(r'value="(\w+)"> <span>Password of mallory', page)
     page = await scene.submit(owner, page, "/admin/recover/confirm", ("remove", mallory))
     assert "paused until you confirm them: 1." in page
     assert "https://thief.example/hook" in page

@@ -150,8 +150,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/shop/governance/templates/shop/proposal.html",
         (
-            '{% if can("governance:read") %}{{ liveness_macros',
-            "{% if true %}{{ liveness_macros",
+            '{% if can("governance:read") %}\n        {{ liveness_macros',
+            "{% if true %}\n        {{ liveness_macros",
             "node/runtime/test_liveness.py::test_loss_of_two_of_five_is_explained_everywhere",
         ),
     ),

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
+from pathlib import Path
 
 import pytest
 from jinja2 import nodes
 from jinja2.nodes import Filter
 
+import coopnode
 from coopnode.common.features import get_modules
 from coopnode.modules.goal_rooms import filters as goal_room_filters
 from coopnode.node.server.manifest import MANIFEST
@@ -42,3 +44,28 @@ def test_templates_use_only_filters_that_load_with_them(module: str | None) -> N
         assert environment.loader is not None
         source, *_ = environment.loader.get_source(environment, path.relative_to(root).as_posix())
         assert {node.name for node in environment.parse(source).find_all(Filter)} <= environment.filters.keys(), path
+
+
+def test_template_lines_are_short() -> None:
+    """Aim at 120 characters, as in Python. The limit leaves room for what cannot be broken."""
+    long_lines = [
+        f"{path}:{number}"
+        for path in Path(coopnode.__file__).parent.rglob("templates/**/*.html")
+        for number, line in enumerate(path.read_text("utf-8").splitlines(), 1)
+        if len(line) > 200
+    ]
+    assert long_lines == []
+
+
+@pytest.mark.parametrize(
+    ("source", "page"),
+    [
+        ("<ul>\n  <li>a</li>\n\n  <li>b</li>\n</ul>", "<ul><li>a</li><li>b</li></ul>"),
+        ("<b>a</b>\n  <bdi>b</bdi>\n  {{ 1 }}\n  <img>\n  c", "<b>a</b> <bdi>b</bdi> 1 <img> c"),
+        ('<a id="{{ 1 }}"\n    href="/">\n  {{ 2 }}\n</a>', '<a id="1" href="/">2</a>'),
+        ("a\n  {%- if true %}\n    b\n  {% endif %}\n  c", "ab c"),
+        ("<pre>{{ text }}</pre>", "<pre>a\n  b</pre>"),
+    ],
+)
+def test_layout_of_the_source_does_not_reach_the_page(source: str, page: str) -> None:
+    assert _create_jinja_environment().from_string(source).render(text="a\n  b") == page
