@@ -189,7 +189,7 @@ def test_modules_import_only_what_they_require() -> None:
     assert [
         (importer.name, imported.name)
         for importer, imported in permutations(get_modules().values(), 2)
-        if imported.name not in list_required(importer.name)
+        if imported.name not in {*list_required(importer.name), *importer.optional_imports}
         and graph.direct_import_exists(importer=importer.package, imported=imported.package, as_packages=True)
     ] == []
 
@@ -208,7 +208,8 @@ def test_modules_use_the_same_file_names() -> None:
 
 def test_modules_without_a_switch_never_need_to_be_active() -> None:
     for name, module in get_modules().items():
-        needs = (module.hooks, module.panels, module.messages, module.is_opt_in, "service" in module.providers)
+        hooks = set().union(*module.hooks.values()) - {"list_destinations"}  # which calls every installed module
+        needs = (hooks, module.panels, module.messages, module.is_opt_in, "service" in module.providers)
         assert module.has_switch or not any(needs), name
 
 

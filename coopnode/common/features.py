@@ -61,18 +61,22 @@ class Manifest:
     operations: NamesByFile = field(default_factory=dict)
     """Operation names up to the first dot. The file has `OPERATIONS`."""
     commands: Mapping[str, Command] = field(default_factory=dict)
+    subcommands: Mapping[str, str] = field(default_factory=dict)
+    """`file:attribute` of commands in another feature's group, by full name, such as "stock import"."""
     routes: NamesByFile = field(default_factory=dict)
     """Prefixes of public paths. The file has `create_routes(services: WebServices)`."""
     tunnel_routes: Sequence[str] = ()
     """The files in `routes` with paths that other nodes request through the HTTP tunnel."""
     admin_routes: NamesByFile = field(default_factory=dict)
     """Prefixes of admin paths. The file has `create_routes(admin: AdminAuth)`."""
+    public_api: Sequence[str] = ()
+    """Files with `ENDPOINTS` for the OpenAPI document."""
     admin_api: Sequence[str] = ()
     """Files with requests that declare an `http` route."""
     messages: NamesByFile = field(default_factory=dict)
     """Kinds of direct messages. The file has `HANDLERS`."""
     maintained_tables: Sequence[str] = ()
-    """Tables of the base whose rows need the periodic work of those handlers, even before their first message."""
+    """Tables whose rows need the periodic work of those handlers, even before their first message."""
     jobs: NamesByFile = field(default_factory=dict)
     """Kinds of background jobs. The file has `JOB_KINDS`."""
     tasks: Mapping[str, str] = field(default_factory=dict)
@@ -121,11 +125,13 @@ class Module(Manifest):
     parameter_prefix: str = ""
     """How its policy parameters begin. A vote on one enables it. `parameters.py` has `get_label` and `check_value`."""
     requires: Sequence[str] = ()
-    """The other modules that it may import."""
+    """The other modules that it imports. Without one of them, it counts as not installed."""
+    optional_imports: Sequence[str] = ()
+    """Further modules, which it imports only after checking that they are installed."""
     collections: Sequence[str] = ()
     """Catalog collections. It is active as soon as any member publishes a record in one."""
     policy_prefixes: tuple[bytes, ...] = ()
-    """How the keys of its records in the base's `policy` collection begin. Recovering one from peers enables it."""
+    """How the keys of its records in the node's `policy` collection begin. Recovering one from peers enables it."""
     order_fields: Sequence[str] = ()
     """Fields of an order's requests, quote or payment method that enable it; `buyer:name` does so on one side only."""
     order_texts: Sequence[Message] = ()
@@ -140,12 +146,12 @@ class Module(Manifest):
 
     @property
     def has_switch(self) -> bool:
-        """Whether it is on the Features page. An untitled one is not: it has no hooks, and its menu always shows."""
+        """Whether it is on the Features page. An untitled one is not: it is never active, but its menu shows."""
         return self.title is not _UNTITLED
 
 
 class Providers(Generic[T]):
-    """Named implementations of one kind, such as storage engines. They work whether or not their module is active."""
+    """Implementations of one kind, of which the caller chooses one by name, whether or not its module is active."""
 
     def __init__(self, kind: str) -> None:
         self._kind = kind
@@ -167,10 +173,6 @@ class Providers(Generic[T]):
         if (provider := self.find(name)) is None:
             raise NodeError("This installation has no module for '{name}'. Reinstall coopnode.", name=name)
         return provider
-
-    def load_all(self) -> list[T]:
-        """Import and return all installed providers."""
-        return [provider for name in self.list_names() if (provider := self.find(name)) is not None]
 
 
 @cache
@@ -201,8 +203,16 @@ def _load_shop_features(containing: str) -> list[Manifest]:
 
 def _load_modules(containing: str = "") -> list[Module]:
     names = _find_packages(_ROOT / "modules", "__init__.py", containing)
-    modules: list[Module] = [import_module(f"coopnode.modules.{name}").MODULE for name in names]
+    modules = filter(None, map(_find_module, names))
     return sorted(modules, key=lambda module: (module.priority, module.name))
+
+
+def _find_module(name: str) -> Module | None:
+    """Return a module's manifest, or None if it is missing or anything that it requires is."""
+    if not (_ROOT / "modules" / name / "__init__.py").exists():
+        return None
+    module: Module = import_module(f"coopnode.modules.{name}").MODULE
+    return module if all(map(_find_module, module.requires)) else None
 
 
 def _find_packages(parent: Path, file: str, containing: str) -> Iterator[str]:
@@ -230,7 +240,7 @@ def get_index(kind: IndexedField) -> Mapping[str, Sequence[tuple[Manifest, str]]
 
 
 def find_owner(definition: object) -> Module | None:
-    """Return the module that defines a class or function, or None for one of the base."""
+    """Return the module that defines a class or function, or None for one of the node or the shop."""
     return get_modules().get(definition.__module__.removeprefix("coopnode.modules.").partition(".")[0])
 
 

@@ -82,8 +82,6 @@ async def test_two_nodes_trade_and_vote(start_bare_shops: StartShops, browser: B
 
     (tmp_path / "stock.csv").write_text("sku,title,price,quantity,tax_percent\nflour,Rye flour,2.50,10,7\n")
     mill.cli("stock", "import", str(tmp_path / "stock.csv"), "--yes")
-    (tmp_path / "stock.json").write_text("[]")
-    assert "no module for 'json'" in mill.try_cli("stock", "import", str(tmp_path / "stock.json"), "--yes").stderr
     wait_until(lambda: cafe.get("/api/v1/listings?q=rye")["total"], "the listing to be found on the other node")
 
     page = await browser.new_page()

@@ -27,7 +27,8 @@ from coopnode.protocol.limits import KIB
 from coopnode.shop.imports import archives
 from coopnode.shop.imports import reader as import_reader
 from coopnode.shop.imports.archives import ArchiveSource
-from coopnode.shop.imports.column_mapping import suggest_mapping, validate_mapping
+from coopnode.shop.imports.column_mapping import validate_mapping
+from coopnode.shop.imports.column_suggestions import suggest_mapping
 from coopnode.shop.imports.csv_reader import open_csv
 from coopnode.shop.imports.file_type import ImportSource
 from coopnode.shop.imports.formats.ndjson import NdjsonSource

@@ -7,8 +7,8 @@ MODULE = Module(
     __name__,
     operations={"tokens": ["token"]},
     commands={"token": Command("cli:token", "Administration", "Manage tokens for the admin API.")},
-    providers={"destinations": {"tokens": "tokens:list_destinations"}},
     routes={"api": ["/api/v1/admin/"]},
     admin_routes={"admin": ["/admin/tokens"]},
     menu=[MenuEntry("api", Message("API tokens"), "/admin/tokens", "security:write")],
+    hooks={"tokens": ["list_destinations"]},
 )

@@ -89,7 +89,8 @@ def revoke_token(tx: Transaction, context: NodeContext, request: schemas.RevokeA
     return list_tokens(tx, context, schemas.ListApiTokens())
 
 
-def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
+@destinations.list_destinations.implement
+def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]:
     """Yield the tokens, which a recovery pauses; see `node.state.destinations`."""
     for token in tx.table(ApiTokenTable).list_all():
         label = Message("API token '{name}'", name=token.name)

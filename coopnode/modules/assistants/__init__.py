@@ -9,7 +9,7 @@ MODULE = Module(
     description=Message("Let buyers' AI assistants search the catalog at /mcp and suggest a cart."),
     is_opt_in=True,
     is_on_by_default=True,
-    requires=["shopping"],  # only for `plan_shopping_list`, which is left out if that is not installed
+    optional_imports=["shopping"],  # for `plan_shopping_list`
     routes={"api": ["/mcp$", "/.well-known/ucp$"], "pages": ["/buy$", "/buy/", "/cart/review$"]},
     api_paths=["/mcp", "/.well-known/ucp"],
 )

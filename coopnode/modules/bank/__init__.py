@@ -25,10 +25,10 @@ MODULE = Module(
     messages={"direct_debits.handlers": ["mandate"]},
     admin_routes={"admin": ["/admin/bank"], "direct_debits.admin": ["/admin/treasury/direct-debit"]},
     menu=[MenuEntry("finance", Message("Bank"), "/admin/bank", "payments:read")],
-    hooks={"hooks": ["list_obligations", "list_tasks"]},
-    providers={
-        "destinations": {"direct_debits": "direct_debits.operations:list_destinations"},
-        "restore_checks": {"bank": "recovery:iter_double_counts"},
+    hooks={
+        "hooks": ["list_obligations", "list_tasks"],
+        "recovery": ["list_restore_faults"],
+        "direct_debits.operations": ["list_destinations"],
     },
     entry_panels=["statement_links"],
 )

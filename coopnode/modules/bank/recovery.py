@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message, to_date
-from coopnode.modules.bank import MODULE, service
+from coopnode.modules.bank import service
 from coopnode.modules.bank.duplicates import MAX_DATE_SHIFT_DAYS
 from coopnode.modules.bank.rpc_schemas import TransactionStatus
 from coopnode.modules.bank.service import PAYMENT_ID_PREFIX, ReviewReason
@@ -21,6 +21,7 @@ from coopnode.modules.bills.service import list_payments
 from coopnode.modules.bills.tables import BillKey
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
+from coopnode.node.runtime.backups import hooks as backup_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.storage import Transaction
@@ -99,14 +100,15 @@ def recall_allocations(mailbox: MessageBox, rows: list[BankTransactionRow], *, w
     return changed
 
 
-def iter_double_counts(mailbox: MessageBox) -> Iterator[Message]:
+@backup_hooks.list_restore_faults.implement
+def list_restore_faults(tx: Transaction, context: NodeContext) -> Iterator[Message]:
     """Name the transactions of which more is recorded than the bank has booked. Changes nothing."""
-    restored_ms = mailbox.tx.meta.get_int(RESTORED_AT_KEY)
+    restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
     watch_ms = WATCH_DAYS * DAY_MS
-    if mailbox.context.env.now_ms() > restored_ms + watch_ms or not mailbox.tx.modules.was_used(MODULE):
+    if context.env.now_ms() > restored_ms + watch_ms:
         return
-    for key, payments in _group_payments(mailbox.tx, mailbox.context, str(date.min)).items():
-        row = mailbox.tx.table(BankTransactionTable).get(key)
+    for key, payments in _group_payments(tx, context, str(date.min)).items():
+        row = tx.table(BankTransactionTable).get(key)
         if row and abs(sum(payment.amount_minor for payment in payments)) > abs(row.amount_minor):
             yield Message(
                 "The bank transaction {id} of {day} counts twice since a restore. Undo it and assign it once.",

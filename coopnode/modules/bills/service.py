@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 import msgspec
 
-from coopnode.common.features import Providers
 from coopnode.modules.bills.tables import BillKey, BillRecord, BillTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.node.storage.hooks import Hook
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.bills import BILL, COMMISSION, DOCUMENT, FEE, FIELDS, PAID, RECEIVED
@@ -23,8 +23,6 @@ from coopnode.shop.orders.sending import checking_input
 from coopnode.shop.treasury import billing_statements, reports
 from coopnode.shop.treasury.operations import publish_journal_records, require_treasurer
 from coopnode.shop.treasury.totals import AccountingPeriod
-
-COMMISSIONS = Providers[Callable[[Transaction], Counter[BillKey]]]("commissions")
 
 
 class BillBalance(NamedTuple):
@@ -42,8 +40,8 @@ def load_commissions(tx: Transaction) -> dict[BillKey, BillBalance]:
     """Return the commissions that this member earns or owes."""
     totals = Counter[BillKey]()
     paid = Counter[BillKey]()
-    for load in COMMISSIONS.load_all():
-        totals.update(load(tx))
+    for commissions in sum_commissions.run_installed(tx):
+        totals.update(commissions)
     for payment in list_payments(tx):
         paid[payment.key] += payment.amount_minor
     return {
@@ -167,3 +165,8 @@ def load_attachment(
 def list_attachments(mailbox: MessageBox, thread_id: bytes) -> list[tuple[str, bytes]]:
     """Return the files for a document's email."""
     return [file] if (file := load_attachment(mailbox.tx, thread_id)) else []
+
+
+@Hook
+def sum_commissions(tx: Transaction) -> Counter[BillKey]:
+    """Return the commissions that are due between two members for each month, in minor units."""

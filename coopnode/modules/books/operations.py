@@ -5,13 +5,11 @@ from __future__ import annotations
 import io
 import re
 from calendar import monthrange
-from collections.abc import Callable, Iterator
 from contextlib import suppress
 from datetime import date, datetime, timedelta
 from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.common.features import Providers
 from coopnode.common.i18n import Message, to_date
 from coopnode.modules.bills.service import load_attachment
 from coopnode.modules.books import bills, closings, exports, reports, service
@@ -19,6 +17,7 @@ from coopnode.modules.books import rpc_schemas as schemas
 from coopnode.modules.books.tables import BookTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.runtime.backups import hooks as backup_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.state.rpc import mutation, query
@@ -34,7 +33,6 @@ from coopnode.shop.orders import seller_automation, sending
 from coopnode.shop.orders.tables.orders import OrderTable
 
 _CLOSED_AT_KEY = "books_closed_at_ms"
-_RESTORE_CHECKS = Providers[Callable[[MessageBox], Iterator[Message]]]("restore_checks")
 
 
 def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookReport) -> schemas.BookReport:
@@ -107,7 +105,7 @@ def close_books(tx: Transaction, context: NodeContext, request: schemas.CloseBoo
     seller_automation.require_recovered(mailbox)
     if (books := service.load_books(tx, context, last)).undocumented:
         raise InvalidInputError("{reason}", reason=_list_warnings(tx, context, books)[0])
-    if faults := _list_restore_faults(mailbox):
+    if faults := _list_restore_faults(mailbox.tx, mailbox.context):
         raise InvalidInputError(faults[0])
     closings.publish_closing(tx, context, last, books.entries)
     tx.table(BookTable).add(books.entries, books.event_counts)
@@ -137,9 +135,10 @@ def _parse_period(context: NodeContext, text: str) -> tuple[date, date]:
     raise InvalidInputError("Enter a period such as 2027-01, 2027-Q1, 2027 or 2027-01-01..2027-01-15.")
 
 
-def _list_restore_faults(mailbox: MessageBox) -> list[Message]:
-    checks = _RESTORE_CHECKS.load_all() if mailbox.tx.meta.get_int(RESTORED_AT_KEY) else []
-    return [fault for check in checks for fault in check(mailbox)]
+def _list_restore_faults(tx: Transaction, context: NodeContext) -> list[Message]:
+    if not tx.meta.get_int(RESTORED_AT_KEY):
+        return []
+    return [fault for faults in backup_hooks.list_restore_faults.run_with_disabled(tx, context) for fault in faults]
 
 
 def _list_warnings(tx: Transaction, context: NodeContext, books: service.Books) -> list[Message]:

@@ -23,17 +23,15 @@ MODULE = Module(
             "list_retained_records",
             "list_obligations",
             "order_changed",
-        ]
+        ],
+        "suppliers": ["find_company"],
+        "operations": ["list_business_names"],
+        "privacy": ["build_privacy_fact"],
     },
     routes={"account_pages.routes": ["/account/company"]},
     admin_routes={"admin": ["/admin/guests/close-company"]},
-    providers={
-        "privacy_fact": {"companies": "privacy:build_fact"},
-        "business_names": {"companies": "operations:list_names"},
-        "checkout": {"company": "checkout:PurchaseForm"},
-        "guest_command": {"companies": "cli:list_companies", "close-company": "cli:close_company"},
-        "local_companies": {"companies": "suppliers:find_company"},
-    },
+    providers={"checkout": {"company": "checkout:PurchaseForm"}},
     panels=["account_orders", "checkout_status", "guest_settings"],
     entry_panels=["account_tabs", "quick_order"],
+    subcommands={"guest companies": "cli:list_companies", "guest close-company": "cli:close_company"},
 )

@@ -9,6 +9,7 @@ from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
+from coopnode.shop.buyers import hooks as buyer_hooks
 
 
 def list_companies(tx: Transaction, _context: NodeContext, _request: ListCompanies) -> HostedCompanies:
@@ -22,7 +23,8 @@ def list_companies(tx: Transaction, _context: NodeContext, _request: ListCompani
     return HostedCompanies(hosted)
 
 
-def list_names(tx: Transaction) -> dict[bytes, str]:
+@buyer_hooks.list_business_names.implement
+def list_business_names(tx: Transaction) -> dict[bytes, str]:
     """Return the companies' names by key, so that the operator can block one."""
     return {row.customer_id: row.name for row in tx.table(CompanyTable).list_all()}
 

@@ -14,7 +14,7 @@ from coopnode.modules.companies import registration, users
 from coopnode.modules.companies.company_keys import load_credentials
 from coopnode.modules.companies.notifications import notify_administrators
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable
-from coopnode.modules.trade_accounts import accounts, operations
+from coopnode.modules.trade_accounts import accounts, local_companies, operations
 from coopnode.modules.trade_accounts.local_companies import LocalCompany
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
@@ -59,9 +59,10 @@ class _LocalCompany:
             emails.queue_email(tx, self._mailbox.context, email)
 
 
-def find_company(mailbox: MessageBox, customer_id: bytes) -> LocalCompany | None:
+@local_companies.find_company.implement
+def find_company(tx: Transaction, mailbox: MessageBox, customer_id: bytes) -> LocalCompany | None:
     """Return a company as its trade accounts see it, or None if it is not on this node."""
-    company = mailbox.tx.table(CompanyTable).find(customer_id)
+    company = tx.table(CompanyTable).find(customer_id)
     return None if company is None else _LocalCompany(mailbox, company)
 
 

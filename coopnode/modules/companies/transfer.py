@@ -80,7 +80,8 @@ class ArchiveSection(NamedTuple):
     """Given the ID of the importing user. Raises InvalidInputError."""
 
 
-_STANDING_ORDERS = Providers[ArchiveSection]("company_archive")
+_SECTIONS = Providers[ArchiveSection]("company_archive")
+"""Exports and restores another module's part of a company's archive. By the archive's field."""
 
 
 class ArchivedUser(Struct, frozen=True):
@@ -149,10 +150,10 @@ def export_company(
             ArchivedUser(user.email, int(user.roles), user.order_limit_minor, user.monthly_limit_minor)
             for user in tx.table(tables.CompanyTable).list_users(account_id)
         ],
-        lists={name: text for lists in ACCOUNT_LISTS.load_all() for name, text in lists.load(tx, account_id).items()},
+        lists=lists.load(tx, account_id) if (lists := ACCOUNT_LISTS.find("shopping")) else {},
         suppliers=suppliers.list_supplier_ids(tx, company),
         purchases=msgspec.convert(rows, list[ArchivedPurchase], from_attributes=True),
-        standing_orders=[entry for section in _STANDING_ORDERS.load_all() for entry in section.export(tx, account_id)],
+        standing_orders=section.export(tx, account_id) if (section := _SECTIONS.find("standing_orders")) else [],
         orders=[
             (
                 spend.add_details(tx, order),
@@ -246,7 +247,7 @@ def _is_within_limits(archive: CompanyArchive) -> bool:
     if sum(content.count(b",") + content.count(b"[") for content in contents) > MAX_ARCHIVE_VALUES:
         return False
     requests = [msgspec.json.decode(purchase.content, type=PurchaseRequest).drafts for purchase in archive.purchases]
-    for section in _STANDING_ORDERS.load_all():
+    if section := _SECTIONS.find("standing_orders"):
         requests += map(section.read_drafts, archive.standing_orders)
     orders = [[quantity for _sku, quantity in draft.items] for drafts in requests for draft in drafts]
     orders += [[line.quantity for line in order.lines] for order, _documents in archive.orders]
@@ -266,7 +267,7 @@ def import_company(tx: Transaction, context: NodeContext, user_id: int, archive:
     """
     if archive.coop_id != context.require_coop().origin_id:
         raise InvalidInputError("This company account belongs to another co-op.")
-    if archive.standing_orders and not _STANDING_ORDERS.list_names():
+    if archive.standing_orders and not _SECTIONS.find("standing_orders"):
         raise InvalidInputError(
             "This site does not offer standing orders. End yours and export again, or choose another site."
         )
@@ -392,7 +393,7 @@ def _create_company(tx: Transaction, context: NodeContext, user_id: int, archive
         saved_details.save_address(tx, account_id, site)
     for name, budget_minor in archive.cost_centers.items():
         registration.save_cost_center(tx, account_id, name, budget_minor)
-    for lists in ACCOUNT_LISTS.load_all():
+    if lists := ACCOUNT_LISTS.find("shopping"):
         for name, encoded in archive.lists.items():
             lists.save(tx, account_id, name, encoded, context.env.now_ms())
     for user in archive.users:
@@ -401,7 +402,7 @@ def _create_company(tx: Transaction, context: NodeContext, user_id: int, archive
             roles |= tables.CompanyRole.ADMINISTRATOR
         entered = tables.CompanyUserRow(account_id, user.email, roles, user.order_limit_minor, user.monthly_limit_minor)
         users.save_user(tx, context, access, entered, can_wait=True)
-    for section in _STANDING_ORDERS.load_all():
+    if section := _SECTIONS.find("standing_orders"):
         for content in archive.standing_orders:
             section.restore(tx, context, user_id, content)
     return company_keys.set_transfer_key(context, company, archive.transfer_seed)

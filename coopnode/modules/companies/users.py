@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import replace
 
 from msgspec import Struct
@@ -10,12 +9,12 @@ from msgspec import Struct
 from coopnode.common import i18n
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.modules.companies.notifications import notify_administrators
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, CompanyUserRow, PurchaseStatus
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.node.storage.hooks import Hook
 from coopnode.shop.buyers.guests import email_quotas, emails
 from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow, BuyerUserTable
@@ -24,8 +23,6 @@ from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent,
 COMPANY_PATH = "/account/company"
 ALL_ROLES = ~CompanyRole(0)
 MAX_USERS = 200
-SECRET_REVOKERS = Providers[Callable[[Transaction, NodeContext, CompanyUserRow], None]]("company_secret_revoker")
-"""Revoke the credentials of other modules that a former administrator may know."""
 ROLE_LABELS = {
     CompanyRole.REQUESTER: Message("Requester"),
     CompanyRole.APPROVER: Message("Approver"),
@@ -188,5 +185,9 @@ def end_roles(tx: Transaction, context: NodeContext, user: CompanyUserRow, lost:
     subject = Message("{email} is no longer an administrator", email=user.email)
     text = Message("Their open invitations were withdrawn. If they may have an export, replace the company's key:")
     notify_administrators(tx, context, account_id, subject, text)
-    for revoke in SECRET_REVOKERS.load_all():
-        revoke(tx, context, user)
+    revoke_company_secrets.run_installed(tx, context, user)
+
+
+@Hook
+def revoke_company_secrets(tx: Transaction, context: NodeContext, user: CompanyUserRow) -> None:
+    """Revoke the credentials that a company's former administrator may know."""

@@ -19,10 +19,8 @@ MODULE = Module(
     menu=[MenuEntry("products", Message("Feeds"), "/admin/feeds", "products:write")],
     routes={"api": ["/webhooks/"]},
     hooks={
-        "hooks": ["deduct_unreported_sales", "find_stock_source", "list_obligations", "list_tasks", "list_warnings"]
+        "hooks": ["deduct_unreported_sales", "find_stock_source", "list_obligations", "list_tasks", "list_warnings"],
+        "destinations": ["list_destinations"],
     },
-    providers={
-        "destinations": {"feeds": "destinations:list_destinations"},
-        "service": {"feeds": "service:FeedService"},
-    },
+    providers={"service": {"feeds": "service:FeedService"}},
 )

@@ -25,7 +25,8 @@ def is_feed_paused(tx: Transaction, _context: NodeContext, name: str) -> bool:
     return row is not None and destinations.is_paused(tx, get_feed_key(row))
 
 
-def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
+@destinations.list_destinations.implement
+def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]:
     """Yield the feeds. Their inbound webhooks only start a run, so these are paused with them."""
     for row in tx.table(FeedTable).list_all():
         label = Message("Feed '{name}'", name=row.name)

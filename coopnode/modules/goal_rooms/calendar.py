@@ -60,7 +60,8 @@ def get_calendar_path(tx: Transaction, context: NodeContext) -> str:
     return f"/calendar/{token}.ics" if token else ""
 
 
-def list_destinations(tx: Transaction, _shop: ShopFiles) -> list[Destination]:
+@destinations.list_destinations.implement
+def list_destinations(tx: Transaction, shop: ShopFiles) -> list[Destination]:
     """Return the calendar's secret URL, which a recovery pauses; see `node.state.destinations`."""
     label = Message("Calendar subscription link")
     return [Destination(_get_key(tx), label, "", lambda tx, _context: tx.meta.set(CALENDAR_TOKEN_KEY, None))]

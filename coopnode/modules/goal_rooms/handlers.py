@@ -64,30 +64,29 @@ def derive_thread_id(room_id: bytes, sender: bytes, recipient: bytes, now_ms: in
 # Sending
 
 
-def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]) -> None:
+@service.room_entries_added.implement
+def room_entries_added(tx: Transaction, mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]) -> None:
     """React to new log entries in a goal room: update summaries, notify participants and forward the entries."""
-    loaded, causal_order = service.load_room(mailbox.tx, room_id)
+    loaded, causal_order = service.load_room(tx, room_id)
     if loaded is None:
         return
-    rooms = mailbox.tx.table(GoalRoomTable)
+    rooms = tx.table(GoalRoomTable)
     own_id = mailbox.context.member_id
     applied = _get_newly_applied(causal_order, new)
-    coop = get_room_membership(loaded, own_id)
+    membership = get_room_membership(loaded, own_id)
     was_removed = rooms.is_removed(room_id)
-    is_removed = coop is RoomMembership.REMOVED
+    is_removed = membership is RoomMembership.REMOVED
     rooms.set_removed(room_id, is_removed=is_removed)
-    notifications.update_summaries(
-        mailbox.tx, mailbox.context, loaded, applied, was_removed=is_removed and not was_removed
-    )
-    offers.withdraw_lapsed_offers(mailbox.tx, loaded)
+    notifications.update_summaries(tx, mailbox.context, loaded, applied, was_removed=is_removed and not was_removed)
+    offers.withdraw_lapsed_offers(tx, loaded)
     rooms.delete_file_parts(room_id, rooms.get_file_part_ids(room_id).difference(files.list_part_ids(loaded.room)))
-    reminders.schedule_reminders(mailbox.tx, mailbox.context, loaded)
+    reminders.schedule_reminders(tx, mailbox.context, loaded)
     if is_removed:
         rooms.set_delivery_pending(room_id, is_pending=False)
         if not was_removed:
-            _cancel_deliveries(mailbox.tx, mailbox.context, room_id)
+            _cancel_deliveries(tx, mailbox.context, room_id)
         return
-    if coop is RoomMembership.NEVER_INVITED or not mailbox.can_send:
+    if membership is RoomMembership.NEVER_INVITED or not mailbox.can_send:
         rooms.set_delivery_pending(room_id)
         return
     # Joins and departures change what each peer is owed. Otherwise only our own entries are due.
@@ -96,7 +95,7 @@ def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]
         participant.join_entry_id in applied or participant.leave_entry_id in applied for participant in participants
     )
     own = [row for row in causal_order.order if row.entry_id in applied and get_party_member_id(row.author) == own_id]
-    rooms.set_delivery_pending(room_id, is_pending=bool(files.list_missing_parts(mailbox.tx, loaded)))
+    rooms.set_delivery_pending(room_id, is_pending=bool(files.list_missing_parts(tx, loaded)))
     active_members = _get_recipients(loaded)
     for member_id in sorted(active_members - {own_id}) if needs_full_sync or own else ():
         owed = (
@@ -243,7 +242,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
             continue
         if entry_ids:
             with incoming_entry_limits.charge_work_to(mailbox, sender):
-                service.run_new_entries_hooks(mailbox, room_id, entry_ids)
+                service.room_entries_added.run_with_disabled(mailbox.tx, mailbox, room_id, entry_ids)
         _request_missing_entries(mailbox, room_id, sender)
 
 
@@ -329,7 +328,7 @@ def _run_maintenance(mailbox: MessageBox) -> None:
     own_id = mailbox.context.member_id
     for room_id in rooms.list_pending_deliveries() if mailbox.can_send else ():
         with mailbox.isolate(ROOM_ENTRY_KIND, part=room_id.hex()):
-            service.run_new_entries_hooks(mailbox, room_id, ())
+            service.room_entries_added.run_with_disabled(mailbox.tx, mailbox, room_id, ())
             loaded, causal_order = service.load_room(mailbox.tx, room_id)
             is_invited = loaded is not None and get_room_membership(loaded, own_id) is not RoomMembership.NEVER_INVITED
             if not is_invited and rooms.get_received_ms(room_id) < now_ms - UNJOINED_ROOM_TTL_MS:

@@ -7,19 +7,19 @@ it is the same on every node and after a restore. An entry whose ancestors have 
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from threading import Lock, local
 from typing import Any, NamedTuple
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.common.features import Providers, get_modules
 from coopnode.modules.goal_rooms.parsing import find_by_prefix
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, StoredRoomEntry
 from coopnode.node.p2p.messaging.send_receive import MessageBox, require_can_send
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.node.storage.hooks import Hook
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import causal_order as room_causal_order
 from coopnode.protocol.goal_rooms import changes, entry
@@ -217,16 +217,6 @@ def resolve_room(tx: Transaction, context: NodeContext, text: str, seat: int = M
 
 # Writing
 
-_LISTENERS = Providers[Callable[[MessageBox, bytes, Sequence[bytes]], None]]("room_listener")
-"""By the name of the module. Called with the room ID and the IDs of newly stored entries."""
-
-
-def run_new_entries_hooks(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]) -> None:
-    """Run the registered hooks for a goal room's *new* log entries, whether written here or received."""
-    for name in _LISTENERS.list_names():
-        if mailbox.tx.modules.was_used(get_modules()[name]) and (listener := _LISTENERS.find(name)):
-            listener(mailbox, room_id, new)
-
 
 def create_room(mailbox: MessageBox, fields: Mapping[str, Any], *, seat: int = MEMBER_SEAT) -> LoadedRoom:
     """Create a room from the fields of a `create` change. Raises InvalidInputError or NodeError."""
@@ -288,7 +278,7 @@ def _write_entry(
                 "This action is not possible: {detail}.", detail=record.detail, code=record.reason.value
             )
     tx.table(GoalRoomTable).add_room(room_entry.room_id, room_entry.at_ms)
-    run_new_entries_hooks(mailbox, room_entry.room_id, [room_entry.entry_id])
+    room_entries_added.run_with_disabled(mailbox.tx, mailbox, room_entry.room_id, [room_entry.entry_id])
     return updated
 
 
@@ -317,3 +307,8 @@ def ingest_entry(
     entry.check_payload(room_entry, payload)
     stored = StoredRoomEntry(room_entry.entry_id, data, payload)
     return room_entry, tx.table(GoalRoomTable).add_entry(room_id, stored, context.env.now_ms())
+
+
+@Hook
+def room_entries_added(tx: Transaction, mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]) -> None:
+    """React to a goal room's log entries with the IDs *new*, whether written here or received."""

@@ -14,6 +14,7 @@ MODULE = Module(
     admin_routes={"admin": ["/admin/partners"]},
     routes={"pages": ["/partners$", "/partners/"]},
     menu=[MenuEntry("coop", Message("Partner co-ops"), "/admin/partners", "governance:read")],
-    providers={"service": {"partners": "service:PartnerService"}, "sellers": {"partners": "tables:list_seller_names"}},
+    providers={"service": {"partners": "service:PartnerService"}},
     panels=["search_results", "missing_items"],
+    hooks={"tables": ["list_external_sellers"]},
 )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 from msgspec.structs import astuple
 
+from coopnode.node.catalog import hooks
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.feature_table import FeatureTable
 
@@ -63,6 +64,7 @@ class PartnerTable(FeatureTable):
             self._execute("INSERT OR REPLACE INTO partner_sellers VALUES (?, ?, ?, ?)", astuple(row))
 
 
-def list_seller_names(tx: Transaction) -> dict[bytes, str]:
+@hooks.list_external_sellers.implement
+def list_external_sellers(tx: Transaction) -> dict[bytes, str]:
     """Return the names of the sellers that buyers have been shown, by local ID."""
     return dict(tx.connection.execute("SELECT local_id, name FROM partner_sellers").fetchall())

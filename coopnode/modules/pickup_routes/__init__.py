@@ -19,8 +19,10 @@ MODULE = Module(
     },
     admin_routes={"admin": ["/admin/pickup-routes"]},
     menu=[MenuEntry("delivery", Message("Pickup routes"), "/admin/pickup-routes", "settings:read")],
-    hooks={"hooks": ["advance_order", "list_obligations", "order_changed", "quote_sale"]},
-    providers={"cart_consolidator": {"pickup_routes": "consolidation:consolidate_cart"}},
+    hooks={
+        "hooks": ["advance_order", "list_obligations", "order_changed", "quote_sale"],
+        "consolidation": ["consolidate_cart"],
+    },
     order_fields=["stops"],
     order_texts=[NOTHING_TO_COLLECT, STOP_DROPPED, CARRIER_DROPPED],
     panels=["order_stops"],

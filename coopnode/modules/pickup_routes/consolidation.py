@@ -26,6 +26,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.events import MAX_ROUTE_STOPS, ShippingKind
+from coopnode.shop.cart import estimate as cart_estimate
 from coopnode.shop.cart.estimate import ConsolidatedCart, SellerEstimate
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.schemas import ConsolidatedDeliverySchema, PickupStopSchema
@@ -42,6 +43,7 @@ class ConsolidatedDelivery(Struct, frozen=True):
     """(seller, grams) in visiting order, as sent in the quote request."""
 
 
+@cart_estimate.consolidate_cart.implement
 def consolidate_cart(
     tx: Transaction,
     context: NodeContext,

@@ -9,12 +9,12 @@ MODULE = Module(
     description=Message("Companies order on your site from their procurement systems, with cXML or OCI."),
     is_opt_in=True,
     requires=["companies"],
-    hooks={"hooks": ["find_business", "erase_personal_data", "run_maintenance", "list_obligations", "order_changed"]},
+    hooks={
+        "hooks": ["find_business", "erase_personal_data", "run_maintenance", "list_obligations", "order_changed"],
+        "service": ["revoke_company_secrets"],
+        "destinations": ["list_destinations"],
+    },
     routes={"pages": ["/cart/punchout", "/punchout/"], "account_pages": ["/account/company/punchout"]},
     jobs={"jobs": ["punchout"]},
-    providers={
-        "destinations": {"punchout": "destinations:list_destinations"},
-        "company_secret_revoker": {"punchout": "service:revoke_secret"},
-    },
     panels=["company_admin_tabs", "site_notices"],
 )

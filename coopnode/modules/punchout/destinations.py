@@ -23,7 +23,8 @@ def is_connection_paused(tx: Transaction, _context: NodeContext, account_id: str
     return connection is not None and destinations.is_paused(tx, _get_key(connection))
 
 
-def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
+@destinations.list_destinations.implement
+def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]:
     """Yield each company's outbound URL."""
     for connection in tx.table(PunchOutTable).list_all_connections():
         company = tx.table(CompanyTable).get(connection.account_id)

@@ -17,6 +17,7 @@ import msgspec
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.modules.companies import users
+from coopnode.modules.companies import users as company_users
 from coopnode.modules.companies.notifications import notify_administrators
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
 from coopnode.modules.punchout.models import PunchOutError, PunchOutSession
@@ -100,7 +101,8 @@ def save_connection(tx: Transaction, context: NodeContext, user_id: int, setting
             tx.table(CompanyTable).save_user(replace(user, has_punchout_secret=int(user.user_id == user_id)))
 
 
-def revoke_secret(tx: Transaction, context: NodeContext, user: CompanyUserRow) -> None:
+@company_users.revoke_company_secrets.implement
+def revoke_company_secrets(tx: Transaction, context: NodeContext, user: CompanyUserRow) -> None:
     """Pause a connection if a user who is no longer an administrator may know its secret."""
     account_id = user.account_id
     now_ms = context.env.now_ms()

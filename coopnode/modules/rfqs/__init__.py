@@ -20,16 +20,14 @@ MODULE = Module(
         MenuEntry("purchasing", Message("Quotes"), "/admin/rfqs/quotes", "purchasing:read"),
         MenuEntry("purchasing", Message("Requests"), "/admin/rfqs", "purchasing:read", is_for_others_records=True),
     ],
-    providers={
-        "room_listener": {"rfqs": "handlers:repost_response"},
-        "api_endpoints": {"rfqs": "endpoints:ENDPOINTS"},
-        "notification": {"rfq": "emails:build_notification"},
-    },
+    providers={"notification": {"rfq": "emails:build_notification"}},
     hooks={
-        "hooks": ["erase_personal_data", "list_obligations", "list_tasks", "order_changed", "list_retained_records"]
+        "hooks": ["erase_personal_data", "list_obligations", "list_tasks", "order_changed", "list_retained_records"],
+        "handlers": ["room_entries_added"],
     },
     routes={"account_pages": ["/account/company/rfqs", "/cart/rfq"], "api": ["/api/v1/rfqs"], "pages": ["/rfqs"]},
     entry_panels=["cart_actions", "company_tabs", "missing_items", "quote_request", "shopping_list"],
     order_fields=["rfq"],
     collections=["rfq"],
+    public_api=["endpoints"],
 )

@@ -13,6 +13,7 @@ from coopnode.modules.rfqs.responses import has_open_room
 from coopnode.modules.rfqs.tables import RfqResponseRow, RfqResponseTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
+from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import rfq_response
@@ -111,10 +112,10 @@ def _run_maintenance(mailbox: MessageBox) -> None:
             tx.messages.delete(pending.message_id)
 
 
-def repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) -> None:
+@service.room_entries_added.implement
+def room_entries_added(tx: Transaction, mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]) -> None:
     """Copy this member's response to an RFQ into the RFQ's goal room, once the member is invited to it."""
     own_id = mailbox.context.member_id
-    tx = mailbox.tx
     table = tx.table(RfqResponseTable)
     own_party = messages.make_party_id(own_id)
     responses = [row for row in table.list_all() if row.responder == own_id and row.room_id is None]

@@ -17,10 +17,7 @@ MODULE = Module(
         MenuEntry("purchasing", Message("Saved lists"), "/admin/shopping-lists", "purchasing:read"),
         MenuEntry("purchasing", Message("Restock"), "/admin/reorder", "purchasing:read"),
     ],
-    providers={
-        "account_lists": {"shopping": "account_lists:LISTS"},
-        "api_endpoints": {"shopping": "endpoints:ENDPOINTS"},
-    },
+    providers={"account_lists": {"shopping": "account_lists:LISTS"}},
     routes={
         "account_pages": ["/account/lists"],
         "pages.lists": ["/list$"],
@@ -29,4 +26,5 @@ MODULE = Module(
     },
     entry_panels=["account_tabs", "site_menu", "shopping_actions", "product_form_links"],
     hooks={"hooks": ["export_personal_data", "erase_personal_data"]},
+    public_api=["endpoints"],
 )

@@ -18,7 +18,6 @@ MODULE = Module(
     admin_routes={"admin": ["/admin/standing-orders"]},
     menu=[MenuEntry("purchasing", Message("Standing orders"), "/admin/standing-orders", "purchasing:read")],
     providers={
-        "privacy_fact": {"standing_orders": "privacy:build_fact"},
         "notification": {"standing_order": "emails:build_notification"},
         "checkout": {"repeat": "checkout:RepeatField"},
         "company_archive": {"standing_orders": "transfer:ARCHIVE_SECTION"},
@@ -31,7 +30,8 @@ MODULE = Module(
             "list_retained_records",
             "list_obligations",
             "list_tasks",
-        ]
+        ],
+        "privacy": ["build_privacy_fact"],
     },
     routes={"account_pages": ["/account/standing-orders"]},
     panels=["checkout_actions", "checkout_status"],

@@ -28,16 +28,19 @@ MODULE = Module(
     menu=[MenuEntry("products", Message("Storefronts"), "/admin/storefronts", "marketing:read")],
     collections=["storefront"],
     providers={
-        "commissions": {"storefronts": "earnings:sum_commissions"},
         "home_page": {"storefront": "pages:show_storefront"},
-        "api_endpoints": {"storefronts": "endpoints:ENDPOINTS"},
         "notification": {"license": "emails:build_notification"},
         "service": {"storefronts": "service:StorefrontTraffic"},
     },
     routes={"pages": ["/shop/"], "images": ["/shop/*/*/"], "api": ["/api/v1/storefronts/"]},
-    hooks={"hooks": ["order_changed", "advance_order", "list_obligations", "list_tasks"], "frame": ["page_frame"]},
+    hooks={
+        "hooks": ["order_changed", "advance_order", "list_obligations", "list_tasks"],
+        "frame": ["page_frame"],
+        "earnings": ["sum_commissions"],
+    },
     order_fields=["commission"],
     panels=["cart_notices", "member_details"],
     entry_panels=["offer_actions", "order_referral", "profile"],
     policy_prefixes=(b"license/",),
+    public_api=["endpoints"],
 )

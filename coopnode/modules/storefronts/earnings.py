@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.i18n import format_month
+from coopnode.modules.bills import service as bill_service
 from coopnode.modules.bills import service as bills
 from coopnode.modules.bills.tables import BillKey, BillRecord
 from coopnode.modules.storefronts import rpc_schemas as schemas
@@ -110,6 +111,7 @@ def mark_commissions_paid(
     return schemas.CommissionPayment(counterparty.hex(), name, len(rows))
 
 
+@bill_service.sum_commissions.implement
 def sum_commissions(tx: Transaction) -> Counter[BillKey]:
     """Return what is due between two members for each month."""
     totals = Counter[BillKey]()

@@ -12,11 +12,8 @@ MODULE = Module(
     is_opt_in=True,
     jobs={"jobs": ["stripe"]},
     routes={"api": ["/webhooks/stripe"]},
-    hooks={"hooks": ["list_obligations"]},
-    providers={
-        "destinations": {"stripe": "destinations:list_destinations"},
-        "payment_provider": {"stripe": "service:PROVIDER"},
-        "payment_command": {"refund": "cli:refund_card_payment"},
-    },
+    hooks={"hooks": ["list_obligations"], "destinations": ["list_destinations"]},
+    providers={"payment_provider": {"stripe": "service:PROVIDER"}},
     entry_panels=["card_refund", "payment_provider_fields"],
+    subcommands={"payment refund": "cli:refund_card_payment"},
 )

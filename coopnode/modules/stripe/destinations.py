@@ -26,6 +26,7 @@ def is_account_paused(tx: Transaction, _context: NodeContext, _destination: str)
     return destinations.is_paused(tx, _get_key(tx))
 
 
+@destinations.list_destinations.implement
 def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]:
     """Yield the API key, which decides whose account buyers pay."""
     credentials = None if shop.keys is None else service.decrypt_credentials(tx, shop.keys)

@@ -12,9 +12,9 @@ MODULE = Module(
     admin_routes={"admin": ["/admin/successor"]},
     entry_panels=["continuation"],
     providers={
-        "coop_command": {"successor": "cli:successor"},
         "handover": {"succession": "handover:complete_handover"},
         "offline_operations": {"coop.successor.join": "operations:join_offline"},
         "successor_move": {"succession": "cli:move_to_successor"},
     },
+    subcommands={"coop successor": "cli:successor"},
 )

@@ -23,12 +23,12 @@ MODULE = Module(
         MenuEntry("purchasing", Message("Suppliers"), "/admin/suppliers", "purchasing:read"),
     ],
     providers={
-        "privacy_fact": {"trade_accounts": "privacy:build_fact"},
-        "notification": {"trade_seller": "emails:build_notification", "trade_customer": "emails:build_notification"},
+        "notification": {"trade_seller": "emails:build_notification", "trade_customer": "emails:build_notification"}
     },
     hooks={
         "hooks": ["advance_order", "list_obligations", "list_tasks", "order_changed"],
         "service": ["open_customer_accounts"],
+        "privacy": ["build_privacy_fact"],
     },
     order_fields=["seller:on_account"],
     entry_panels=["discount_links"],

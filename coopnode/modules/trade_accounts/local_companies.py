@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Protocol
 
-from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.hooks import Hook
 
 
 class LocalCompany(Protocol):
@@ -30,14 +30,16 @@ class LocalCompany(Protocol):
         """Tell those who pay its invoices what has become of a trade account."""
 
 
-_DIRECTORIES = Providers[Callable[[MessageBox, bytes], LocalCompany | None]]("local_companies")
-
-
 def find_local_company(mailbox: MessageBox, customer_id: bytes) -> LocalCompany | None:
     """Return the company with this key, or None if this is not its home node."""
-    return next(filter(None, (find(mailbox, customer_id) for find in _DIRECTORIES.load_all())), None)
+    return next(filter(None, find_company.run_installed(mailbox.tx, mailbox, customer_id)), None)
 
 
 def is_local_customer(mailbox: MessageBox, customer_id: bytes) -> bool:
     """Return whether a customer is this node's member or one of its companies."""
     return customer_id == mailbox.context.member_id or find_local_company(mailbox, customer_id) is not None
+
+
+@Hook
+def find_company(tx: Transaction, mailbox: MessageBox, customer_id: bytes) -> LocalCompany | None:
+    """Return the company with this key, if the module keeps its account."""

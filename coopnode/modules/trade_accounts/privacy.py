@@ -2,13 +2,16 @@
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.i18n import Message
+from coopnode.node.storage import Transaction
+from coopnode.shop.legal import privacy
 from coopnode.shop.legal.privacy import PrivacyFact
 
 DECLINED_RETENTION_DAYS = 90
 """How long a seller keeps a declined application, as every site's privacy notice promises."""
 
 
-def build_fact(config: NodeConfig) -> PrivacyFact:
+@privacy.build_privacy_fact.implement
+def build_privacy_fact(tx: Transaction, config: NodeConfig) -> PrivacyFact:
     """Say what is stored, who sees it and for how long."""
     text = Message(
         "An application for a trade account goes, with your billing and contact details, to the sellers that you "

@@ -84,6 +84,7 @@ def _to_e7(sign: str, integer: str, fraction: str, direction: str) -> int:
 
 
 _GAZETTEERS = Providers[Callable[[Transaction, str, tuple[int, int] | None], FoundPlace | None]]("gazetteer")
+"""Finds a town or postal code in local data, preferably near the given coordinates."""
 
 
 def find_imported_place(tx: Transaction, text: str, home: tuple[int, int] | None) -> FoundPlace | None:

@@ -19,11 +19,11 @@ import msgspec
 from msgspec import Struct
 
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.common.features import Providers, get_modules
 from coopnode.common.i18n import Message
 from coopnode.common.inline_work import check_deadline
 from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
+from coopnode.node.catalog import hooks
 from coopnode.node.catalog.badges import list_badges
 from coopnode.node.catalog.categories.classifier import classify_listing
 from coopnode.node.catalog.categories.mappings import load_mappings
@@ -156,10 +156,6 @@ class ListingPricer(Protocol):
         """Return a copy of the listing with the customer's prices. The argument is shared and must not be changed."""
 
 
-_SELLERS = Providers[Callable[[Transaction], dict[bytes, str]]]("sellers")
-"""By the name of the module."""
-
-
 class CatalogReader:
     """Catalog queries for pages, the API and the CLI. Create one per request; it is bound to one snapshot.
 
@@ -206,8 +202,8 @@ class CatalogReader:
     @cached_property
     def external_sellers(self) -> dict[bytes, str]:
         """The names, by ID, of the sellers from outside the co-op whom a module has shown to buyers."""
-        names = (name for name in _SELLERS.list_names() if self._tx.modules.was_used(get_modules()[name]))
-        return dict(row for load in map(_SELLERS.find, names) if load for row in load(self._tx).items())
+        results = hooks.list_external_sellers.run_with_disabled(self._tx)
+        return {seller_id: name for names in results for seller_id, name in names.items()}
 
     @cached_property
     def _valid_counts(self) -> dict[bytes, int]:

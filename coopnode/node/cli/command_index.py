@@ -61,12 +61,13 @@ class LazyCommands(Mapping[str, click.Command]):
         return len(list_entries())
 
 
-def add_module_commands(group: click.Group) -> None:
-    """Add the subcommands that modules provide under the kind `GROUP_command`, importing no other module."""
-    kind = f"{group.name}_command"
-    for manifest in iter_manifests(kind):
-        for target in manifest.providers.get(kind, {}).values():
-            group.add_command(manifest.load(target))
+def add_subcommands(group: click.Group) -> None:
+    """Add the `subcommands` that other features declare for a group, importing no further manifest."""
+    prefix = f"{group.name} "
+    for manifest in iter_manifests(f'"{prefix}'):
+        for name, target in manifest.subcommands.items():
+            if name.startswith(prefix):
+                group.add_command(manifest.load(target))
 
 
 def _set_short_help(command: click.Command) -> None:

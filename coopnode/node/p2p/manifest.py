@@ -5,5 +5,4 @@ from coopnode.common.features import Manifest
 MANIFEST = Manifest(
     "coopnode.node.p2p",
     jobs={"messaging.jobs": ["inbox", "outbox", "thread"], "sync.scheduler": ["sync"]},
-    providers={"port_mappers": {"port_mapping": "reachability.port_mapper:create_mapper"}},
 )

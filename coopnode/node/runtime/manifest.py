@@ -19,7 +19,6 @@ MANIFEST = Manifest(
         "offline_operations": {
             "other_copy.merge": "backups.other_copy:merge_offline",
             "sheet.verify": "backups.own_backup:verify_sheet_offline",
-        },
-        "certificates": {"https": "https.manager:CertificateManager"},
+        }
     },
 )

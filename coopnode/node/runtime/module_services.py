@@ -53,7 +53,7 @@ class ModuleService(Generic[NodeT_co]):
 
 ServiceT = TypeVar("ServiceT", bound=ModuleService[NodeHost])
 SERVICES = Providers[type[ModuleService[NodeHost]]]("service")
-"""By the name of the module."""
+"""A module's background tasks, processes and middleware. By the name of the module."""
 
 
 class ModuleServices:

@@ -58,7 +58,7 @@ from coopnode.node.runtime.actors import Actor
 from coopnode.node.runtime.backups import holder
 from coopnode.node.runtime.backups.schedule import BackupScheduler
 from coopnode.node.runtime.backups.service import ContinuousBackup
-from coopnode.node.runtime.https.certificates import CERTIFICATES, NodeCertificates, ServedDomains
+from coopnode.node.runtime.https.certificates import NodeCertificates, ServedDomains
 from coopnode.node.runtime.job_runner import JobRunner
 from coopnode.node.runtime.map_servers import Geocoder
 from coopnode.node.runtime.module_services import ModuleServices
@@ -125,8 +125,7 @@ class NodeRuntime:
         self.clock_monitor = peer_clocks.ClockMonitor(self, self.gossiper)
         self.geocoder = Geocoder(context.env)
         self.jobs = JobRunner(self, get_job_kind)
-        manager_type = CERTIFICATES.require("https") if context.config.https == HTTPS_AUTO else NodeCertificates
-        self.certificates = manager_type(context.data_dir, context.config, context.env, tasks=context.tasks)
+        self.certificates = _create_certificates(context)
         self.catalog_cache = CatalogCache(lambda: self.indexer.index.unranked_count)
         self.services = ModuleServices(self)
         self.domains = ServedDomains(self.services, self.certificates, is_hosted=bool(context.config.hosting_url))
@@ -603,3 +602,11 @@ def _ingest_batches(
     tx: Transaction, context: NodeContext, batches: list[Sequence[IncomingItem]]
 ) -> list[tuple[list[IngestResult], PostCommit]]:
     return [(context.ingest_items(tx, items), tx.take_post_commit()) for items in batches]
+
+
+def _create_certificates(context: NodeContext) -> NodeCertificates:
+    if context.config.https != HTTPS_AUTO:
+        return NodeCertificates(context.data_dir, context.config, context.env, tasks=context.tasks)
+    from coopnode.node.runtime.https.manager import CertificateManager
+
+    return CertificateManager(context.data_dir, context.config, context.env, tasks=context.tasks)

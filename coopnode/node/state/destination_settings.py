@@ -52,7 +52,8 @@ def apply_config(tx: Transaction, context: ConfiguredShop, config: NodeConfig) -
     context.config = _change(config, _get_defaults(paused)) if paused else config
 
 
-def list_destinations(_tx: Transaction, shop: ShopFiles) -> Iterator[Destination]:
+@destinations.list_destinations.implement
+def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]:
     """Yield the values in effect, and those in the file, which a restart would bring in. Raises NodeError."""
     saved = config_module.load_config(shop.data_dir.config)
     for name, key in dict.fromkeys((*_iter_keys(shop.data_dir, saved), *_iter_keys(shop.data_dir, shop.config))):

@@ -4,7 +4,7 @@ Whoever had the machine or a login may have planted one, and it would survive a 
 starts a *review*, during which only confirmed destinations are used. The review ends when the owner has kept or removed
 each of them. Outside a review, nothing here has any effect.
 
-A feature takes part with a provider of kind "destinations" (see `SOURCES`), and by asking `is_paused` before each use.
+A feature takes part with the `list_destinations` hook, and by asking `is_paused` before each use.
 Work for a paused destination waits in its queue; see `JobKind.is_paused`.
 """
 
@@ -22,10 +22,10 @@ from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
-from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.node.state.keystore import MemberKeys
 from coopnode.node.storage import Transaction, hooks
+from coopnode.node.storage.hooks import Hook
 
 PAUSED = Message("This is paused since the recovery, until the shop's owner confirms it with `coopnode recover`.")
 _REVIEW_KEY = "destination_review"
@@ -78,10 +78,6 @@ class StoppedShop(NamedTuple):
     data_dir: DataDirectory
     config: NodeConfig
     keys: None = None
-
-
-SOURCES = Providers[Callable[[Transaction, ShopFiles], Iterable[Destination]]]("destinations")
-"""Providers rather than hooks, so that switching a module off hides nothing from the review."""
 
 
 class _Review(Struct):
@@ -179,8 +175,9 @@ def decide(tx: Transaction, context: ShopFiles, keep: Collection[str], remove: C
 
 
 def _iter_all(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]:
-    for source in SOURCES.load_all():
-        yield from (destination for destination in source(tx, shop) if destination.key.value)
+    # Switching a module off must hide nothing from the review.
+    for destinations in list_destinations.run_installed(tx, shop):
+        yield from (destination for destination in destinations if destination.key.value)
 
 
 def _load_review(tx: Transaction) -> _Review | None:
@@ -190,3 +187,8 @@ def _load_review(tx: Transaction) -> _Review | None:
 
 def _save_review(tx: Transaction, review: _Review | None) -> None:
     tx.meta.set(_REVIEW_KEY, None if review is None else msgspec.json.encode(review, order="deterministic"))
+
+
+@Hook
+def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterable[Destination]:
+    """Yield where the feature sends data or money, and which credentials it accepts, for review after a recovery."""

@@ -5,5 +5,5 @@ from coopnode.common.features import Manifest
 MANIFEST = Manifest(
     "coopnode.node.state",
     jobs={"jobs": ["block", "consensus", "gossip"]},
-    providers={"destinations": {"settings": "destination_settings:list_destinations"}},
+    hooks={"destination_settings": ["list_destinations"]},
 )

@@ -22,8 +22,12 @@ class StorageEngine(NamedTuple):
     open_read_only: Callable[[str], AbstractContextManager[Transaction]]
 
 
+_ENGINES = Providers[StorageEngine]("storage_engine")
+"""Stores the database in another system than SQLite."""
+
+
 def _load_server_engine() -> StorageEngine:
-    engine = Providers[StorageEngine]("storage_engine").find("postgresql")
+    engine = _ENGINES.find("postgresql")
     if engine is None:
         raise database.StorageError("`database_url` is set, but this installation lacks PostgreSQL support. Reinstall.")
     return engine

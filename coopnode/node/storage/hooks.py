@@ -49,6 +49,10 @@ class Hook(Generic[P, R]):
 
         return [function(tx, *args, **kwargs) for function in self.load(was_used)]
 
+    def run_installed(self, tx: Transaction, /, *args: P.args, **kwargs: P.kwargs) -> list[R]:
+        """Like `run`, but call every installed module, whatever its state."""
+        return [function(tx, *args, **kwargs) for function in self.load(lambda _feature: True)]
+
     def load(self, select: Callable[[features.Manifest], bool]) -> Iterator[Callable[Concatenate[Transaction, P], R]]:
         """Import and yield the implementations of the selected features, in their declared order."""
         for manifest, file in features.get_index("hooks").get(self.name, ()):

@@ -119,17 +119,15 @@ def _find_schema_mismatches(connection: sqlite3.Connection, names: list[str]) ->
 
 
 class ModuleSignedTable(Struct, frozen=True):
-    """How to check and repair a module's table of signed objects, which are in its column `data`."""
+    """How to check a module's table of signed objects, which are in its column `data`."""
 
     id_column: str
     private_column: str
     is_intact: Callable[[SignedRow], bool]
-    reprocess: Callable[[Transaction, int], None]
-    """Has the state that is derived from the rows rebuilt. Takes the time in milliseconds."""
 
 
 MODULE_SIGNED_TABLES = Providers[ModuleSignedTable]("signed_table")
-"""By table name."""
+"""How `coopnode doctor` checks a module's signed rows. By table name."""
 
 
 def iter_signed_rows(tx: Transaction, table: str) -> Iterator[SignedRow]:

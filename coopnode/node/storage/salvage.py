@@ -20,7 +20,7 @@ from coopnode.node.storage import hooks
 from coopnode.node.storage._sqlite_utils import Database
 from coopnode.node.storage.database import Transaction
 from coopnode.node.storage.engines import open_database, open_read_only
-from coopnode.node.storage.integrity import MODULE_SIGNED_TABLES, iter_signed_rows
+from coopnode.node.storage.integrity import iter_signed_rows
 from coopnode.node.storage.migrations import build_migrations
 from coopnode.node.storage.table_layouts import get_table_layouts
 from coopnode.node.storage.versions import list_newer_migrations
@@ -105,8 +105,6 @@ def schedule_reprocessing(tx: Transaction, now_ms: int) -> None:
         for owner, _file in get_index("messages").get(message.kind, ()):
             tx.modules.enable(owner)
     hooks.schedule_reprocessing.run(tx, now_ms)
-    for table in MODULE_SIGNED_TABLES.load_all():
-        table.reprocess(tx, now_ms)
 
 
 def delete_signed_rows(tx: Transaction, table: str, rowids: list[int]) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from coopnode.node.cli import output
-from coopnode.node.cli.command_index import add_module_commands
+from coopnode.node.cli.command_index import add_subcommands
 from coopnode.node.cli.context import CliContext, add_command, with_examples
 from coopnode.node.cli.operations import add_operation
 from coopnode.shop.buyers.guests import rpc_schemas
@@ -52,7 +52,7 @@ def _print_settings(settings: rpc_schemas.GuestSettingsView) -> None:
     output.print_line(f"Blocked buyers: {blocked or 'none'}")
 
 
-add_module_commands(guest)
+add_subcommands(guest)
 
 
 add_operation(guest, rpc_schemas.GetGuestSettings, _print_settings)

@@ -35,3 +35,8 @@ def find_business(tx: Transaction, context: NodeContext, token: str, user: Buyer
 @Hook
 def export_personal_data(tx: Transaction, context: NodeContext, user: BuyerUserRow) -> Mapping[str, object]:
     """Return what the module stores about a buyer, as further fields of their JSON export."""
+
+
+@Hook
+def list_business_names(tx: Transaction) -> dict[bytes, str]:
+    """Name the organizations that buy on this site, by customer ID."""

@@ -32,6 +32,7 @@ class AccountLists(NamedTuple):
 
 
 ACCOUNT_LISTS = Providers[AccountLists]("account_lists")
+"""Loads and saves the shopping lists of a buyer's account."""
 
 
 def list_addresses(tx: Transaction, account_id: int) -> dict[int, PostalAddress]:

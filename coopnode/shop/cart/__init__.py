@@ -12,5 +12,5 @@ MANIFEST = Manifest(
     },
     # Its paths are tried first, because other features add pages below them.
     priority=-1,
-    providers={"api_endpoints": {"cart": "endpoints:ENDPOINTS"}},
+    public_api=["endpoints"],
 )

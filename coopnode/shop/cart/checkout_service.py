@@ -74,9 +74,12 @@ class CheckoutService:
         }
         parts = estimate.estimate_cart(tx, self._node.context, cart, destination, customer_id=catalog.customer_id)
         route = None
-        if location is not None and len(parts) > 1 and (consolidators := estimate.CONSOLIDATORS.load_all()):
+        if location is not None and len(parts) > 1:
             locations = dict(self._node.indexer.locations)
-            route = consolidators[0](tx, self._node.context, catalog, parts, destination, locations)
+            routes = estimate.consolidate_cart.run_installed(
+                tx, self._node.context, catalog, parts, destination, locations
+            )
+            route = next(filter(None, routes), None)
         if route is not None and cart.consolidate:
             parts = route.estimates
         totals = Counter(estimate.sum_by_currency(parts))

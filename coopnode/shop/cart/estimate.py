@@ -6,14 +6,13 @@ It uses the same pricing code as the seller's node, so it matches the quote unle
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
 import msgspec
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.features import Providers
 from coopnode.common.i18n import Message, translate_message
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import UnitPriceSchema
@@ -22,6 +21,7 @@ from coopnode.node.catalog.unit_prices import get_measure_unit
 from coopnode.node.p2p import remote_catalogs
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
+from coopnode.node.storage.hooks import Hook
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import DIGITAL
@@ -118,14 +118,6 @@ class ConsolidatedCart(msgspec.Struct, frozen=True):
 
     delivery: ConsolidatedDeliverySchema
     estimates: tuple[SellerEstimate, ...]
-
-
-CONSOLIDATORS = Providers[
-    Callable[
-        [Transaction, NodeContext, CatalogReader, Sequence[SellerEstimate], RecordBody, MemberLocations],
-        ConsolidatedCart | None,
-    ]
-]("cart_consolidator")
 
 
 def estimate_cart(
@@ -347,3 +339,15 @@ def _is_unknown(catalog: CatalogReader, seller: bytes, sku: str) -> bool:
     """Return whether a missing listing may exist after all, because no node that stores it could be asked."""
     is_offline = remote_catalogs.get_lookups() is None
     return catalog.is_remote(seller) and (is_offline or remote_catalogs.is_unreachable(seller, sku))
+
+
+@Hook
+def consolidate_cart(
+    tx: Transaction,
+    context: NodeContext,
+    catalog: CatalogReader,
+    estimates: Sequence[SellerEstimate],
+    destination: RecordBody,
+    locations: MemberLocations,
+) -> ConsolidatedCart | None:
+    """Return the best way to deliver several sellers' parts of a cart together, if there is one."""

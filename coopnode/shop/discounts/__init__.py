@@ -8,5 +8,5 @@ MANIFEST = Manifest(
     commands={"discount": Command("cli:discount", "Selling", "Manage discount codes and member discounts.")},
     admin_routes={"admin": ["/admin/discounts"]},
     admin_api=["rpc_schemas"],
-    providers={"destinations": {"discount_codes": "destinations:list_destinations"}},
+    hooks={"destinations": ["list_destinations"]},
 )

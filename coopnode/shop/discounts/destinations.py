@@ -15,7 +15,8 @@ from coopnode.node.storage import Transaction
 from coopnode.shop.discounts import codes
 
 
-def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
+@destinations.list_destinations.implement
+def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]:
     """Yield this member's codes."""
     for own in codes.list_codes(tx):
         terms = own.terms

@@ -24,6 +24,7 @@ from coopnode.common.schemas import Json
 from coopnode.node.server.request_bodies import MAX_FORM_FIELDS, MultipartBody
 from coopnode.shop.imports import column_mapping, runner
 from coopnode.shop.imports import pipeline as import_pipeline
+from coopnode.shop.imports.column_suggestions import propose_mapping, suggest_mapping
 from coopnode.shop.imports.formats import native_csv
 from coopnode.shop.imports.reader import has_vendor_format, open_table
 from coopnode.shop.imports.rpc_schemas import GetLastImport
@@ -188,7 +189,7 @@ def _get_column_mapping(admin: AdminAuth, file: Path, form: Form | None = None) 
     mapping = _parse_mapping(table.columns, form) if form else saved_mappings(table.names)
     if mapping is None and has_vendor_format(table):
         return {}
-    return {"columns": column_mapping.suggest_mapping(table, mapping)}
+    return {"columns": suggest_mapping(table, mapping)}
 
 
 def _save_column_mapping(admin: AdminAuth, file: Path, form: Form) -> None:
@@ -198,7 +199,7 @@ def _save_column_mapping(admin: AdminAuth, file: Path, form: Form) -> None:
     mapping = _parse_mapping(table.columns, form)
     column_mapping.validate_mapping(mapping)
     is_native = native_csv.matches_format(table.names) and mapping == column_mapping.get_native_mapping(table)
-    if saved(table.names) or not is_native or column_mapping.propose_mapping(table):  # else it would be a new layout
+    if saved(table.names) or not is_native or propose_mapping(table):  # else it would be a new layout
         import_pipeline.save_column_mapping(data_dir, table.columns, mapping)
 
 

@@ -20,11 +20,13 @@ from coopnode.node.cli.context import CliContext, define_command, is_interactive
 from coopnode.node.cli.option_types import CURRENCY
 from coopnode.shop.imports import pipeline as import_pipeline
 from coopnode.shop.imports import runner
+from coopnode.shop.imports.column_suggestions import suggest_mapping
 from coopnode.shop.imports.rpc_schemas import ExportInventory, GetLastImport, ImportPreview, ListingChange
 from coopnode.shop.imports.runner import ImportOptions, ImportOutcome
 
 if TYPE_CHECKING:
-    from coopnode.shop.imports.column_mapping import ColumnMapping, ColumnSuggestion
+    from coopnode.shop.imports.column_mapping import ColumnMapping
+    from coopnode.shop.imports.column_suggestions import ColumnSuggestion
     from coopnode.shop.imports.table_sources import TableSource
 
 
@@ -263,7 +265,7 @@ def choose_column_mapping(data_dir: DataDirectory, file: Path, changes: Sequence
         return
     if file.with_name(sidecar := file.name + import_pipeline.SIDECAR_SUFFIX).exists():
         raise InvalidInputError("The columns are mapped by {name}. Edit or remove that file.", name=sidecar)
-    suggestions = column_mapping.suggest_mapping(table, saved_mapping(table.names))
+    suggestions = suggest_mapping(table, saved_mapping(table.names))
     mapping = {column: suggestion.field for column, suggestion in zip(table.columns, suggestions, strict=True)}
     for change in changes:
         _apply_change(mapping, change)

@@ -1,24 +1,16 @@
-"""Suggest which listing field (title, price and so on) each column of an unrecognized table holds.
-
-Suggestions come from a `layout_advisers` provider, and take effect only after the user confirms them.
-"""
+"""Column mappings: which listing field (title, price and so on) each column of an unrecognized table holds."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Mapping, Sequence
 from enum import StrEnum
 from itertools import islice
 
-from msgspec import Struct
-
 from coopnode.common.errors import ParseError
-from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
-from coopnode.shop.imports.column_names import STOCK_NAME, PriceColumn
+from coopnode.shop.imports.column_names import STOCK_NAME
 from coopnode.shop.imports.formats import native_csv
-from coopnode.shop.imports.models import ReadContext
 from coopnode.shop.imports.table_sources import TableRow, TableSource
 
 IGNORED = ""
@@ -83,7 +75,6 @@ FIELD_LABELS: dict[str, str] = {
 }
 """The fields that a column can map to, with the labels shown to sellers."""
 _SAMPLE_ROWS = 2_000
-_MAX_EXAMPLES = 3
 
 
 class MappingReason(StrEnum):
@@ -108,40 +99,11 @@ class MappingReason(StrEnum):
     UNKNOWN = "not recognized"
 
 
-class ColumnSuggestion(Struct, frozen=True):
-    """A column's original name, its suggested field, the reason and sample values."""
-
-    name: str
-    field: str
-    reason: MappingReason
-    examples: tuple[str, ...]
-
-
 Assignments = dict[int, tuple[str, MappingReason]]
 ColumnMapping = Mapping[str, str]
 """Lowercase column name -> field. Columns that are not listed are skipped."""
 MappingLookup = Callable[[frozenset[str]], ColumnMapping | None]
 """A function that returns the saved column mapping for a set of column names, or None."""
-
-
-class LayoutAdviser(Struct, frozen=True):
-    """Makes sense of tables in no known format."""
-
-    number_columns: Callable[[TableSource], TableSource]
-    assign_fields: Callable[[TableSource, list[list[str]]], Assignments]
-    read_note: Callable[[str, str], PriceColumn]
-    find_doubts: Callable[[TableSource, ColumnMapping, ReadContext], Iterable[Message]]
-
-
-def load_adviser() -> LayoutAdviser:
-    """Return the installed adviser, or one that knows only our own column names."""
-    adviser = Providers[LayoutAdviser]("layout_advisers").find("rules")
-    return adviser or LayoutAdviser(lambda table: table, _assign_native_fields, lambda *_: PriceColumn(), lambda *_: ())
-
-
-def _assign_native_fields(table: TableSource, _cells: list[list[str]]) -> Assignments:
-    fields = enumerate(get_native_mapping(table).values())
-    return {index: (field, MappingReason.NAME) for index, field in fields if field}
 
 
 def sample_columns(table: TableSource) -> list[list[str]]:
@@ -153,29 +115,6 @@ def sample_columns(table: TableSource) -> list[list[str]]:
     return [[no_value.sub("", row.get(column)) for row in rows] for column in table.columns]
 
 
-def suggest_mapping(table: TableSource, mapping: ColumnMapping | None = None) -> list[ColumnSuggestion]:
-    """Return the suggested listing field, the reason and sample values for each column of a table.
-
-    If the user has already chosen a `mapping`, its fields are returned instead of suggestions.
-    """
-    cells = sample_columns(table)
-    assignments = load_adviser().assign_fields(table, cells) if mapping is None else {}
-    if mapping is not None:
-        assignments = {
-            index: (mapping[header], MappingReason.USER_CHOICE)
-            for index, header in enumerate(table.columns)
-            if mapping.get(header)
-        }
-    columns = []
-    for index, name in enumerate(table.header):
-        field, reason = assignments.get(
-            index, (IGNORED, MappingReason.UNKNOWN if mapping is None else MappingReason.USER_CHOICE)
-        )
-        examples = tuple(list(dict.fromkeys(filter(None, cells[index])))[:_MAX_EXAMPLES])
-        columns.append(ColumnSuggestion(name, field, reason, examples))
-    return columns
-
-
 def get_native_mapping(table: TableSource) -> ColumnMapping:
     """Return the fields of the columns that have one of our own names."""
     prefix = native_csv.ATTRIBUTE_PREFIX
@@ -183,27 +122,6 @@ def get_native_mapping(table: TableSource) -> ColumnMapping:
         name: ATTRIBUTE_FIELD if name.startswith(prefix) else native_csv.field_for_column(name)
         for name in table.columns
     }
-
-
-def propose_mapping(table: TableSource, ignored: Collection[str] = ()) -> ColumnMapping | None:
-    """Return the mapping to preview a table with, or None if it needs none or the seller has to choose."""
-    own = get_native_mapping(table)
-    is_native = native_csv.matches_format(table.names)
-    is_clear = "quantity" in own or find_amount_column(table.header, dict(enumerate(own.values()))) is None
-    if is_native and is_clear and all(field or column in ignored for column, field in own.items()):
-        return None
-    mapping = {
-        column: own[column] if column in ignored else suggestion.field
-        for column, suggestion in zip(table.columns, suggest_mapping(table), strict=True)
-    }
-    if is_native and is_clear and mapping == own:
-        return None
-    with suppress(ParseError):
-        validate_mapping(mapping)
-        return (
-            mapping if is_native or not {"price", SIZE_PRICE_FIELD, "quantity"}.isdisjoint(mapping.values()) else None
-        )
-    return None
 
 
 def find_amount_column(header: Sequence[str], fields: Mapping[int, str]) -> int | None:

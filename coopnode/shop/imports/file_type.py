@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import codecs
-from collections.abc import Callable
 from pathlib import Path
 from typing import NoReturn, Protocol
 
-from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.shop.imports import archives
 from coopnode.shop.imports.archives import ArchiveSource
@@ -41,12 +39,6 @@ class ImportSource(Protocol):
         """The columns, elements or keys that identify its format."""
 
 
-_TABLE_READERS = Providers[Callable[[Path, HeaderPredicate], TableSource]]("table_readers")
-_MARKUP_READERS = Providers[Callable[[Path, bytes, HeaderPredicate], TableSource | None]]("markup_readers")
-_DOCUMENT_READERS = Providers[Callable[[Path], ImportSource]]("document_readers")
-_RECORD_READERS = Providers[Callable[[Path, bytes], ImportSource | None]]("record_readers")
-
-
 def open_source(path: Path, is_known_header: HeaderPredicate, *, allow_archive: bool = True) -> ImportSource:
     """Open a file with the reader for its type. Raises UnreadableFileError."""
     try:
@@ -68,19 +60,25 @@ def open_source(path: Path, is_known_header: HeaderPredicate, *, allow_archive: 
         if archives.is_archive(path, head):
             return _open_archive(path, head, is_known_header, allow_archive=allow_archive)
         if head.startswith(_SPREADSHEET_MAGIC):
-            return _TABLE_READERS.require("spreadsheet")(path, is_known_header)
+            from coopnode.shop.imports.formats.readers.spreadsheets import open_sheet
+
+            return open_sheet(path, is_known_header)
         if not start.startswith(b'{"sku"'):
             reject_unsupported_document(path, start)
         if start.startswith(b"<"):
-            return _MARKUP_READERS.require("html")(path, head, is_known_header) or _DOCUMENT_READERS.require("xml")(
-                path
-            )
+            from coopnode.shop.imports.formats.readers.html_tables import open_html_table
+            from coopnode.shop.imports.formats.readers.xml_reader import open_xml
+
+            return open_html_table(path, head, is_known_header) or open_xml(path)
         if start.startswith(b'{"sku"'):
             return NdjsonSource(path)
         if start.startswith((b"{", b"[")):
-            return _DOCUMENT_READERS.require("json")(path)
-        records = (open_records(path, head) for open_records in _RECORD_READERS.load_all())
-        return next(filter(None, records), None) or open_csv(path, head, is_known_header)
+            from coopnode.shop.imports.formats.readers.json_reader import open_json
+
+            return open_json(path)
+        from coopnode.shop.imports.formats.readers.record_files import open_records
+
+        return open_records(path, head) or open_csv(path, head, is_known_header)
     except FileNotFoundError as error:
         raise UnreadableFileError("File {path} does not exist. Check the path.", path=path) from error
     except OSError as error:

@@ -7,19 +7,18 @@ written here. Modules add formats as `import_formats` providers.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
-from itertools import chain
 from pathlib import Path
 
 from msgspec import Struct
 
-from coopnode.common.features import Providers
 from coopnode.common.i18n import join_messages
 from coopnode.shop.imports.archives import ArchiveSource
-from coopnode.shop.imports.column_mapping import ColumnMapping, MappingLookup, load_adviser
+from coopnode.shop.imports.column_mapping import ColumnMapping, MappingLookup
 from coopnode.shop.imports.file_type import ImportSource, open_source, reject_multiple_files
 from coopnode.shop.imports.formats import native_csv, ndjson
+from coopnode.shop.imports.formats.importers.registry import FORMATS as VENDOR_FORMATS
 from coopnode.shop.imports.models import ImportFormat, ReadContext, RowResult
 from coopnode.shop.imports.table_sources import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
 from coopnode.shop.imports.unsupported_formats import reject_unsupported_table
@@ -28,7 +27,7 @@ from coopnode.shop.imports.unsupported_formats import reject_unsupported_table
 FORMATS: dict[str, ImportFormat] = {
     import_format.name: import_format
     for import_format in (
-        *chain(*Providers[Iterable[ImportFormat]]("import_formats").load_all()),
+        *VENDOR_FORMATS,
         *(ndjson.FORMAT, native_csv.STOCK_ONLY_FORMAT, native_csv.FORMAT),
     )
 }
@@ -86,7 +85,11 @@ def open_import_file(
 
 def _apply_notes(table: TableSource, context: ReadContext) -> ReadContext:
     """Take the currency and tax basis from the notes around a table, unless they contradict each other."""
-    terms = {note: load_adviser().read_note(note, context.currency) for note in table.find_outer_notes()}
+    terms = {}
+    if notes := list(table.find_outer_notes()):
+        from coopnode.shop.imports.formats.layouts.adviser import read_note
+
+        terms = {note: read_note(note, context.currency) for note in notes}
     currencies = {term.currency for term in terms.values()} - {""}
     bases = {term.tax_included for term in terms.values()} - {None}
     if len(currencies) > 1 or len(bases) > 1:
@@ -124,7 +127,9 @@ def _open_file(path: Path, lookup_mapping: MappingLookup) -> ImportSource:
 
     source = open_source(path, is_known_header)
     if isinstance(source, TableSource) and not is_known_header(source.names):
-        return load_adviser().number_columns(source)
+        from coopnode.shop.imports.formats.layouts.proposals import number_columns
+
+        return number_columns(source)
     return source
 
 

@@ -23,6 +23,7 @@ from coopnode.common.i18n import Message
 from coopnode.node.inventory.price_schedules import PRICE_FIELDS
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.shop.imports import column_mapping, models, pipeline, reader
+from coopnode.shop.imports.column_suggestions import propose_mapping
 from coopnode.shop.imports.patches import encode_rows
 from coopnode.shop.imports.rpc_schemas import ImportReport, ImportSample
 from coopnode.shop.imports.table_sources import RawRow, TableSource
@@ -61,7 +62,7 @@ class FileReading:
             currency=options.currency,
             country=country,
             lookup_mapping=pipeline.load_column_mappings(data_dir, file),
-            propose=partial(column_mapping.propose_mapping, ignored=self._ignored),
+            propose=partial(propose_mapping, ignored=self._ignored),
         )
         self._data_dir = data_dir
         self._report = report
@@ -136,8 +137,10 @@ class FileReading:
             self._table.report_surroundings(context)
             questions += self._ask_about_layout(self._table, [column.name for column in unread if self._is_plain])
             if questions and self._is_plain:
+                from coopnode.shop.imports.formats.layouts.adviser import find_doubts
+
                 mapping = self._file.mapping or column_mapping.get_native_mapping(self._table)
-                for doubt in column_mapping.load_adviser().find_doubts(self._table, mapping, context):
+                for doubt in find_doubts(self._table, mapping, context):
                     questions.append(models.with_key(Message("Check this: {doubt}", doubt=doubt), self.layout_id))
         for remark, row, count in context.remarks.values():
             first = models.describe_row_position(row, None)

@@ -1,6 +1,7 @@
 """Declarative table formats: a format says which column holds which field, and `ProductRowParser` does the rest.
 
-To add a format, declare a `TableFormat`, list it in the formats module and put a sample in `examples/formats`.
+To add a format, declare a `TableFormat`, list it in `formats.importers.registry` and put a sample
+in `examples/formats`.
 """
 
 from __future__ import annotations

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import reduce
 from math import ceil
 from urllib.parse import urlsplit
@@ -10,9 +9,9 @@ from urllib.parse import urlsplit
 from msgspec import Struct
 
 from coopnode.common.config import NodeConfig
-from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.node.storage import Transaction
+from coopnode.node.storage.hooks import Hook
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import RELAY_RETENTION_MS
@@ -27,10 +26,6 @@ class PrivacyFact(Struct, frozen=True):
     topic: Message
     description: Message
     needs_account: bool = False
-
-
-_MODULE_FACTS = Providers[Callable[[NodeConfig], PrivacyFact]]("privacy_fact")
-"""Those of all installed modules, since a visitor may be the first to use one."""
 
 
 def list_privacy_facts(tx: Transaction, config: NodeConfig) -> list[PrivacyFact]:
@@ -75,7 +70,7 @@ def _describe_orders(tx: Transaction, config: NodeConfig) -> list[PrivacyFact]:
     )
     has_accounts = config.smtp_server or tx.table(BuyerUserTable).has_any()
     facts = [PrivacyFact(Message("Your account"), account, needs_account=True)]
-    facts += [build_fact(config) for build_fact in _MODULE_FACTS.load_all()]
+    facts += build_privacy_fact.run_installed(tx, config)  # a visitor may be the first to use a module
     return [
         PrivacyFact(Message("Orders"), orders),
         *(fact for fact in facts if fact.needs_account and has_accounts),
@@ -127,3 +122,8 @@ def _describe_backups(config: NodeConfig) -> list[PrivacyFact]:
         days=days,
     )
     return [PrivacyFact(Message("Backups"), text)] if days else []
+
+
+@Hook
+def build_privacy_fact(tx: Transaction, config: NodeConfig) -> PrivacyFact:
+    """Tell visitors what the module stores about them, who sees it and for how long."""

@@ -14,7 +14,7 @@ from coopnode.shop.notifications.tables.notifications import NotificationRow
 NotificationBuilder = Callable[[Transaction, NodeContext, NotificationRow, str], OutgoingNotification | None]
 """Takes the site's URL last. Returns None if the notification no longer applies."""
 NOTIFICATION_BUILDERS = Providers[NotificationBuilder]("notification")
-"""By `NotificationRow.side`, without the number of a recipient that may follow it."""
+"""Writes a notification's text. By `NotificationRow.side`, without the number of a recipient that may follow it."""
 
 
 def get_notification_id(notice: NotificationRow) -> str:

@@ -10,6 +10,5 @@ MANIFEST = Manifest(
     operations={"operations": ["payment"]},
     commands={"payment": Command("cli:payment", "Selling", "Manage payment methods and refund card payments.")},
     admin_routes={"admin": ["/admin/payments"]},
-    hooks={"recovery": ["adopt_private_state", "check_recovery"]},
-    providers={"destinations": {"payments": "destinations:list_destinations"}},
+    hooks={"recovery": ["adopt_private_state", "check_recovery"], "destinations": ["list_destinations"]},
 )

@@ -8,7 +8,7 @@ from typing import Any
 import click
 
 from coopnode.node.cli import output
-from coopnode.node.cli.command_index import add_module_commands
+from coopnode.node.cli.command_index import add_subcommands
 from coopnode.node.cli.context import CliContext, add_command, is_interactive, with_examples
 from coopnode.node.cli.operations import add_operation, refuse_dropped_settings, replace_option
 from coopnode.node.cli.option_types import CURRENCY
@@ -95,4 +95,4 @@ def _format_row(method: rpc_schemas.PaymentMethodSettings) -> tuple[object, ...]
 
 add_operation(payment, rpc_schemas.ListPaymentMethods, _print_payment_methods)
 add_operation(payment, rpc_schemas.RemovePaymentMethod, "Removed '{name}'.", "PayPal")
-add_module_commands(payment)
+add_subcommands(payment)

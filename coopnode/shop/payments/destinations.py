@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from coopnode.common.i18n import Message
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
-from coopnode.node.state import suspect_threads
+from coopnode.node.state import destinations, suspect_threads
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.node.storage import Transaction
@@ -33,7 +33,8 @@ _UNPAID_SALES = OrderFilter(OrderSide.SELLER.value, payment_statuses=status.OPEN
 _QUOTES = OrderFilter(OrderSide.SELLER.value, statuses=(OrderStatus.QUOTED.value,))
 
 
-def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
+@destinations.list_destinations.implement
+def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]:
     """Yield the details in the invoice settings and the payment methods. Free text counts: it can name an account."""
     settings = invoice_settings.load_invoice_settings(tx)
     yield _build_account(settings.iban, settings.account_holder or settings.name)

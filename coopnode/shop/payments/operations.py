@@ -11,6 +11,7 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.events import PaymentKind
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders.operations import check_version, find_order
 from coopnode.shop.orders.tables.orders import OrderTable
@@ -31,7 +32,7 @@ def add_payment_method(tx: Transaction, context: NodeContext, request: schemas.A
     by_name = {existing.name.casefold(): existing for existing in (*methods.load_payment_methods(tx), method)}
     methods.save_payment_methods(tx, context, list(by_name.values()))
     send_withheld_details(tx, context)
-    for provider in PROVIDERS.load_all():
+    if provider := PROVIDERS.find(PaymentKind.STRIPE):
         provider.delete_unused_credentials(tx)
     return PublishResult(get_publication_status(tx, context))
 
@@ -42,7 +43,7 @@ def remove_payment_method(tx: Transaction, context: NodeContext, request: schema
         tx, context, lambda method: method.name.casefold() == request.name.casefold()
     ):
         raise NotFoundError("You have not set up a payment method named '{name}'.", name=truncate_input(request.name))
-    for provider in PROVIDERS.load_all():
+    if provider := PROVIDERS.find(PaymentKind.STRIPE):
         provider.delete_unused_credentials(tx)
     return PublishResult(get_publication_status(tx, context))
 
@@ -53,12 +54,12 @@ def list_payment_methods(
     """Return this member's payment methods, and the orders that have a problem with Stripe."""
     configured = methods.load_payment_methods(tx)
     public_url = context.config.public_url.rstrip("/")
-    providers = PROVIDERS.load_all()
-    webhook_path = next((provider.get_webhook_path(tx) for provider in providers), "")
+    provider = PROVIDERS.find(PaymentKind.STRIPE)
+    webhook_path = provider.get_webhook_path(tx) if provider else ""
+    messages = provider.list_problems(tx) if provider else []
     problems = [
         schemas.StripeProblem(row.number or row.thread_id.hex(), message)
-        for provider in providers
-        for thread_id, message in provider.list_problems(tx)[:MAX_LISTED_PROBLEMS]
+        for thread_id, message in messages[:MAX_LISTED_PROBLEMS]
         if (row := tx.table(OrderTable).get(thread_id, OrderSide.SELLER))
     ]
     return schemas.PaymentMethodList(

@@ -39,7 +39,7 @@ class PaymentProvider(Struct, frozen=True):
 
 
 PROVIDERS = Providers[PaymentProvider]("payment_provider")
-"""By `PaymentKind`. The protocol has one kind that needs a provider."""
+"""Creates payment links, and records and refunds their payments. By `PaymentKind`."""
 
 
 def list_payment_kinds() -> list[str]:

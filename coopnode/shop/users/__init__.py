@@ -14,6 +14,5 @@ MANIFEST = Manifest(
         "admin.account": ["/admin/account"],
         "admin.users": ["/admin/audit-log", "/admin/users"],
     },
-    hooks={"node_hooks": ["end_sessions"]},
-    providers={"destinations": {"logins": "destinations:list_destinations"}},
+    hooks={"node_hooks": ["end_sessions"], "destinations": ["list_destinations"]},
 )

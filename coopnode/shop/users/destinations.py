@@ -11,6 +11,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from coopnode.common.i18n import Message
+from coopnode.node.state import destinations
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.node.storage import Transaction
@@ -27,7 +28,8 @@ def get_passkey_key(passkey: PasskeyRow) -> DestinationKey:
     return DestinationKey(f"passkey {passkey.user_id}", passkey.public_key.hex())
 
 
-def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
+@destinations.list_destinations.implement
+def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]:
     """Yield each password and passkey. Removing one keeps its user, who then needs a login link."""
     for user in tx.table(UserTable).list_all():
         label = Message("Password of {name}", name=user.username)

@@ -9,5 +9,5 @@ MANIFEST = Manifest(
     admin_routes={"admin": ["/admin/webhooks"]},
     jobs={"http_jobs": ["webhook"]},
     tasks={"integration expiry": "tasks:expire_idempotency_keys"},
-    providers={"destinations": {"webhooks": "webhooks:list_destinations"}},
+    hooks={"webhooks": ["list_destinations"]},
 )

@@ -140,7 +140,8 @@ def list_deliveries(
     return schemas.WebhookDeliveryList([_build_delivery_view(row) for row in rows])
 
 
-def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
+@destinations.list_destinations.implement
+def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]:
     """Yield the endpoints, which a recovery pauses; see `node.state.destinations`."""
     for row in tx.table(WebhookTable).list_endpoints():
         label = Message("Webhook '{name}'", name=row.name)

@@ -247,9 +247,12 @@ def test_command_imports_only_the_manifest_of_its_module(command: str, module: s
     assert result.stdout.split() == [module]
 
 
-def test_searching_the_manifests_finds_every_command_and_provider() -> None:
+def test_searching_the_manifests_finds_every_command() -> None:
     for manifest in list_manifests():
-        for text in (*(f'"{name}": Command(' for name in manifest.commands), *manifest.providers):
+        for text in (
+            *(f'"{name}": Command(' for name in manifest.commands),
+            *(f'"{name}"' for name in manifest.subcommands),
+        ):
             assert manifest in iter_manifests(text), text
 
 

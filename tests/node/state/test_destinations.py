@@ -42,24 +42,24 @@ CHECKS_SECRET = re.compile(
 )
 
 FILES = {
-    # The name of the source of destinations that covers the file.
-    "shop/users/passkeys.py": "logins",
-    "shop/users/passwords.py": "logins",
-    "shop/users/totp.py": "logins",
-    "modules/admin_api/tokens.py": "tokens",
+    # The feature whose `list_destinations` covers the file.
+    "shop/users/passkeys.py": "users",
+    "shop/users/passwords.py": "users",
+    "shop/users/totp.py": "users",
+    "modules/admin_api/tokens.py": "admin_api",
     "modules/feeds/api.py": "feeds",
     "modules/feeds/http_client.py": "feeds",
     "modules/feeds/webhooks.py": "feeds",
-    "modules/goal_rooms/calendar.py": "calendar",
-    "node/runtime/https/acme_client.py": "settings",
-    "modules/hub/postgres/connect.py": "settings",
+    "modules/goal_rooms/calendar.py": "goal_rooms",
+    "node/runtime/https/acme_client.py": "state",
+    "modules/hub/postgres/connect.py": "state",
     "modules/punchout/jobs.py": "punchout",
     "modules/stripe/gateway.py": "stripe",
-    "node/runtime/backups/own_stores.py": "settings",
+    "node/runtime/backups/own_stores.py": "state",
     "shop/webhooks/http_jobs.py": "webhooks",
-    "node/runtime/map_servers.py": "settings",
-    "shop/notifications/channels.py": "settings",
-    "shop/users/admin/login.py": "logins",
+    "node/runtime/map_servers.py": "state",
+    "shop/notifications/channels.py": "state",
+    "shop/users/admin/login.py": "users",
 }
 EXEMPT_PATHS = {
     "reaches only members, whose keys it checks, or sends nothing private": (
@@ -98,7 +98,7 @@ def test_every_connection_and_credential_takes_part() -> None:
     files = {name for name, text in sources.items() if CONNECTS.search(text) or CHECKS_SECRET.search(text)}
     exempt = tuple(path for paths in EXEMPT_PATHS.values() for path in paths)
     assert {name for name in files if not name.startswith(exempt)} == FILES.keys()
-    assert set(FILES.values()) <= set(destinations.SOURCES.list_names())
+    assert set(FILES.values()) <= {manifest.name for manifest, _file in get_index("hooks")["list_destinations"]}
 
 
 def test_every_job_that_calls_another_system_can_be_paused() -> None:

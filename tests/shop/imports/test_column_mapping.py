@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.errors import ParseError
-from coopnode.shop.imports.column_mapping import FIELD_LABELS, MappingReason, suggest_mapping, validate_mapping
+from coopnode.shop.imports.column_mapping import FIELD_LABELS, MappingReason, validate_mapping
+from coopnode.shop.imports.column_suggestions import suggest_mapping
 from coopnode.shop.imports.formats.native_csv import ALIASES, read_mapped
 from coopnode.shop.imports.models import ImportedListing, ImportedStockLevel, ReadContext
 from coopnode.shop.imports.reader import open_table

@@ -200,7 +200,8 @@ def get_debit_file(tx: Transaction, context: NodeContext, request: GetDirectDebi
     )
 
 
-def list_destinations(tx: Transaction, _shop: ShopFiles) -> Iterator[Destination]:
+@destinations.list_destinations.implement
+def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterator[Destination]:
     """Yield the account that direct debits are paid into, which a recovery pauses; see `node.state.destinations`."""
     if creditor := _load_creditor(tx):
         label = Message("Bank account for direct debits")

@@ -10,7 +10,7 @@ import msgspec
 from msgspec.structs import asdict
 
 from coopnode.node.cli import output
-from coopnode.node.cli.command_index import add_module_commands
+from coopnode.node.cli.command_index import add_subcommands
 from coopnode.node.cli.commands.coop_continue import continue_coop
 from coopnode.node.cli.context import CliContext, add_command, json_option, pass_state, with_examples
 from coopnode.node.cli.operations import add_operation
@@ -132,7 +132,7 @@ def _print_coop(result: rpc_schemas.CoopView) -> None:
     output.print_members(result.members)
 
 
-add_module_commands(coop)
+add_subcommands(coop)
 
 
 @add_command(coop, "roster")

@@ -22,6 +22,7 @@ class SuccessorMove(Protocol):
 
 
 SUCCESSOR_MOVES = Providers[SuccessorMove]("successor_move")
+"""Founds or joins a successor co-op for `coopnode coop continue`."""
 
 
 @json_option

@@ -9,7 +9,7 @@ import click
 
 from coopnode.common.errors import InvalidInputError, ParseError, parsing_input
 from coopnode.node.cli import output
-from coopnode.node.cli.command_index import add_module_commands
+from coopnode.node.cli.command_index import add_subcommands
 from coopnode.node.cli.context import CliContext, add_command, with_examples
 from coopnode.node.cli.operations import add_operation
 from coopnode.node.cli.option_types import CURRENCY
@@ -268,7 +268,7 @@ def _fetch_product_data(state: CliContext, gtin: str | None) -> dict[str, Any]:
     return result.listing
 
 
-add_module_commands(inventory)
+add_subcommands(inventory)
 
 
 add_operation(inventory, rpc_schemas.RemoveListing, "Removed {sku}.", "RYE-1KG")

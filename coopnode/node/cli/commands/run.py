@@ -42,6 +42,7 @@ STOP_TIMEOUT_S = 60.0
 SETUP = Providers[Callable[[DataDirectory, "NodeConfig", str | None, Callable[[], None]], "PublicListener | None"]](
     "setup"
 )
+"""Sets up a new node in the browser."""
 
 
 @click.command()

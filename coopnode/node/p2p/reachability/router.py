@@ -1,19 +1,14 @@
-"""The machine's way to the Internet. The `port_mapping` module asks the router to forward ports."""
+"""The machine's way to the Internet. `port_mapper` asks the router to forward ports."""
 
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable
 from ipaddress import IPv4Address, ip_address
-from typing import Protocol
 
 from msgspec import Struct
 
-from coopnode.common.features import Providers
-from coopnode.common.i18n import Message
 from coopnode.node.p2p.address_policy import IpAddress
 from coopnode.node.p2p.reachability.status import MappingProtocol
-from coopnode.node.state.context import NodeContext
 
 POLL_INTERVAL_S = 10.0
 """How often the router is checked for a restart or a new address. Not every router announces these."""
@@ -33,27 +28,6 @@ class PortMapping(Struct, frozen=True):
     def url(self) -> str:
         """The node's URL as seen from outside the router."""
         return f"http://{self.external_address}:{self.external_port}"
-
-
-class ForwardedPort(Protocol):
-    """Keeps one port open on the router."""
-
-    problem: Message | None
-    """Why there is no mapping."""
-
-    @property
-    def mapping(self) -> PortMapping | None:
-        """The current mapping."""
-
-    async def refresh(self) -> float:
-        """Create, check or renew the mapping, and return the seconds until the next call."""
-
-    async def close(self) -> None:
-        """Remove the mapping."""
-
-
-PORT_MAPPERS = Providers[Callable[[NodeContext, int, int | None], ForwardedPort]]("port_mappers")
-"""Each takes the local port, and the external one unless any will do."""
 
 
 def get_source_address(family: socket.AddressFamily) -> IpAddress | None:

@@ -12,6 +12,7 @@ import logging
 import socket
 from collections.abc import Awaitable, Callable, Sequence
 from ipaddress import IPv4Address
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from msgspec import Struct
@@ -30,11 +31,15 @@ from coopnode.node.p2p.connection import PeerConnection
 from coopnode.node.p2p.gossip_service import GossipService
 from coopnode.node.p2p.host import PeerHost
 from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
-from coopnode.node.p2p.reachability.router import POLL_INTERVAL_S, PORT_MAPPERS, ForwardedPort, get_source_address
+from coopnode.node.p2p.reachability.router import POLL_INTERVAL_S, get_source_address
 from coopnode.node.p2p.reachability.status import ReachabilityStatus
 from coopnode.node.state.supervision import contain_errors, idle
 from coopnode.node.storage import StorageUnavailableError
 from coopnode.protocol.p2p.dial_back import DialBackOutcome, DialBackVerdict, tally_outcomes
+
+if TYPE_CHECKING:
+    from coopnode.node.p2p.reachability.port_mapper import PortMapper
+
 
 log = logging.getLogger(__name__)
 TICK_INTERVAL_S = 1.0
@@ -93,7 +98,7 @@ class ReachabilityService:
         self._checks: dict[str, UrlCheck] = {}
         self._local_check = UrlCheck(is_trusted=True)
         """For a configured URL on the local network."""
-        self._mapper: ForwardedPort | None = None
+        self._mapper: PortMapper | None = None
         self._router_address: IPv4Address | None = None
         self._has_searched = asyncio.Event()
         """Set once the first search for addresses has ended."""
@@ -257,7 +262,9 @@ class ReachabilityService:
     async def _search_addresses(self) -> None:
         """Keep the discovered URLs current. Returns at once if the settings leave nothing to discover."""
         if self._context.config.uses_port_mapping:
-            self._mapper = PORT_MAPPERS.require("port_mapping")(self._context, self._port, None)
+            from coopnode.node.p2p.reachability.port_mapper import create_mapper
+
+            self._mapper = create_mapper(self._context, self._port, None)
         while self._should_search:
             delay_s = POLL_INTERVAL_S
             urls = self._find_public_urls()

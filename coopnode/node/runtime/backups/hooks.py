@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
+from coopnode.common.i18n import Message
 from coopnode.node.runtime.backups.models import BackupFinding
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -28,3 +31,8 @@ def adopt_private_state(tx: Transaction, context: NodeContext, source: Transacti
 
     Unless *is_trusted*, the copy may be a thief's.
     """
+
+
+@Hook
+def list_restore_faults(tx: Transaction, context: NodeContext) -> Iterator[Message]:
+    """Yield what a restore has left wrong in the books, such as a payment that counts twice."""

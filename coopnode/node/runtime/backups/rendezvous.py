@@ -24,7 +24,6 @@ from coopnode.node.p2p.address_policy import AddressKind, classify_ip, classify_
 from coopnode.node.p2p.channel_offers import OFFER_SEGMENT, RESTORING_STATUS
 from coopnode.node.p2p.circuits.splice import splice_sockets
 from coopnode.node.p2p.secure_socket import CHANNEL_PATH, WebSocket, accept_websocket, connect_websocket
-from coopnode.node.runtime.https.certificates import CERTIFICATES, NodeCertificates
 from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol.limits import HANDSHAKE_TIMEOUT_MS
 from coopnode.protocol.p2p.circuits import CIRCUIT_PATH, build_circuit_url
@@ -194,11 +193,11 @@ async def _open_ports(runner: web.AppRunner, addresses: Sequence[ListenAddress])
     """Listen at those of *addresses* that are free, and return their ports."""
     tls_context: ssl.SSLContext | None = None
     if any(address.is_tls for address in addresses):
-        tls_context = (CERTIFICATES.find("https") or NodeCertificates).create_temporary_context()
+        from coopnode.node.runtime.https.store import create_self_signed_context
+
+        tls_context = create_self_signed_context()
     ports = set()
     for address in dict.fromkeys(addresses):
-        if address.is_tls and tls_context is None:
-            continue
         with suppress(OSError):  # a proxy has the port, or it needs privileges
             site = web.TCPSite(runner, address.host, address.port, ssl_context=tls_context if address.is_tls else None)
             await site.start()

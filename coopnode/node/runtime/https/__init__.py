@@ -1,1 +1,1 @@
-"""The node's own TLS certificate, which the `https` module obtains. `node.server.listener` serves it."""
+"""The node's own TLS certificate, which `manager` obtains. `node.server.listener` serves it."""

@@ -1,4 +1,4 @@
-"""What the node needs of its certificates, also for the domains that modules serve. The `https` module obtains them."""
+"""What the node needs of its certificates, also for the domains that modules serve. `manager` obtains them."""
 
 from __future__ import annotations
 
@@ -13,7 +13,6 @@ import msgspec
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.environment import Environment
-from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.node.runtime.https import addresses
 from coopnode.node.runtime.https.models import CertificateState, CertificateStatus, DomainState, DomainStatus
@@ -41,16 +40,6 @@ class NodeCertificates:
         self._config = config
         self._env = env
         self._tasks = tasks
-
-    @staticmethod
-    def fetch_terms_url(config: NodeConfig, env: Environment) -> str:
-        """Return the URL of the authority's terms of service, or "". Blocks. Raises CertificateError."""
-        return ""
-
-    @staticmethod
-    def create_temporary_context() -> ssl.SSLContext | None:
-        """Return a server context with a new self-signed certificate, or None if this node cannot serve HTTPS."""
-        return None
 
     @property
     def ssl_context(self) -> ssl.SSLContext | None:
@@ -138,6 +127,3 @@ class ServedDomains:
 def _save_report(path: Path, report: Mapping[str, DomainStatus]) -> None:
     with suppress(OSError):  # the tenant was removed, or the disk is full; the domain works without its report
         write_durably(path, msgspec.json.encode(report))
-
-
-CERTIFICATES = Providers[type[NodeCertificates]]("certificates")

@@ -16,12 +16,7 @@ from coopnode.common.environment import Environment
 from coopnode.common.i18n import Message
 from coopnode.node.runtime.https.certificates import NodeCertificates
 from coopnode.node.runtime.https.models import CertificateError, CertificateState, CertificateStatus
-from coopnode.node.runtime.https.store import (
-    CertificateStore,
-    RetryState,
-    ServerCertificate,
-    create_self_signed_context,
-)
+from coopnode.node.runtime.https.store import CertificateStore, RetryState, ServerCertificate
 from coopnode.node.state.supervision import TaskSupervisor, contain_errors, idle
 
 log = logging.getLogger(__name__)
@@ -74,11 +69,6 @@ class CertificateManager(NodeCertificates):
         from coopnode.node.runtime.https import acme_client  # an optional dependency
 
         return acme_client.fetch_terms_url(config.acme_directory_url, env)
-
-    @staticmethod
-    def create_temporary_context() -> ssl.SSLContext:
-        """Return a server context with a new self-signed certificate."""
-        return create_self_signed_context()
 
     @property
     def ssl_context(self) -> ssl.SSLContext | None:

@@ -7,14 +7,18 @@ import socket
 from collections.abc import Callable
 from functools import partial
 from ipaddress import IPv4Address
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from coopnode.common.config import HTTPS_AUTO
 from coopnode.common.i18n import Message
-from coopnode.node.p2p.reachability.router import PORT_MAPPERS, ForwardedPort
 from coopnode.node.p2p.reachability.service import has_public_address
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.supervision import cancel_tasks, idle
+
+if TYPE_CHECKING:
+    from coopnode.node.p2p.reachability.port_mapper import PortMapper
+
 
 CHALLENGE_PORT, DEFAULT_HTTPS_PORT = 80, 443
 """An authority always validates HTTP-01 challenges on port 80 (RFC 8555, 8.3)."""
@@ -30,12 +34,14 @@ class RouterPorts:
         self._on_address = on_address
         self._supervisor = context.tasks
         config = context.config
-        self._mappers: list[ForwardedPort] = []
+        self._mappers: list[PortMapper] = []
         self._tasks: list[asyncio.Task[None]] = []
         if config.https == HTTPS_AUTO and config.port_mapping == "on" and not has_public_address(socket.AF_INET):
+            from coopnode.node.p2p.reachability.port_mapper import create_mapper
+
             public_port = urlsplit(config.public_url).port or DEFAULT_HTTPS_PORT
             self._mappers = [
-                PORT_MAPPERS.require("port_mapping")(context, port, external_port)
+                create_mapper(context, port, external_port)
                 for port, external_port in ((config.http_port, CHALLENGE_PORT), (config.https_port, public_port))
             ]
         self._first_requests: list[asyncio.Task[float]] = []
@@ -61,7 +67,7 @@ class RouterPorts:
         if not keep_mappings:
             await asyncio.gather(*(mapper.close() for mapper in self._mappers))
 
-    async def _keep_mapped(self, mapper: ForwardedPort, first_request: asyncio.Task[float]) -> None:
+    async def _keep_mapped(self, mapper: PortMapper, first_request: asyncio.Task[float]) -> None:
         has_failed = first_request.done() and first_request.exception() is not None
         delay_s = await (mapper.refresh() if has_failed else first_request)
         while True:

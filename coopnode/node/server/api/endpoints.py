@@ -8,14 +8,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
-from itertools import chain
 from typing import Annotated, Any, Generic, Literal, TypeVar
 
 import msgspec
 from msgspec import Meta
 
 from coopnode.common import schemas
-from coopnode.common.features import Providers
+from coopnode.common.features import list_manifests
 from coopnode.node.catalog import product_api_schemas
 from coopnode.node.catalog import schemas as catalog_schemas
 from coopnode.node.governance import schemas as governance_schemas
@@ -307,13 +306,12 @@ OPENAPI_DOCUMENT: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "document", "/api/v1/openapi.json", "Get this OpenAPI 3.1 document.", requires_coop=False
 )
 
-FEATURE_ENDPOINTS = Providers[Iterable[ApiEndpoint[Any]]]("api_endpoints")
-
 
 def list_endpoints() -> list[ApiEndpoint[Any]]:
     """Return the public endpoints of the node and of all installed features, whose schemas this imports."""
     own = [endpoint for endpoint in globals().values() if isinstance(endpoint, ApiEndpoint)]
-    return [*own, *chain.from_iterable(FEATURE_ENDPOINTS.load_all())]
+    files = (manifest.import_file(name) for manifest in list_manifests() for name in manifest.public_api)
+    return own + [endpoint for file in files for endpoint in file.ENDPOINTS]
 
 
 def list_response_types(endpoints: Iterable[ApiEndpoint[Any]]) -> list[type[msgspec.Struct]]:

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 import msgspec
 from msgspec.structs import asdict, replace
 
 from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import InvalidInputError, truncate_input
-from coopnode.common.features import Providers
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.governance.proposal_builder import resolve_member
 from coopnode.node.p2p.messaging.send_receive import MessageBox
@@ -18,6 +15,7 @@ from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.buyers import hooks as buyer_hooks
 from coopnode.shop.buyers.guests import blocklist, limits
 from coopnode.shop.buyers.guests.rpc_schemas import (
     BlockBuyer,
@@ -33,9 +31,6 @@ from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
 MAX_DAYS = 365
 PENDING_STATUSES = (OrderStatus.REQUESTED.value, OrderStatus.QUOTED.value, OrderStatus.ORDERED.value)
 OPEN_STATUSES = (OrderStatus.ORDERED.value, OrderStatus.ACCEPTED.value, OrderStatus.SHIPPED.value)
-
-_BUSINESS_NAMES = Providers[Callable[[Transaction], dict[bytes, str]]]("business_names")
-"""Name the organizations that buy on this site, by customer ID."""
 
 
 def get_guest_settings(tx: Transaction, _context: NodeContext, _: GetGuestSettings) -> GuestSettingsView:
@@ -94,7 +89,9 @@ def _identify_by_order(tx: Transaction, context: NodeContext, request: BlockBuye
 def _find_buyer(tx: Transaction, context: NodeContext, text: str) -> BlockedBuyer:
     catalog = CatalogReader(tx, context)
     known = blocklist.load_blocked(tx)
-    companies = {key: name for list_names in _BUSINESS_NAMES.load_all() for key, name in list_names(tx).items()}
+    companies = {
+        key: name for names in buyer_hooks.list_business_names.run_installed(tx) for key, name in names.items()
+    }
     companies |= customer_accounts.get_accounts(tx).list_names(context.member_id)
     known |= {key.hex(): BlockedBuyer(key.hex(), "company", name) for key, name in companies.items()}
     for member_id in context.require_state().members:

@@ -99,7 +99,7 @@ class CheckoutExtension:
 
 
 EXTENSIONS = Providers[type[CheckoutExtension]]("checkout")
-"""By form field. One takes part if its field is filled in, or if the visitor's `BusinessBuyer` names it."""
+"""Takes part in the checkout if the form field of its name is filled in, or the visitor's `BusinessBuyer` names it."""
 
 
 @dataclasses.dataclass(slots=True)

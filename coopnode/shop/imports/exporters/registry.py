@@ -6,14 +6,12 @@ lossless. The others write only what their consumers support and omit listings t
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from itertools import chain
 from pathlib import PurePath
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.features import Providers
 from coopnode.shop.imports.exporters import native_csv, ndjson
 from coopnode.shop.imports.exporters.models import ExportFormat
+from coopnode.shop.imports.formats.exporters.registry import FORMATS as VENDOR_FORMATS
 
 FORMATS: dict[str, ExportFormat] = {
     export_format.name: export_format
@@ -22,7 +20,7 @@ FORMATS: dict[str, ExportFormat] = {
         ExportFormat(
             "ndjson", "one JSON object per line, for programs", ".ndjson", "application/x-ndjson", ndjson.write_catalog
         ),
-        *chain(*Providers[Iterable[ExportFormat]]("export_formats").load_all()),
+        *VENDOR_FORMATS,
     )
 }
 

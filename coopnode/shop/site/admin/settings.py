@@ -20,7 +20,6 @@ from coopnode.node.runtime.backups import files, holder
 from coopnode.node.runtime.backups.status import build_backup_report
 from coopnode.node.runtime.connectivity import report as connectivity
 from coopnode.node.runtime.connectivity.address_test import run_address_test
-from coopnode.node.runtime.https.certificates import CERTIFICATES
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.runtime.rpc_schemas import CopyShop, ExportHeldBackup, VerifyRecoverySheet
 from coopnode.node.runtime.settings import TRIAL_MINUTES
@@ -126,8 +125,10 @@ class SettingsPage(Struct, frozen=True):
         return {}
 
     async def _fetch_terms_url(self) -> str:
+        from coopnode.node.runtime.https.manager import CertificateManager
+
         context = self.admin.node.context
-        return await asyncio.to_thread(CERTIFICATES.require("https").fetch_terms_url, context.config, context.env)
+        return await asyncio.to_thread(CertificateManager.fetch_terms_url, context.config, context.env)
 
     def _accept_terms(self, terms_url: str, form: Form) -> None:
         node = self.admin.node

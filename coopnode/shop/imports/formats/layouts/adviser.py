@@ -10,7 +10,6 @@ from coopnode.common.money import find_currencies
 from coopnode.shop.imports import column_mapping
 from coopnode.shop.imports.column_names import NOT_SELLING_PRICE, PriceColumn, describe_price_column, normalize_name
 from coopnode.shop.imports.formats.layouts import evidence
-from coopnode.shop.imports.formats.layouts.proposals import assign_fields, number_columns
 from coopnode.shop.imports.models import ReadContext
 from coopnode.shop.imports.table_sources import TableSource
 
@@ -103,6 +102,3 @@ def _guess_field(name: str, cells: list[str], prices: list[str] | None, fields: 
     if sum(0.5 <= ratio <= 2 for ratio in ratios) > 0.8 * len(ratios):  # it rises and falls with the price
         return "price"
     return "quantity" if "quantity" not in fields and all(map(str.isdigit, values)) else ""
-
-
-ADVISER = column_mapping.LayoutAdviser(number_columns, assign_fields, read_note, find_doubts)
