@@ -8,18 +8,17 @@ from coopnode.demo.processes import DemoNode
 from coopnode.node.inventory.rpc_schemas import ListInventory
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.shop.cart.endpoints import CART_ESTIMATE, CHECKOUT
-from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
-from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
-from coopnode.shop.schemas import (
+from coopnode.shop.cart.schemas import (
     CartEstimateRequest,
     CartItemInput,
     CheckoutRequest,
-    CustomerInput,
     MoneyInput,
-    OrderItemInput,
     SellerCartSchema,
     SellerOrderInput,
 )
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
+from coopnode.shop.orders.schemas import CustomerInput, OrderItemInput
 
 _READY = (OrderEventKind.SHIPMENT, {"status": "ready"})
 PAST_ORDERS: dict[str, Sequence[tuple[OrderEventKind, dict[str, str]]]] = {

@@ -47,15 +47,9 @@ from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.node.runtime.setup.new_node import create_node
 from coopnode.protocol.durations import DAY_MS
 from coopnode.shop.cart.endpoints import CART_ESTIMATE, CHECKOUT
+from coopnode.shop.cart.schemas import CartEstimateRequest, CartItemInput, CheckoutRequest, CheckoutResponse
 from coopnode.shop.imports.runner import ImportOptions, run_import
-from coopnode.shop.schemas import (
-    CartEstimateRequest,
-    CartItemInput,
-    CheckoutRequest,
-    CheckoutResponse,
-    CustomerInput,
-    PostalAddress,
-)
+from coopnode.shop.orders.schemas import CustomerInput, PostalAddress
 
 COOP_NAME = "Valley Traders"
 STEP_TIMEOUT_S = 60.0

@@ -8,7 +8,7 @@ from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTa
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow, BuyerUserTable
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
 
 ADDRESS = PostalAddress(name="Harbor Canteen GmbH", street="Quay 1", postcode="10115", city="Berlin", country="DE")
 

@@ -48,9 +48,9 @@ from coopnode.shop.invoices.rpc_schemas import BillingDetails, ExportOrderDocume
 from coopnode.shop.invoices.tables import IssuedInvoiceTable
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, ListOrders, SubmitOrderAction
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
-from coopnode.shop.schemas import PostalAddress
 from coopnode.shop.webhooks.orders import find_sale, load_admin_order
 from coopnode.shop.webhooks.schemas import AdminOrder
 

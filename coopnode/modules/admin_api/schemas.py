@@ -19,7 +19,7 @@ from coopnode.common.schemas import (
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.protocol.decimals import Quantity
 from coopnode.shop.orders.rpc_schemas import CustomerDetails, RemovableDetail
-from coopnode.shop.schemas import OrderId, OrderItemInput, PostalAddress, ShipmentSchema, Sku
+from coopnode.shop.orders.schemas import OrderId, OrderItemInput, PostalAddress, ShipmentSchema, Sku
 from coopnode.shop.webhooks.schemas import AdminOrder
 
 MAX_STOCK_CHANGES = 1_000

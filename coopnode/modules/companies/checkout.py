@@ -15,7 +15,7 @@ from coopnode.shop.buyers.pages.saved_pages import parse_address, to_address_fie
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.cart.pages.checkout import CheckoutExtension
 from coopnode.shop.cart.pages.checkout_form import CheckoutReview
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.users import admin_sessions
 
 TOKEN_FIELD = "company"  # noqa: S105 - (the name of a form field)

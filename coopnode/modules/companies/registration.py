@@ -19,8 +19,8 @@ from coopnode.protocol.crypto import keys
 from coopnode.protocol.orders import events
 from coopnode.shop.buyers import saved_details
 from coopnode.shop.invoices import tax_ids
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.sending import checking_input
-from coopnode.shop.schemas import PostalAddress
 
 MAX_COST_CENTERS = 200
 MAX_COST_CENTER_CHARS = 60

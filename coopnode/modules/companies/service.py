@@ -35,8 +35,8 @@ from coopnode.shop.cart.pricing_inputs import require_orderable
 from coopnode.shop.orders import customers
 from coopnode.shop.orders import notifications as order_notifications
 from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderTable
-from coopnode.shop.schemas import PostalAddress
 
 ORDERS_PATH = f"{users.COMPANY_PATH}/orders"
 MAX_ORDER_NUMBER_BYTES = 100

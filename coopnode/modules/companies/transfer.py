@@ -39,13 +39,14 @@ from coopnode.protocol.encoding import check_value_count
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_ORDER_LINES
 from coopnode.shop.buyers import saved_details
+from coopnode.shop.buyers.guests import retention
 from coopnode.shop.buyers.guests.hooks import Erasure
 from coopnode.shop.buyers.saved_details import ACCOUNT_LISTS
-from coopnode.shop.cart import checkout, guest_retention
+from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.notifications.tables.notifications import NotificationTable
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
-from coopnode.shop.schemas import PostalAddress
 from coopnode.shop.users import passwords
 
 MAGIC = b"coopnode company account v1\n"
@@ -321,7 +322,7 @@ def delete_company(tx: Transaction, context: NodeContext, company: tables.Compan
         unlinked += unplaced if purchase.requester in emails else rows  # a former user's links must not work again
     suppliers.close_accounts(mailbox, company)
     tx.table(tables.CompanyTable).delete(account_id)
-    guest_retention.erase_records(mailbox, Erasure([account_id]))
+    retention.erase_records(mailbox, Erasure([account_id]))
     abandon_orders(mailbox, quotes, unlinked)
 
 

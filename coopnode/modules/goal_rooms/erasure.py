@@ -16,7 +16,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.goal_rooms.changes import ChangeKind
 from coopnode.protocol.goal_rooms.entry import ROOM_ENTRY_KIND
 from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party, make_party_id, make_thread_id
-from coopnode.shop.cart import guest_retention
+from coopnode.shop.buyers.guests import retention
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import NotificationTable
 
@@ -37,9 +37,7 @@ def erase_guest(mailbox: MessageBox, room_id: bytes, seat: int) -> None:
 def erase_expired_guests(mailbox: MessageBox) -> None:
     """Erase the guests whose room ended or fell idle longer ago than the retention period, unless a reminder is set."""
     if mailbox.can_send:
-        for guest in mailbox.tx.table(GoalRoomTable).list_expired_guests(
-            *guest_retention.get_cutoffs_ms(mailbox.context)
-        ):
+        for guest in mailbox.tx.table(GoalRoomTable).list_expired_guests(*retention.get_cutoffs_ms(mailbox.context)):
             erase_guest(mailbox, guest.room_id, guest.seat)
 
 

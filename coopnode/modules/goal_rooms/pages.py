@@ -31,7 +31,7 @@ from coopnode.node.server.services.container import WebServices
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import is_guest_party
-from coopnode.shop.cart import guest_retention
+from coopnode.shop.buyers.guests import retention
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.site import csrf, hooks
 from coopnode.shop.site.admin.auth import AdminAuth, Form, read_form
@@ -119,7 +119,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "email": guest.email,
                 "email_consent": tx.table(EmailSubscriptionTable).get_consent(subscription_id).name,
                 "retention_days": node.context.config.guest_retention_days,
-                "inactive_days": max(node.context.config.guest_retention_days, guest_retention.INACTIVE_DAYS),
+                "inactive_days": max(node.context.config.guest_retention_days, retention.INACTIVE_DAYS),
                 "can_send_email": bool(node.context.config.smtp_server),
             }
 

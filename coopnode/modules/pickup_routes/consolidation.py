@@ -29,7 +29,7 @@ from coopnode.protocol.orders.events import MAX_ROUTE_STOPS, ShippingKind
 from coopnode.shop.cart import estimate as cart_estimate
 from coopnode.shop.cart.estimate import ConsolidatedCart, SellerEstimate
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.schemas import ConsolidatedDeliverySchema, PickupStopSchema
+from coopnode.shop.cart.schemas import ConsolidatedDeliverySchema, PickupStopSchema
 
 MAX_CANDIDATE_MEMBERS, MAX_CANDIDATE_ROUTES = 100, 8
 """Limits on the members considered (nearest first) and the routes evaluated."""

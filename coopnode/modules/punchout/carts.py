@@ -35,7 +35,7 @@ from coopnode.protocol.orders.totals import OrderTotal, PricedLine
 from coopnode.shop.cart.estimate import SellerEstimate
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
 
 SHIPPING_UNSPSC = "78102200"
 """Postal and small parcel and courier services."""

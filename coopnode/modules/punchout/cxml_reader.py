@@ -14,7 +14,7 @@ import msgspec
 from coopnode.common.xml import XmlEntityError, XmlLimitError, XmlSyntaxError, parse_tree
 from coopnode.modules.punchout import models
 from coopnode.protocol.limits import MAX_ORDER_LINES
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
 
 FILES_REFUSED = "Attached files cannot be passed on. Remove them, or send web links."
 MAX_DOCUMENT_BYTES = 4 * 1024 * 1024

@@ -6,7 +6,7 @@ from decimal import Decimal
 
 from msgspec import Struct
 
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
 
 EACH = "EA"
 """The UN/ECE Recommendation 20 code that procurement systems use for goods that are counted."""

@@ -35,8 +35,8 @@ from coopnode.shop.cart.checkout_service import build_destination
 from coopnode.shop.cart.estimate import estimate_cart
 from coopnode.shop.cart.models import ShoppingCart
 from coopnode.shop.cart.pages.cart import load_cart, save_cart
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.products.locations import look_up_location
-from coopnode.shop.schemas import PostalAddress
 from coopnode.shop.site import filters
 from coopnode.shop.site.redirects import see_other
 from coopnode.shop.site.rendering import CART_PATH, render_page

@@ -15,7 +15,7 @@ from coopnode.modules.rfqs.schemas import RfqSchema
 from coopnode.node.catalog.rpc_schemas import PublishResult
 from coopnode.node.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.protocol.decimals import Quantity
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
 
 # Requests to chosen sellers
 

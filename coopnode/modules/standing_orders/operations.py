@@ -37,8 +37,8 @@ from coopnode.shop.orders import loading
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import CustomerDetails
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable, PriceLimitRow
-from coopnode.shop.schemas import PostalAddress
 from coopnode.shop.shipping.operations import get_default_zone
 from coopnode.shop.shipping.schedules import BOOKING_HORIZON_DAYS, MAX_CUTOFF_DAYS
 

@@ -12,7 +12,7 @@ from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.protocol.decimals import Quantity
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
 
 INTERVALS_WEEKS = (1, 2, 3, 4, 6, 8, 12)
 

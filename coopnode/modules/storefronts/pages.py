@@ -34,7 +34,7 @@ from coopnode.node.storage import Transaction
 from coopnode.shop.cart.models import StorefrontReferral
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.products.pages.catalog import format_card, format_products
-from coopnode.shop.products.pages.search_urls import list_result_categories, to_link
+from coopnode.shop.products.search_urls import list_result_categories, to_link
 from coopnode.shop.site.filters import get_gross_price_minor
 from coopnode.shop.site.rendering import ContextBuilder, render_page
 

@@ -11,7 +11,7 @@ from coopnode.common.inputs import Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.node.catalog.schemas import PriceSchema
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
 
 
 class OpenInvoice(Struct):

@@ -27,8 +27,8 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.bodies import select_fields
 from coopnode.protocol.orders.trade_accounts import AccountStatus
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderTable
-from coopnode.shop.schemas import PostalAddress
 
 
 def build_account_list(tx: Transaction, context: NodeContext, rows: Iterable[TradeAccountRow]) -> TradeAccountList:

@@ -17,16 +17,17 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.buyers import hooks, order_history, saved_details
 from coopnode.shop.buyers.guests import hooks as guest_hooks
+from coopnode.shop.buyers.guests import retention
 from coopnode.shop.buyers.guests.hooks import Erasure
 from coopnode.shop.buyers.guests.rpc_schemas import ErasedGuestData, EraseGuestData
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow, BuyerUserTable
-from coopnode.shop.cart import checkout, guest_retention
+from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import CheckoutOrderView
 from coopnode.shop.moderation import reports
 from coopnode.shop.moderation.tables import ListingReportTable
 from coopnode.shop.orders import loading
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
-from coopnode.shop.schemas import PostalAddress
 
 _CLOSED_STATUSES = (OrderStatus.RECEIVED, OrderStatus.COMPLETED, OrderStatus.REJECTED, OrderStatus.CANCELED)
 _SETTLED_PAYMENT_STATUSES = ("", "paid", "refunded")
@@ -84,7 +85,7 @@ def delete_account(tx: Transaction, context: NodeContext, user_id: int) -> list[
             checkout.erase_checkout(mailbox, rows)
         else:
             open_tokens.append(token)
-    guest_retention.erase_records(mailbox, Erasure([account_id], email=user.email))
+    retention.erase_records(mailbox, Erasure([account_id], email=user.email))
     return open_tokens
 
 
@@ -110,7 +111,7 @@ def erase_guest_by_email(tx: Transaction, context: NodeContext, request: EraseGu
     address = parse_email(request.email).lower()
     user = tx.table(BuyerUserTable).find(address)
     erasure = Erasure([user.account_id] if user else [], email=address, includes_guest_data=True)
-    counts = guest_retention.erase_records(mailbox, erasure)
+    counts = retention.erase_records(mailbox, erasure)
     if not (user or checkouts or report_ids or counts):
         raise NotFoundError("No guest of this site has the address '{email}'.", email=truncate_input(request.email))
     for orders in checkouts:

@@ -14,7 +14,7 @@ from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.tables.buyer_accounts import BuyerAccountTable
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
 from coopnode.shop.orders import addresses
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
 
 MAX_ADDRESSES = 10
 MAX_SHARED_ADDRESSES = 200

@@ -21,9 +21,9 @@ from coopnode.node.storage.tables.jobs import JobRow
 from coopnode.shop.buyers import hooks
 from coopnode.shop.buyers.guests import email_quotas, emails
 from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
+from coopnode.shop.buyers.guests.retention import SESSION_MAX_AGE_MS
 from coopnode.shop.buyers.hooks import BusinessBuyer
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow, BuyerUserTable, SignInLinkRow
-from coopnode.shop.cart.guest_retention import SESSION_MAX_AGE_MS
 
 LINK_TTL_MINUTES = 15
 LINK_TTL_MS = LINK_TTL_MINUTES * 60_000

@@ -5,7 +5,7 @@ from coopnode.common.features import Manifest
 MANIFEST = Manifest(
     __name__,
     routes={
-        "api": ["/api/v1/cart", "/api/v1/checkout", "/api/v1/members", "/api/v1/orders"],
+        "api": ["/api/v1/cart", "/api/v1/checkout", "/api/v1/orders"],
         "pages.quick_order": ["/quick-order"],
         "pages.checkout": ["/cart/checkout"],
         "pages.cart": ["/cart"],

@@ -15,7 +15,6 @@ from coopnode.node.server.api import catalog
 from coopnode.node.server.api.routing import bind_operation, no_store_json_response, parse_json_body
 from coopnode.node.server.middleware.rate_limit import get_client_key
 from coopnode.node.server.services.container import WebServices
-from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.shop.cart import checkout as cart_checkout
@@ -26,27 +25,13 @@ from coopnode.shop.cart.checkout_service import (
     respond_with_transfer_file,
     to_seller_order,
 )
-from coopnode.shop.cart.endpoints import (
-    CART_ESTIMATE,
-    CHECKOUT,
-    CHECKOUT_ORDERS,
-    LEGAL_TEXTS,
-    ORDER_EVENT,
-    TRANSFER_FILE,
-)
+from coopnode.shop.cart.endpoints import CART_ESTIMATE, CHECKOUT, CHECKOUT_ORDERS, ORDER_EVENT, TRANSFER_FILE
 from coopnode.shop.cart.models import CartItem, ShoppingCart
-from coopnode.shop.legal.schemas import LegalTextsResponse
-from coopnode.shop.legal.texts import load_texts
+from coopnode.shop.cart.schemas import CartEstimateRequest, CheckoutRequest, CheckoutResponse
+from coopnode.shop.orders.schemas import BuyerOrderSchema, OrderEventRequest
 from coopnode.shop.payments.providers import RETURN_PATH
+from coopnode.shop.payments.schemas import TransferFileRequest
 from coopnode.shop.products.locations import locate_delivery, parse_location
-from coopnode.shop.schemas import (
-    BuyerOrderSchema,
-    CartEstimateRequest,
-    CheckoutRequest,
-    CheckoutResponse,
-    OrderEventRequest,
-    TransferFileRequest,
-)
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
@@ -74,17 +59,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
         estimate = await node.read(lambda tx: checkout.estimate_cart(tx, node.open_catalog(tx), cart, location))
         return no_store_json_response(estimate)
-
-    async def get_legal_texts(request: web.Request) -> web.Response:
-        """Return a member's legal texts."""
-        catalog.require_coop(node)
-        member_id = parse_member_id(request.match_info["member"])
-
-        def build(tx: Transaction) -> LegalTextsResponse:
-            node.open_catalog(tx).require_shown_member(member_id)
-            return LegalTextsResponse(texts=tuple(load_texts(tx, node.context, member_id)))
-
-        return no_store_json_response(await node.read(build))
 
     async def place_orders(request: web.Request) -> web.Response:
         """Check out as a guest."""
@@ -139,7 +113,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         return no_store_json_response(CheckoutResponse(access_token=access_token, status_url=status_url, orders=orders))
 
     yield from bind_operation(CART_ESTIMATE, estimate_cart)
-    yield from bind_operation(LEGAL_TEXTS, get_legal_texts)
     yield from bind_operation(CHECKOUT, place_orders)
     yield from bind_operation(CHECKOUT_ORDERS, get_orders)
     yield from bind_operation(ORDER_EVENT, post_order_event)

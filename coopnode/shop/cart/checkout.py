@@ -32,9 +32,8 @@ from coopnode.protocol.messaging.messages import make_thread_id
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.shop.buyers.guests import blocklist, email_consent
+from coopnode.shop.buyers.guests import blocklist, email_consent, retention
 from coopnode.shop.buyers.guests import hooks as guest_hooks
-from coopnode.shop.cart import guest_retention
 from coopnode.shop.cart.models import StorefrontReferral
 from coopnode.shop.cart.pricing_inputs import SellerTerms, require_orderable
 from coopnode.shop.legal import withdrawals
@@ -387,7 +386,7 @@ def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:
             order_operations.send_order_event(
                 mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.COMMENT, {"text": erasure_request}
             )
-        guest_retention.forget_guest(tx, row)
+        retention.forget_guest(tx, row)
     tx.table(NotificationTable).delete_orphaned_tokens()
 
 

@@ -26,17 +26,18 @@ from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.discount_codes import derive_code_key
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.shop import schemas
 from coopnode.shop.buyers.guest_quota import GuestQuota
 from coopnode.shop.cart import checkout, estimate
 from coopnode.shop.cart.checkout import SellerOrderDraft, list_checkout_orders
 from coopnode.shop.cart.models import ShoppingCart, StorefrontReferral, validate_item_quantity
 from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.cart.schemas import CartEstimateResponse, SellerOrderInput
 from coopnode.shop.discounts import codes
 from coopnode.shop.orders import buyer_automation
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import pain, transfers
+from coopnode.shop.payments.schemas import TransferFileRequest
 
 SELLER_WAIT_MS, POLL_INTERVAL_S = 4_000, 0.1
 """How long checkout waits for sellers to respond. Most do within a second."""
@@ -65,7 +66,7 @@ class CheckoutService:
 
     def estimate_cart(
         self, tx: Transaction, catalog: CatalogReader, cart: ShoppingCart, location: SearchLocation | None
-    ) -> schemas.CartEstimateResponse:
+    ) -> CartEstimateResponse:
         """Return a cart's cost per seller and in total, at the prices that `catalog` shows."""
         destination = build_destination(cart.country, location) | {
             "region": cart.region.upper(),
@@ -85,7 +86,7 @@ class CheckoutService:
         totals = Counter(estimate.sum_by_currency(parts))
         if route is not None and cart.consolidate:
             totals[route.delivery.cost.currency] += route.delivery.cost.minor
-        return schemas.CartEstimateResponse(
+        return CartEstimateResponse(
             seller_carts=tuple(estimate.build_seller_cart(part, catalog) for part in parts),
             consolidated_delivery=None if route is None else route.delivery,
             totals=tuple(PriceSchema.from_minor(minor, currency) for currency, minor in totals.items()),
@@ -201,7 +202,7 @@ def build_destination(country: str, location: SearchLocation | None) -> dict[str
     return destination
 
 
-def to_seller_order(order: schemas.SellerOrderInput) -> SellerOrderDraft:
+def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
     """Convert one order of a checkout request to the internal format."""
     price_limit = None
     if order.max_total is not None:
@@ -224,7 +225,7 @@ def to_seller_order(order: schemas.SellerOrderInput) -> SellerOrderDraft:
 
 
 async def respond_with_transfer_file(
-    node: NodeRuntime, access_token: str, account: schemas.TransferFileRequest, *, guests_only: bool
+    node: NodeRuntime, access_token: str, account: TransferFileRequest, *, guests_only: bool
 ) -> web.Response:
     """Return a download of the pain.001 file that pays a checkout's orders. Raises NodeError."""
 

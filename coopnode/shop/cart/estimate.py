@@ -39,6 +39,7 @@ from coopnode.protocol.treasury import statements
 from coopnode.shop.buyers.guests.hooks import find_company_vat_id
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.cart.schemas import CartLineSchema, ConsolidatedDeliverySchema, SellerCartSchema
 from coopnode.shop.discounts import codes
 from coopnode.shop.invoices.settings import load_invoice_settings
 from coopnode.shop.orders import customer_accounts, quotes, reservations, tax_exemptions
@@ -46,8 +47,8 @@ from coopnode.shop.orders.customer_accounts import CustomerTerms
 from coopnode.shop.orders.views import build_optional_price, build_shipping_option
 from coopnode.shop.payments import methods as payment_methods
 from coopnode.shop.payments.schemas import PaymentOptionSchema
-from coopnode.shop.schemas import CartLineSchema, ConsolidatedDeliverySchema, DeliveryDaysSchema, SellerCartSchema
 from coopnode.shop.shipping import delivery_days
+from coopnode.shop.shipping.schemas import DeliveryDaysSchema
 
 RecordBody = Mapping[str, Any]
 

@@ -4,7 +4,7 @@ from coopnode.common.features import Manifest
 
 MANIFEST = Manifest(
     __name__,
-    routes={"pages": ["/about", "/minutes", "/policy", "/votes"]},
+    routes={"pages": ["/about", "/minutes", "/policy", "/votes"], "invitation_page": ["/join$"]},
     admin_routes={
         "admin.governance": ["/admin/propose", "/admin/proxy", "/admin/votes"],
         "admin.continuation": ["/admin/continue"],

@@ -26,8 +26,8 @@ from coopnode.shop.invoices.settings import STANDARD_RATES_BP, suggest_settings
 from coopnode.shop.orders import addresses
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.admin import orders
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.payments.methods import load_payment_methods
-from coopnode.shop.schemas import PostalAddress
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.forms import FormValues, parse_form, read_integer
 from coopnode.shop.site.admin.pages import AdminPage, PageValues, operation_route

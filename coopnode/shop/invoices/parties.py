@@ -17,7 +17,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.builder import DocumentParties
 from coopnode.shop.invoices.models import DocumentParty
 from coopnode.shop.orders import loading
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
 
 
 def parse_party(details: Mapping[str, Any], *, member: str = "") -> DocumentParty:

@@ -11,7 +11,7 @@ from coopnode.common.inputs import Input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.shop.orders.rpc_schemas import OrderView
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
 
 PEPPOL_FORMAT = "peppol"
 NOT_PEPPOL = "not_peppol"

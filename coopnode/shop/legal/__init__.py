@@ -9,8 +9,10 @@ MANIFEST = Manifest(
         "legal": Command("cli:legal", "Selling", "Manage your imprint, terms, privacy notice and withdrawal policy.")
     },
     routes={
+        "api": ["/api/v1/members/*/legal"],
         "pages.withdrawals": ["/cart", "/order", "/withdraw"],
-        "pages.legal_pages": ["/imprint", "/join", "/members", "/privacy", "/terms", "/withdrawal"],
+        "pages.legal_pages": ["/imprint", "/members", "/privacy", "/terms", "/withdrawal"],
     },
     admin_routes={"admin": ["/admin/legal"]},
+    public_api=["endpoints"],
 )

@@ -15,8 +15,8 @@ from coopnode.node.storage.hooks import Hook
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import RELAY_RETENTION_MS
+from coopnode.shop.buyers.guests.retention import ACCOUNT_INACTIVE_DAYS, INACTIVE_DAYS, SESSION_MAX_AGE_MS
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
-from coopnode.shop.cart.guest_retention import ACCOUNT_INACTIVE_DAYS, INACTIVE_DAYS, SESSION_MAX_AGE_MS
 from coopnode.shop.invoices.settings import load_invoice_settings
 
 

@@ -17,7 +17,7 @@ from coopnode.node.server.services.container import WebServices
 from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.guest_quota import GuestQuota
-from coopnode.shop.cart import guest_retention
+from coopnode.shop.buyers.guests import retention
 from coopnode.shop.moderation import reports
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.site import csrf
@@ -49,7 +49,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         values |= {
             "can_send_email": bool(config.smtp_server),
             "retention_days": config.guest_retention_days,
-            "inactive_days": max(config.guest_retention_days, guest_retention.INACTIVE_DAYS),
+            "inactive_days": max(config.guest_retention_days, retention.INACTIVE_DAYS),
         }
         return mark_private(await render_page(node, request, template, values, status=status))
 

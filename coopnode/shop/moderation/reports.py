@@ -23,7 +23,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.catalog.moderation import MAX_REASON_BYTES
 from coopnode.protocol.errors import ProtocolError
-from coopnode.shop.cart import guest_retention
+from coopnode.shop.buyers.guests import retention
 from coopnode.shop.moderation import rpc_schemas
 from coopnode.shop.moderation.tables import ListingReportTable, ReportRow
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
@@ -142,7 +142,7 @@ def erase_report(tx: Transaction, report_id: bytes) -> None:
 
 def erase_expired_reports(tx: Transaction, context: NodeContext) -> int:
     """Delete the reports that were decided, or left open, longer ago than guests' data is kept. Returns how many."""
-    report_ids = tx.table(ListingReportTable).list_expired(*guest_retention.get_cutoffs_ms(context))
+    report_ids = tx.table(ListingReportTable).list_expired(*retention.get_cutoffs_ms(context))
     for report_id in report_ids:
         erase_report(tx, report_id)
     return len(report_ids)

@@ -30,9 +30,9 @@ from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import views as order_views
 from coopnode.shop.orders.descriptions import get_status_label
 from coopnode.shop.orders.rpc_schemas import OrderView
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow
 from coopnode.shop.payments import views as payment_views
-from coopnode.shop.schemas import PostalAddress
 
 _ATTACHED_KINDS = (LegalTextKind.TERMS, LegalTextKind.WITHDRAWAL, LegalTextKind.IMPRINT)
 _FAILED_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)

@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message, get_country_name
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
 
 FIELD_LABELS = {
     "name": Message("name"),

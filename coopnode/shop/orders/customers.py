@@ -32,8 +32,8 @@ from coopnode.shop.invoices import tax_ids
 from coopnode.shop.orders import addresses, loading
 from coopnode.shop.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME
 from coopnode.shop.orders.rpc_schemas import CustomerDetails
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.payments.status import is_entered_by_seller, is_through_other_site
-from coopnode.shop.schemas import PostalAddress
 from coopnode.shop.taxes.decision import get_vat_territory
 
 MIN_PHONE_DIGITS = 5

@@ -21,9 +21,9 @@ from coopnode.shop.orders import quotes
 from coopnode.shop.orders.buyer_automation import describe_lapsed_limit
 from coopnode.shop.orders.descriptions import get_status_label
 from coopnode.shop.orders.rpc_schemas import OrderView
+from coopnode.shop.orders.schemas import ShipmentSchema
 from coopnode.shop.payments import views as payment_views
 from coopnode.shop.payments.schemas import OrderPaymentSchema, PaymentOptionSchema
-from coopnode.shop.schemas import ShipmentSchema
 
 _ = i18n._
 ngettext = i18n.ngettext

@@ -24,8 +24,7 @@ from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, Ship
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import sales
-from coopnode.shop.buyers.guests import expiry, limits
-from coopnode.shop.cart import guest_retention
+from coopnode.shop.buyers.guests import expiry, limits, retention
 from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.orders import (
     automatic_texts,
@@ -267,7 +266,7 @@ def _index_order(
 
 def run_order_tasks(mailbox: MessageBox) -> None:
     """Run periodic order tasks: purge expired data, publish monthly sales totals and retry deferred orders."""
-    guest_retention.purge_expired_guests(mailbox)
+    retention.purge_expired_guests(mailbox)
     mailbox.tx.messages.erase_expired_private_parts(mailbox.context.env.now_ms())
     reservations.purge_cooldowns(mailbox.tx, mailbox.context)
     mailbox.tx.table(OfferTable).delete_unused(mailbox.context.env.now_ms())

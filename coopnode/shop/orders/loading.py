@@ -25,9 +25,9 @@ from coopnode.protocol.orders.events import OrderEventKind, PickupStatus
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.orders.rpc_schemas import REMOVABLE_DETAILS, CustomerDetails
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
 from coopnode.shop.payments.status import iter_events
-from coopnode.shop.schemas import PostalAddress
 
 MAX_CACHED_EVENTS, MAX_CACHED_BYTES = 16, 16_384
 """Only the states of orders within these limits are cached, since the other party decides an order's size."""

@@ -39,8 +39,8 @@ from coopnode.shop.orders import descriptions as order_descriptions
 from coopnode.shop.orders import order_file
 from coopnode.shop.orders.tables.orders import GUEST_SIDE
 from coopnode.shop.payments.providers import RETURN_PATH
+from coopnode.shop.payments.schemas import TransferFileRequest
 from coopnode.shop.products.pages.catalog import find_alternatives
-from coopnode.shop.schemas import TransferFileRequest
 from coopnode.shop.site import csrf
 from coopnode.shop.site.admin.auth import AdminAuth, read_form
 from coopnode.shop.site.admin.forms import FormErrors

@@ -16,11 +16,12 @@ from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.protocol.decimals import ExactNumber, Quantity
-from coopnode.shop import schemas
 from coopnode.shop.legal.rpc_schemas import WithdrawalView
 from coopnode.shop.legal.schemas import LegalTextVersion
+from coopnode.shop.orders import schemas
 from coopnode.shop.payments.rpc_schemas import StripeOrderStatus
 from coopnode.shop.payments.schemas import OrderPaymentSchema
+from coopnode.shop.shipping.schemas import ShippingOptionSchema
 
 
 class CustomerDetails(Struct, omit_defaults=True, forbid_unknown_fields=True):
@@ -223,7 +224,7 @@ class OrderView(Struct, kw_only=True):
     is_awaiting_payment: bool
     """Whether it was to be paid in advance and is not."""
     needs_invoice: bool
-    shipping_method: schemas.ShippingOptionSchema | None
+    shipping_method: ShippingOptionSchema | None
     delivery_date: str
     """The agreed delivery or pickup day as YYYY-MM-DD in the seller's time zone, or empty."""
     delivery_hours: str

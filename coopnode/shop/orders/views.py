@@ -46,13 +46,14 @@ from coopnode.shop.orders import buyer_automation, descriptions, handlers, loadi
 from coopnode.shop.orders import rpc_schemas as schemas
 from coopnode.shop.orders.amendments import repricing
 from coopnode.shop.orders.amendments import views as amendment_views
+from coopnode.shop.orders.schemas import QuoteSchema, ShipmentSchema
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.orders.tax_exemptions import has_tax_added
 from coopnode.shop.payments import providers
 from coopnode.shop.payments import views as payment_views
 from coopnode.shop.payments.status import is_awaiting_payment, mark_overdue
-from coopnode.shop.schemas import DeliveryDaysSchema, QuoteSchema, ShipmentSchema, ShippingOptionSchema
 from coopnode.shop.shipping import delivery_days
+from coopnode.shop.shipping.schemas import DeliveryDaysSchema, ShippingOptionSchema
 
 
 def build_order_summary(

@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta
 
-from coopnode.common.schemas import ApiResponse, TimestampMs, describe_field
+from coopnode.common.schemas import ApiRequest, ApiResponse, TimestampMs, describe_field
 from coopnode.node.catalog.schemas import PriceSchema
 
 PaymentMethodName = Annotated[
@@ -79,3 +79,12 @@ class OrderPaymentSchema(ApiResponse, frozen=True, kw_only=True):
     other_currencies: Annotated[
         tuple[PriceSchema, ...], describe_field("Money received in other currencies, which does not pay for the order.")
     ]
+
+
+class TransferFileRequest(ApiRequest, frozen=True, kw_only=True):
+    """The buyer's account, from which a checkout's bank transfers are paid. It is not stored."""
+
+    account_holder: Annotated[str, Meta(min_length=1, max_length=70)]
+    iban: Annotated[str, Meta(min_length=15, max_length=42)]
+    bic: Annotated[str, Meta(max_length=11)] = ""
+    execution_date: Annotated[str, Meta(max_length=10, description="Such as 2027-01-15; empty for today.")] = ""

@@ -18,8 +18,8 @@ from coopnode.node.runtime.map_servers import MapServerError, build_search_url
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
-from coopnode.shop.products.pages.search_urls import is_member_id
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
+from coopnode.shop.products.search_urls import is_member_id
 
 MAX_TEXT_LENGTH = 100
 _UNAVAILABLE = Message("The place search is unavailable right now. Try again in a minute, or use your location.")

@@ -21,7 +21,7 @@ from coopnode.node.catalog.variants import is_sold_out
 from coopnode.shop.site import filters
 
 if TYPE_CHECKING:
-    from coopnode.shop.products.pages.search_urls import FilterLink
+    from coopnode.shop.products.search_urls import FilterLink
 
 MAX_CARD_ATTESTERS = 3
 _HTML_SYNTAX = re.compile("[&<>'\"]")

@@ -25,8 +25,8 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.buyers.guests import limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.schemas import DeliveryDaysSchema
 from coopnode.shop.shipping.schedules import DeliverySchedule
+from coopnode.shop.shipping.schemas import DeliveryDaysSchema
 from coopnode.shop.shipping.tables import DeliveryBookingTable
 
 DELIVERY_DAYS_KIND = "delivery_days"

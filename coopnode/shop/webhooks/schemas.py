@@ -7,9 +7,10 @@ from typing import Annotated, Literal
 
 from coopnode.common.schemas import ApiResponse, MemberId, TimestampMs, describe_field
 from coopnode.node.catalog.schemas import PriceSchema
-from coopnode.shop import schemas as sales_schemas
 from coopnode.shop.orders import rpc_schemas
+from coopnode.shop.orders import schemas as sales_schemas
 from coopnode.shop.payments.schemas import OrderPaymentSchema
+from coopnode.shop.shipping.schemas import ShippingOptionSchema
 
 
 class AdminOrder(ApiResponse, frozen=True, kw_only=True):
@@ -32,7 +33,7 @@ class AdminOrder(ApiResponse, frozen=True, kw_only=True):
     currency: str
     lines: list[rpc_schemas.OrderLineView]
     discounts: list[sales_schemas.OrderDiscountSchema]
-    shipping_method: sales_schemas.ShippingOptionSchema | None
+    shipping_method: ShippingOptionSchema | None
     delivery_date: Annotated[str, describe_field("The agreed delivery or pickup day as YYYY-MM-DD, or empty.")]
     net: PriceSchema | None
     tax_rates: list[rpc_schemas.TaxRateTotal]

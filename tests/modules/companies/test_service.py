@@ -22,10 +22,11 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.shop.buyers.guests import retention
 from coopnode.shop.buyers.guests.rpc_schemas import EraseGuestData
 from coopnode.shop.buyers.tables.buyer_accounts import BuyerAccountTable
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
-from coopnode.shop.cart import checkout, guest_retention
+from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.orders import loading
 from coopnode.shop.orders.operations import load_order
@@ -208,8 +209,8 @@ def test_company_keeps_the_module_enabled_and_its_users_from_expiring(
     context = env.shop.net["bert"].context
     assert list_obligations(context, "companies") == ["Company accounts: 1"]
     env.call(users.remove_user, env.company.account_id, RITA)
-    monkeypatch.setattr(guest_retention, "ACCOUNT_INACTIVE_DAYS", -1)
-    env.act(lambda tx, _: guest_retention.purge_expired_guests(MessageBox(tx, context)))
+    monkeypatch.setattr(retention, "ACCOUNT_INACTIVE_DAYS", -1)
+    env.act(lambda tx, _: retention.purge_expired_guests(MessageBox(tx, context)))
     assert env.call(lambda tx, _: [email for email in (ADMIN, ABE, RITA) if tx.table(BuyerUserTable).find(email)]) == [
         ADMIN,
         ABE,

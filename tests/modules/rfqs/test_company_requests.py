@@ -14,7 +14,7 @@ from coopnode.modules.rfqs import company_requests as rfqs
 from coopnode.modules.rfqs import service as requests
 from coopnode.modules.rfqs.rpc_schemas import CloseRfq, ListRfqQuotes, QuoteRfq, RfqView, SendRfq
 from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.shop.cart import guest_retention
+from coopnode.shop.buyers.guests import retention
 from tests.modules.companies.company_environment import ABE, ADMIN, RITA, CompanyEnvironment, create_company_environment
 from tests.support.module_hooks import list_obligations
 from tests.support.order_environment import ADDRESS
@@ -131,10 +131,10 @@ def test_open_request_is_an_obligation_and_its_quote_is_retained(
     assert list_obligations(seller, "rfqs") == ["Open requests: 1"]
     assert list_obligations(home, "rfqs") == ["Open requests: 2"]
     quote(env, "anna", FLOUR_LINE)
-    monkeypatch.setattr(guest_retention, "get_cutoffs_ms", lambda _: (2**60, 2**60))
-    env.act(lambda tx, _: guest_retention.purge_expired_guests(MessageBox(tx, home)))
+    monkeypatch.setattr(retention, "get_cutoffs_ms", lambda _: (2**60, 2**60))
+    env.act(lambda tx, _: retention.purge_expired_guests(MessageBox(tx, home)))
     assert [answer.status for answer in view(env, rfq).answers] == ["quoted"]
     env.act(rfqs.close_rfq, env.user_ids[RITA], rfq)
     assert list_obligations(seller, "rfqs") == list_obligations(home, "rfqs") == []
-    env.act(lambda tx, _: guest_retention.purge_expired_guests(MessageBox(tx, home)))
+    env.act(lambda tx, _: retention.purge_expired_guests(MessageBox(tx, home)))
     assert env.call(lambda tx, _: requests.list_rfqs(tx, home, env.company.account_id)) == []

@@ -35,7 +35,8 @@ from coopnode.node.runtime.registry import get_job_kind
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers import order_history, personal_data
-from coopnode.shop.cart import checkout, guest_retention
+from coopnode.shop.buyers.guests import retention
+from coopnode.shop.cart import checkout
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.tables.orders import OrderTable
@@ -381,13 +382,13 @@ def test_unexpected_error_sets_the_order_aside_for_the_operator(site: Site, is_r
 
 def test_it_keeps_the_module_and_the_account_until_it_is_paused(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     def purge(tx: Transaction, context: NodeContext) -> int:
-        guest_retention.purge_expired_guests(MessageBox(tx, context))
+        retention.purge_expired_guests(MessageBox(tx, context))
         return len(tx.table(StandingOrderTable).list_by_account(account_id))
 
     site.start_as_consumer()
     home = site.company.shop.net["bert"].context
     account_id = site.company.call(get_user, CLARA).account_id
-    monkeypatch.setattr(guest_retention, "ACCOUNT_INACTIVE_DAYS", -1)
+    monkeypatch.setattr(retention, "ACCOUNT_INACTIVE_DAYS", -1)
     assert site.company.act(purge) == 1
     assert list_obligations(home, "standing_orders") == ["Active standing orders: 1"]
     site.company.act(operations.change_standing_order, ChangeStandingOrder(site.view().id, "pause"), site.user_id)

@@ -6,7 +6,7 @@ from typing import Any
 
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.storage import Transaction
-from coopnode.shop.cart import guest_retention
+from coopnode.shop.buyers.guests import retention
 from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode
@@ -30,6 +30,6 @@ async def seller_action(shop: RunningNode, action: str, **data: Any) -> None:
 async def run_retention(shop: RunningNode) -> None:
     def apply_retention(tx: Transaction) -> None:
         mailbox = MessageBox(tx, shop.node.context)
-        guest_retention.purge_expired_guests(mailbox)
+        retention.purge_expired_guests(mailbox)
 
     await shop.node.run_action(apply_retention)

@@ -6,7 +6,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.shop.orders import addresses
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
 
 
 @pytest.mark.parametrize(

@@ -47,8 +47,8 @@ from coopnode.shop.orders.rpc_schemas import (
     ListCustomers,
     SubmitOrderAction,
 )
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
-from coopnode.shop.schemas import PostalAddress
 from coopnode.shop.shipping.rpc_schemas import RemoveShippingMethod, SetPickup, SetShippingMethod
 from tests.support.order_environment import ADDRESS, CUSTOMER, FLOUR, OrderEnvironment, create_environment, run
 

@@ -15,8 +15,9 @@ from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.inventory.rpc_schemas import SetStock
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.models import OrderState
+from coopnode.shop.buyers.guests import retention
 from coopnode.shop.cart import checkout as cart_checkout
-from coopnode.shop.cart import checkout_service, guest_retention
+from coopnode.shop.cart import checkout_service
 from coopnode.shop.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import GetOrder
 from coopnode.shop.site.rendering import get_orders_cookie_name
@@ -314,7 +315,7 @@ async def test_guest_data_expires_after_retention_period(coop: LocalCoop, shop: 
     assert "Wheat flour" in text, "an accepted order is kept longer"
     assert "Peeled tomatoes" in await page_after_days(days + 1, waiting_path), "and so is one whose seller is away"
     for path in (order_path, waiting_path):
-        assert "No orders were found for this link" in await page_after_days(guest_retention.INACTIVE_DAYS + 1, path)
+        assert "No orders were found for this link" in await page_after_days(retention.INACTIVE_DAYS + 1, path)
 
 
 # Log privacy

@@ -12,7 +12,8 @@ from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.shop.cart import checkout_service, guest_retention
+from coopnode.shop.buyers.guests import retention
+from coopnode.shop.cart import checkout_service
 from coopnode.shop.orders.buyer_automation import PRICE_LIMIT_DAYS
 from tests.support.guest_browser import GuestBrowser
 from tests.support.html_pages import parse_page
@@ -111,7 +112,7 @@ async def test_waiting_order_outlasts_a_long_holiday(site: Site) -> None:
     assert await site.order_from_bert() == 200
     await site.pass_days(45)
     context = site.node.node.context
-    await site.node.node.run_action(lambda tx: guest_retention.purge_expired_guests(MessageBox(tx, context)))
+    await site.node.node.run_action(lambda tx: retention.purge_expired_guests(MessageBox(tx, context)))
     assert await site.node.node.read(lambda tx: len(tx.messages.list_unacknowledged())) == 1
 
 

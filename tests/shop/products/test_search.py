@@ -13,7 +13,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.node.catalog.categories.tree import get_default_tree
 from coopnode.node.catalog.listing_views import ListingView
 from coopnode.node.runtime.rpc_schemas import SetProfile
-from coopnode.shop.products.pages.search_urls import SearchParams
+from coopnode.shop.products.search_urls import SearchParams
 from coopnode.shop.site.filters import get_gross_price_minor
 from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc

@@ -25,7 +25,8 @@ from coopnode.shop.cart import estimate
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.schemas import PostalAddress, SellerCartSchema
+from coopnode.shop.cart.schemas import SellerCartSchema
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.site.admin.auth import Form
 from coopnode.shop.site.redirects import see_other
 

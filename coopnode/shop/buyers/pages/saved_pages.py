@@ -18,7 +18,7 @@ from coopnode.shop.buyers.pages.session import ACCOUNT_PATH, BuyerAuth
 from coopnode.shop.buyers.sign_in import BuyerSession
 from coopnode.shop.buyers.tables.buyer_accounts import BuyerAccountTable
 from coopnode.shop.orders import addresses
-from coopnode.shop.schemas import PostalAddress
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.site.admin.auth import Form
 from coopnode.shop.site.flash import ACCOUNT_SAVED
 from coopnode.shop.site.redirects import see_other

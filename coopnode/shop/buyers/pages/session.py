@@ -19,8 +19,8 @@ from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.headers import mark_private
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers import order_history, sign_in
+from coopnode.shop.buyers.guests.retention import SESSION_MAX_AGE_MS
 from coopnode.shop.buyers.sign_in import BuyerSession
-from coopnode.shop.cart.guest_retention import SESSION_MAX_AGE_MS
 from coopnode.shop.site import csrf, rendering
 from coopnode.shop.site.admin.auth import Form, read_form
 from coopnode.shop.site.flash import flash, get_flash_message

@@ -16,10 +16,10 @@ from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.server.headers import download_response
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers import personal_data
+from coopnode.shop.buyers.guests.retention import ACCOUNT_INACTIVE_DAYS
 from coopnode.shop.buyers.pages.session import ACCOUNT_PATH, BuyerAuth
 from coopnode.shop.buyers.sign_in import BuyerSession
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
-from coopnode.shop.cart.guest_retention import ACCOUNT_INACTIVE_DAYS
 from coopnode.shop.site.admin.auth import Form
 from coopnode.shop.site.flash import ACCOUNT_SAVED, flash
 from coopnode.shop.site.redirects import see_other

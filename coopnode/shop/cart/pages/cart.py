@@ -28,11 +28,11 @@ from coopnode.shop.cart import models as cart_models
 from coopnode.shop.cart.checkout_service import create_checkout_service, wait_for_payment_links
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.cart.schemas import SellerCartSchema
 from coopnode.shop.cart.tables import LargeCartTable
 from coopnode.shop.payments.providers import RETURN_PATH
 from coopnode.shop.products.locations import LocationLookup, has_geographic_data, look_up_location
 from coopnode.shop.products.pages.catalog import find_alternatives
-from coopnode.shop.schemas import SellerCartSchema
 from coopnode.shop.site import csrf, rendering
 from coopnode.shop.site.admin.forms import FormErrors
 from coopnode.shop.site.frames import get_referral

@@ -54,10 +54,10 @@ from coopnode.shop.invoices import settings as invoice_settings
 from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.orders import addresses
 from coopnode.shop.orders.buyer_automation import GUEST_SEAT, MEMBER_SEAT
+from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.providers import RETURN_PATH
 from coopnode.shop.products.locations import locate_delivery
-from coopnode.shop.schemas import PostalAddress
 from coopnode.shop.site import csrf, rendering
 from coopnode.shop.site.admin.auth import AdminAuth
 from coopnode.shop.site.admin.forms import FormErrors

@@ -18,12 +18,20 @@ from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message, format_day
 from coopnode.common.money import format_money, format_number
 from coopnode.node.catalog.schemas import PriceSchema
-from coopnode.shop import schemas
 from coopnode.shop.cart.models import StorefrontReferral
+from coopnode.shop.cart.schemas import (
+    ConsolidatedDeliverySchema,
+    MoneyInput,
+    PickupStopInput,
+    SellerCartSchema,
+    SellerOrderInput,
+    StorefrontRefInput,
+)
 from coopnode.shop.invoices import tax_ids
 from coopnode.shop.legal.schemas import LegalText
-from coopnode.shop.orders import addresses
+from coopnode.shop.orders import addresses, schemas
 from coopnode.shop.orders.customers import MIN_PHONE_DIGITS
+from coopnode.shop.shipping.schemas import DeliveryDaysSchema
 from coopnode.shop.site.admin.forms import FormErrors
 
 CONTACT_FIELDS = ("name", "email", "phone", "vat_id", "peppol")
@@ -56,9 +64,9 @@ class ContractPartner(msgspec.Struct, frozen=True):
 class CheckoutReview:
     """What the buyer would order now."""
 
-    seller_carts: Sequence[schemas.SellerCartSchema]
+    seller_carts: Sequence[SellerCartSchema]
     """All parts of the cart, including those of which nothing can be ordered."""
-    route: schemas.ConsolidatedDeliverySchema | None
+    route: ConsolidatedDeliverySchema | None
     """The chosen service in which one member collects all goods and delivers them together."""
     totals: Sequence[PriceSchema]
     partners: Mapping[str, ContractPartner]
@@ -68,7 +76,7 @@ class CheckoutReview:
     """The delivery or pickup day that the buyer chose, by member ID in hex."""
 
     @property
-    def orderable(self) -> list[schemas.SellerCartSchema]:
+    def orderable(self) -> list[SellerCartSchema]:
         """The parts of the cart that become orders."""
         return [part for part in self.seller_carts if part.total or part.needs_quote]
 
@@ -78,36 +86,36 @@ class CheckoutReview:
         return any(self.is_delivered(part) or "country" in part.tax_depends_on for part in self.orderable)
 
     @staticmethod
-    def is_delivered(part: schemas.SellerCartSchema) -> bool:
+    def is_delivered(part: SellerCartSchema) -> bool:
         """Return whether one seller's part of the cart is delivered rather than picked up."""
         methods = part.shipping_methods
         return bool(part.collector or (methods and methods[part.selected_method].kind not in ("pickup", "none")))
 
     @staticmethod
-    def get_fixed_days(part: schemas.SellerCartSchema) -> schemas.DeliveryDaysSchema | None:
+    def get_fixed_days(part: SellerCartSchema) -> DeliveryDaysSchema | None:
         """Return the days among which the buyer must choose for one seller. A carrier collects on the earliest."""
         methods = part.shipping_methods
         return methods[part.selected_method].delivery_days if methods and not part.collector else None
 
-    def get_date(self, part: schemas.SellerCartSchema) -> str:
+    def get_date(self, part: SellerCartSchema) -> str:
         """Return the day chosen for one seller if it is available, or else ""."""
         days = self.get_fixed_days(part)
         chosen = self.dates.get(part.member, "")
         return chosen if days is not None and chosen in days.dates else ""
 
-    def build_orders(self) -> list[schemas.SellerOrderInput]:
+    def build_orders(self) -> list[SellerOrderInput]:
         """Return one order per seller, limited to its current total, and last the one for the combined delivery."""
         orders = [
             _build_order(part, self.referrals.get(bytes.fromhex(part.member)), self.get_date(part))
             for part in self.orderable
         ]
         if (route := self.route) is not None:
-            stops = tuple(schemas.PickupStopInput(member=stop.member, weight_g=stop.weight_g) for stop in route.stops)
+            stops = tuple(PickupStopInput(member=stop.member, weight_g=stop.weight_g) for stop in route.stops)
             orders.append(
-                schemas.SellerOrderInput(
+                SellerOrderInput(
                     member=route.member,
                     items=(schemas.OrderItemInput(sku=route.name, quantity=1),),
-                    max_total=schemas.MoneyInput(minor=route.cost.minor, currency=route.cost.currency),
+                    max_total=MoneyInput(minor=route.cost.minor, currency=route.cost.currency),
                     shipping_method=route.name,
                     stops=stops,
                 )
@@ -120,10 +128,10 @@ class CheckoutReview:
         return {"orders": msgspec.json.encode(self.build_orders()).decode(), **versions}
 
 
-def parse_orders(form: Mapping[str, str]) -> tuple[schemas.SellerOrderInput, ...]:
+def parse_orders(form: Mapping[str, str]) -> tuple[SellerOrderInput, ...]:
     """Return the orders that the buyer saw. Raises InvalidInputError."""
     try:
-        return msgspec.json.decode(form.get("orders", ""), type=tuple[schemas.SellerOrderInput, ...])
+        return msgspec.json.decode(form.get("orders", ""), type=tuple[SellerOrderInput, ...])
     except (msgspec.DecodeError, RecursionError):
         raise InvalidInputError(INVALID_FORM) from None
 
@@ -224,7 +232,7 @@ def parse_address(form: Mapping[str, str], kind: str, errors: FormErrors) -> dic
     return asdict(address)
 
 
-def _describe_item_changes(review: CheckoutReview, seen: Sequence[schemas.SellerOrderInput]) -> Iterator[Message]:
+def _describe_item_changes(review: CheckoutReview, seen: Sequence[SellerOrderInput]) -> Iterator[Message]:
     quantities = {(order.member, item.sku): item.quantity for order in seen for item in order.items}
     for part in review.seller_carts:
         if part.discount_error and any(
@@ -245,24 +253,24 @@ def _describe_item_changes(review: CheckoutReview, seen: Sequence[schemas.Seller
                 yield Message("'{title}' is no longer available and will not be ordered.", title=line.title)
 
 
-def _get_order_key(order: schemas.SellerOrderInput) -> tuple[str, str, bool]:
+def _get_order_key(order: SellerOrderInput) -> tuple[str, str, bool]:
     """Identify an order within a checkout. A member may sell in several currencies and also deliver."""
     return order.member, "" if order.max_total is None else order.max_total.currency, bool(order.stops)
 
 
-def _build_order(part: schemas.SellerCartSchema, via: StorefrontReferral | None, day: str) -> schemas.SellerOrderInput:
+def _build_order(part: SellerCartSchema, via: StorefrontReferral | None, day: str) -> SellerOrderInput:
     total = None if part.needs_quote else part.total
-    return schemas.SellerOrderInput(
+    return SellerOrderInput(
         member=part.member,
         items=tuple(
             schemas.OrderItemInput(sku=line.sku, quantity=line.quantity or line.requested_quantity)
             for line in part.lines
             if line.quantity or part.needs_quote
         ),
-        max_total=None if total is None else schemas.MoneyInput(minor=total.minor, currency=total.currency),
+        max_total=None if total is None else MoneyInput(minor=total.minor, currency=total.currency),
         shipping_method=part.shipping_methods[part.selected_method].name if part.shipping_methods else "",
         collector=part.collector or "",
         discount_key=part.discount_key,
-        referrer=schemas.StorefrontRefInput(member=via.member_id.hex(), storefront=via.storefront) if via else None,
+        referrer=StorefrontRefInput(member=via.member_id.hex(), storefront=via.storefront) if via else None,
         delivery_date=day,
     )

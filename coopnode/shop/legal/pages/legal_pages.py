@@ -1,4 +1,4 @@
-"""The legal pages of the site's operator and of each seller, and the page that an invitation link opens."""
+"""The legal pages of the site's operator and of each seller."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from coopnode.shop.site.rendering import render_page
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
-    """Return the routes of the legal pages and of invitation links."""
+    """Return the routes of the legal pages."""
     node = services.node
 
     async def show_legal_page(request: web.Request) -> web.StreamResponse:
@@ -62,12 +62,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             response.headers["X-Robots-Tag"] = "noindex"
         return response
 
-    async def show_invitation(request: web.Request) -> web.StreamResponse:
-        """Explain how to use an invitation link. The invitation is in the fragment, which browsers never send."""
-        values = {"token": node.context.env.random_bytes(16).hex(), "is_hosted": bool(node.context.config.hosting_url)}
-        return await render_page(node, request, "shop/invitation.html", values)
-
     for kind in LegalTextKind:
         yield web.get(f"/{kind}", show_legal_page)
         yield web.get(f"/members/{{member}}/{kind}", show_legal_page)
-    yield web.get("/join", show_invitation)

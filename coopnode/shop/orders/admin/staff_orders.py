@@ -26,8 +26,8 @@ from coopnode.shop.orders.rpc_schemas import (
     GetOrder,
     ListCustomers,
 )
+from coopnode.shop.orders.schemas import OrderItemInput, PostalAddress
 from coopnode.shop.payments.methods import list_staff_methods
-from coopnode.shop.schemas import OrderItemInput, PostalAddress
 from coopnode.shop.shipping.delivery_days import load_schedules
 from coopnode.shop.site.admin import lists
 from coopnode.shop.site.admin.auth import AdminAuth, Form

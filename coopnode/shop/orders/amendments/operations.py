@@ -30,9 +30,9 @@ from coopnode.shop.orders.amendments import drafts, repricing, views
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.shop.orders.offers import check_quantity
 from coopnode.shop.orders.rpc_schemas import OrderView
+from coopnode.shop.orders.schemas import AmendmentSchema
 from coopnode.shop.payments import recording
 from coopnode.shop.payments.status import is_entered_by_seller
-from coopnode.shop.schemas import AmendmentSchema
 
 
 def preview_amendment(tx: Transaction, context: NodeContext, request: PreviewAmendment) -> AmendmentSchema:

@@ -8,7 +8,7 @@ from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.decimals import Quantity
 from coopnode.shop.orders.rpc_schemas import OrderView
-from coopnode.shop.schemas import AmendmentSchema
+from coopnode.shop.orders.schemas import AmendmentSchema
 
 
 class OrderChanges(Struct, kw_only=True):

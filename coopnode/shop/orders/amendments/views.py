@@ -12,7 +12,7 @@ from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.shop.orders import automatic_texts
-from coopnode.shop.schemas import AmendedLineSchema, AmendmentSchema, AmountChangeSchema, OrderDiscountSchema
+from coopnode.shop.orders.schemas import AmendedLineSchema, AmendmentSchema, AmountChangeSchema, OrderDiscountSchema
 
 
 def build_amendment_view(order: OrderState, body: EventBody, message_id: bytes = b"") -> AmendmentSchema:

@@ -35,7 +35,7 @@ from coopnode.shop.orders.cli.order_actions import (
     print_order,
 )
 from coopnode.shop.orders.rpc_schemas import GetOrder, SubmitOrderAction
-from coopnode.shop.schemas import AmendmentSchema, OrderItemInput, PostalAddress
+from coopnode.shop.orders.schemas import AmendmentSchema, OrderItemInput, PostalAddress
 
 ORDER_FILTERS = ("all", "placed", "open", "closed", "quotes", "unpaid", "partly_paid", "overdue", "paid", "refund_due")
 

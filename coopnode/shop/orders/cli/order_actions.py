@@ -28,7 +28,7 @@ from coopnode.shop.invoices.rpc_schemas import (
     VoidInvoice,
 )
 from coopnode.shop.orders import rpc_schemas
-from coopnode.shop.schemas import AmendmentSchema, PostalAddress, QuoteSchema
+from coopnode.shop.orders.schemas import AmendmentSchema, PostalAddress, QuoteSchema
 
 SHORT_ID_LENGTH = 8
 """Length of the ID prefix that identifies an order without a number."""

@@ -39,13 +39,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts.pricing import include_contract_offers
 from coopnode.shop.products import maps
 from coopnode.shop.products.locations import look_up_location
-from coopnode.shop.products.pages.search_urls import (
-    WITHIN_KM,
-    SearchParams,
-    is_member_id,
-    list_result_categories,
-    to_link,
-)
+from coopnode.shop.products.search_urls import WITHIN_KM, SearchParams, is_member_id, list_result_categories, to_link
 from coopnode.shop.site.filters import get_gross_price_minor, get_image_path
 from coopnode.shop.site.frames import get_referral
 from coopnode.shop.site.hooks import HOME_PAGES

@@ -20,7 +20,7 @@ from coopnode.node.server.api.json_ld import get_listing_url
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
-from coopnode.shop.products.pages.search_urls import get_category_path
+from coopnode.shop.products.search_urls import get_category_path
 
 MAX_URLS_PER_SHARD = 40_000
 """Leaves a margin below the limit of 50,000, since shards are uneven."""
