@@ -98,6 +98,10 @@ class Manifest:
         """Where the feature's templates and migrations are."""
         return _ROOT.parent.joinpath(*self.package.split("."))
 
+    def has_file(self, name: str) -> bool:
+        """Return whether the feature has an optional file, such as "filters"."""
+        return (self.directory / f"{name}.py").exists()
+
     def import_file(self, name: str) -> ModuleType:
         """Import one of the feature's files."""
         return import_module(f"{self.package}.{name}")

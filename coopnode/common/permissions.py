@@ -1,4 +1,4 @@
-"""Permissions and roles. Operations and admin routes require a permission; API token scopes are the same."""
+"""Permissions and roles. Each operation requires a permission; API token scopes are the same."""
 
 from __future__ import annotations
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import cache
+from types import ModuleType
 from typing import Any, ClassVar, Generic, TypeVar, get_args
 
 import msgspec
@@ -55,6 +56,21 @@ class RpcRequest(msgspec.Struct, Generic[ResultT], forbid_unknown_fields=True, t
     def is_sensitive(self) -> bool:
         """Return whether this request needs fresh authentication and is reported to the owner."""
         return self.sensitive_action is not None
+
+
+DeclaredOperation = type[RpcRequest[Any]] | RpcRequest[Any]
+"""What a route runs or shows: a request's type, or a sample request if its arguments decide who may run it."""
+
+
+def list_required_permissions(operation: DeclaredOperation) -> list[Permission]:
+    """Return the permissions that a route needs for an operation."""
+    return [operation.permission] if isinstance(operation, type) else operation.list_permissions()
+
+
+def list_request_types(file: ModuleType) -> list[type[RpcRequest[Any]]]:
+    """Return the request types in a file."""
+    classes = (value for value in vars(file).values() if isinstance(value, type))
+    return [cls for cls in classes if issubclass(cls, RpcRequest) and cls is not RpcRequest]
 
 
 def get_operation_name(request_type: type[RpcRequest[Any]]) -> str:

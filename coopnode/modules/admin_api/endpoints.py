@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 from typing import Any
@@ -11,16 +11,35 @@ import msgspec
 
 from coopnode.common.features import list_manifests
 from coopnode.common.permissions import Permission
-from coopnode.common.rpc import RpcRequest, get_operation_name, get_result_type
+from coopnode.common.rpc import (
+    DeclaredOperation,
+    RpcRequest,
+    get_operation_name,
+    get_result_type,
+    list_request_types,
+    list_required_permissions,
+)
 from coopnode.common.schemas import ApiRequest, ApiResponse, EmptyRequest
-from coopnode.modules.admin_api import schemas
+from coopnode.modules.admin_api import schemas, web_operations
 from coopnode.modules.admin_api.schemas import AdminProduct
+from coopnode.node.inventory.rpc_schemas import (
+    AddListing,
+    ChangeStock,
+    GetInventoryItem,
+    ListInventory,
+    RemoveListing,
+    SetStock,
+)
 from coopnode.node.server.api.endpoints import JSON, XML, ApiEndpoint, ResponseT
+from coopnode.shop.imports.rpc_schemas import CommitImport, UndoImport
+from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument, IssueInvoice
+from coopnode.shop.orders.rpc_schemas import CorrectCustomer, CreateOrder, GetOrder, ListOrders, SubmitOrderAction
+from coopnode.shop.payments.rpc_schemas import RefundCardPayment
 from coopnode.shop.payments.schemas import OrderPaymentSchema
 from coopnode.shop.webhooks.schemas import AdminOrder
 
 PDF = "application/pdf"
-_READ_SCOPES: dict[object, Permission] = {AdminOrder: Permission.ORDERS_READ, AdminProduct: Permission.PRODUCTS_READ}
+_READ_OPERATIONS: dict[object, DeclaredOperation] = {AdminOrder: GetOrder, AdminProduct: GetInventoryItem}
 """Changing an order or a product returns it, so the token must be allowed to read it."""
 
 
@@ -48,17 +67,19 @@ class AdminEndpoint(ApiEndpoint[ResponseT]):
 def _declare(
     name: str,
     route: str,
-    scope: str,
+    operations: Sequence[DeclaredOperation],
     summary: str,
     response_type: type[ResponseT] | None,
     input_type: type[ApiRequest] | None = None,
 ) -> AdminEndpoint[ResponseT]:
-    """Declare an endpoint. *input_type* describes the query string of a GET request, and the body of any other."""
+    """Declare an endpoint for the tokens that may run all *operations*.
+
+    *input_type* describes the query string of a GET request, and the body of any other.
+    """
     verb, path = route.split()
     is_mutating = verb != "GET"
-    scopes = [Permission(name) for name in scope.split()]
-    if is_mutating and response_type in _READ_SCOPES:
-        scopes.append(_READ_SCOPES[response_type])
+    if is_mutating and response_type in _READ_OPERATIONS:
+        operations = [*operations, _READ_OPERATIONS[response_type]]
     return AdminEndpoint(
         f"admin_{name}",
         f"/api/v1/admin{path}",
@@ -69,7 +90,7 @@ def _declare(
         is_mutating=is_mutating,
         can_return_404=is_mutating or "{" in path,
         verb=verb,
-        scopes=tuple(scopes),
+        scopes=tuple(scope for operation in operations for scope in list_required_permissions(operation)),
     )
 
 
@@ -87,138 +108,136 @@ def derive_endpoint(request_type: type[RpcRequest[Any]]) -> AdminEndpoint[Any]:
     input_type: Any = msgspec.defstruct(request_type.__name__, fields, bases=(base,), kw_only=True) if fields else None
     name = get_operation_name(request_type).replace(".", "_")
     summary = str(request_type.__doc__).partition("\n")[0]
-    endpoint = _declare(
-        name, request_type.http, request_type.permission, summary, get_result_type(request_type), input_type
-    )
+    endpoint = _declare(name, request_type.http, [request_type], summary, get_result_type(request_type), input_type)
     return replace(endpoint, request_type=request_type)
 
 
 def _iter_derived_endpoints() -> Iterator[AdminEndpoint[Any]]:
     for file in (manifest.import_file(name) for manifest in list_manifests() for name in manifest.admin_api):
-        for value in vars(file).values():
-            if isinstance(value, type) and issubclass(value, RpcRequest) and value.http:
-                yield derive_endpoint(value)
+        for request_type in list_request_types(file):
+            if request_type.http:
+                yield derive_endpoint(request_type)
 
 
 # fmt: off
 LIST_PRODUCTS = _declare(
-    "list_products", "GET /products", "products:read",
+    "list_products", "GET /products", [ListInventory],
     "List your products.", schemas.AdminProductPage, schemas.AdminProductListRequest,
 )
 GET_PRODUCT = _declare(
-    "get_product", "GET /products/{sku:.+}", "products:read",
+    "get_product", "GET /products/{sku:.+}", [GetInventoryItem],
     "Get a product.", AdminProduct,
 )
 PUT_PRODUCT = _declare(
-    "put_product", "PUT /products/{sku:.+}", "products:write",
+    "put_product", "PUT /products/{sku:.+}", [AddListing],
     "Create a product, or replace all its fields.", AdminProduct, schemas.ListingFields,
 )
 UPDATE_PRODUCT = _declare(
-    "update_product", "PATCH /products/{sku:.+}", "products:write",
+    "update_product", "PATCH /products/{sku:.+}", [AddListing],
     "Change the given fields of a product.", AdminProduct, schemas.ListingFields,
 )
 DELETE_PRODUCT = _declare(
-    "delete_product", "DELETE /products/{sku:.+}", "products:write",
+    "delete_product", "DELETE /products/{sku:.+}", [RemoveListing],
     "Delete a product and its stock.", schemas.DeletedProduct,
 )
 ADD_IMAGE = _declare(
-    "add_image", "POST /product-images", "products:write",
+    "add_image", "POST /product-images", [AddListing],
     "Add a photo to a product.", AdminProduct, schemas.ImageInput,
 )
 LIST_STOCK = _declare(
-    "list_stock", "GET /stock", "stock:read",
+    "list_stock", "GET /stock", [web_operations.ListStockLevels],
     "List stock levels.", schemas.StockLevelPage, schemas.AdminProductListRequest,
 )
 GET_STOCK = _declare(
-    "get_stock", "GET /stock/{sku:.+}", "stock:read",
+    "get_stock", "GET /stock/{sku:.+}", [web_operations.ListStockLevels],
     "Get a product's stock.", schemas.StockLevel,
 )
 SET_STOCK = _declare(
-    "set_stock", "PUT /stock/{sku:.+}", "stock:write",
+    "set_stock", "PUT /stock/{sku:.+}", [SetStock],
     "Set a product's stock.", schemas.StockLevel, schemas.StockInput,
 )
 CHANGE_STOCK = _declare(
-    "change_stock", "POST /stock", "stock:write",
+    "change_stock", "POST /stock", [ChangeStock],
     "Adjust or set the stock of one or more products atomically.", schemas.StockBatchResult, schemas.StockBatchInput,
 )
 IMPORT_PRODUCTS = _declare(
-    "import_products", "POST /imports", "products:write stock:write",
+    "import_products", "POST /imports", [CommitImport, SetStock],
     "Import a product file, all of it or nothing.", schemas.ImportResult, schemas.ImportInput,
 )
 UNDO_IMPORT = _declare(
-    "undo_import", "POST /imports/undo", "products:write stock:write",
+    "undo_import", "POST /imports/undo", [UndoImport, SetStock],
     "Undo the last import. Later sales and edits are kept.", schemas.UndoneImport,
 )
 LIST_ORDERS = _declare(
-    "list_orders", "GET /orders", "orders:read",
+    "list_orders", "GET /orders", [ListOrders],
     "List your sales.", schemas.AdminOrderPage, schemas.AdminOrderListRequest,
 )
 GET_ORDER = _declare(
-    "get_order", "GET /orders/{order}", "orders:read",
+    "get_order", "GET /orders/{order}", [GetOrder],
     "Get an order.", AdminOrder,
 )
 CREATE_ORDER = _declare(
-    "create_order", "POST /orders", "orders:write",
+    "create_order", "POST /orders", [CreateOrder],
     "Enter and accept a phone or counter order.", AdminOrder, schemas.NewOrderInput,
 )
 CORRECT_CUSTOMER = _declare(
-    "correct_customer", "PATCH /orders/{order}/customer", "orders:write",
+    "correct_customer", "PATCH /orders/{order}/customer", [CorrectCustomer],
     "Correct the customer's name, email, phone or addresses.", AdminOrder, schemas.CustomerCorrectionInput,
 )
 ACCEPT_ORDER = _declare(
-    "accept_order", "POST /orders/{order}/accept", "orders:write",
+    "accept_order", "POST /orders/{order}/accept", [SubmitOrderAction.for_seller("accept")],
     "Accept an order, which numbers it and deducts the stock.", AdminOrder, schemas.AcceptOrderInput,
 )
 REJECT_ORDER = _declare(
-    "reject_order", "POST /orders/{order}/reject", "orders:write",
+    "reject_order", "POST /orders/{order}/reject", [SubmitOrderAction.for_seller("reject")],
     "Decline an order that you have not accepted.", AdminOrder, schemas.RejectOrderInput,
 )
 CANCEL_ORDER = _declare(
-    "cancel_order", "POST /orders/{order}/cancel", "orders:write",
+    "cancel_order", "POST /orders/{order}/cancel", [SubmitOrderAction.for_seller("cancel")],
     "Cancel items that are not shipped yet.", AdminOrder, schemas.CancelOrderInput,
 )
 LIST_SHIPMENTS = _declare(
-    "list_shipments", "GET /orders/{order}/shipments", "shipments:read",
+    "list_shipments", "GET /orders/{order}/shipments", [web_operations.ListShipments],
     "List an order's shipments.", schemas.ShipmentList,
 )
 CREATE_SHIPMENT = _declare(
-    "create_shipment", "POST /orders/{order}/shipments", "shipments:write",
+    "create_shipment", "POST /orders/{order}/shipments", [SubmitOrderAction.for_seller("shipment")],
     "Ship items, or report them ready for pickup.", AdminOrder, schemas.ShipmentInput,
 )
 UPDATE_SHIPMENT = _declare(
-    "update_shipment", "PATCH /orders/{order}/shipments/{shipment}", "shipments:write",
+    "update_shipment", "PATCH /orders/{order}/shipments/{shipment}", [SubmitOrderAction.for_seller("shipment")],
     "Change a shipment's status or details.", AdminOrder, schemas.ShipmentUpdateInput,
 )
 RECEIVE_RETURN = _declare(
-    "receive_return", "POST /orders/{order}/returns", "shipments:write",
+    "receive_return", "POST /orders/{order}/returns", [SubmitOrderAction.for_seller("receive_return")],
     "Record that goods have come back.", AdminOrder, schemas.ReturnInput,
 )
 GET_PAYMENTS = _declare(
-    "get_payments", "GET /orders/{order}/payments", "payments:read",
+    "get_payments", "GET /orders/{order}/payments", [web_operations.ListOrderPayments],
     "Get an order's payment status, payments and refunds.", OrderPaymentSchema,
 )
 RECORD_PAYMENT = _declare(
-    "record_payment", "POST /orders/{order}/payments", "payments:write",
+    "record_payment", "POST /orders/{order}/payments", [SubmitOrderAction.for_seller("confirm_payment")],
     "Record a payment that you have received.", AdminOrder, schemas.PaymentInput,
 )
 RECORD_REFUND = _declare(
-    "record_refund", "POST /orders/{order}/refunds", "payments:write",
+    "record_refund", "POST /orders/{order}/refunds", [SubmitOrderAction.for_seller("refund")],
     "Record a refund that you have paid. This moves no money.", AdminOrder, schemas.RefundInput,
 )
 REFUND_CARD = _declare(
-    "refund_card", "POST /orders/{order}/card-refunds", "payments:write",
+    "refund_card", "POST /orders/{order}/card-refunds", [RefundCardPayment],
     "Have Stripe pay money back. The order shows the refund once Stripe confirms it.", AdminOrder, schemas.AmountInput,
 )
 LIST_INVOICES = _declare(
-    "list_invoices", "GET /invoices", "invoices:read",
+    "list_invoices", "GET /invoices", [web_operations.ListIssuedInvoices],
     "List the invoices and credit notes that you have issued.", schemas.AdminInvoicePage, schemas.InvoiceListRequest,
 )
 ISSUE_INVOICE = _declare(
-    "issue_invoice", "POST /orders/{order}/invoices", "invoices:write",
+    "issue_invoice", "POST /orders/{order}/invoices", [IssueInvoice],
     "Issue an invoice.", AdminOrder, schemas.InvoiceInput,
 )
 DOWNLOAD_INVOICE: AdminEndpoint[ApiResponse] = _declare(
-    "download_invoice", "GET /orders/{order}/invoices/{number:.+}", "invoices:read",
+    "download_invoice", "GET /orders/{order}/invoices/{number:.+}", [ExportOrderDocument],
     "Download an invoice or credit note, exactly as it was issued.", None, schemas.InvoiceFileRequest,
 )
 # fmt: on

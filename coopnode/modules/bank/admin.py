@@ -12,7 +12,6 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import format_calendar_date
-from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.bank import rpc_schemas as schemas
 from coopnode.modules.bank.csv_columns import FIELD_LABELS
@@ -97,7 +96,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     )
     yield page.action("/reopen", schemas.ReopenBankTransaction, _BANK_REOPEN, refill=False)
     yield page.form("/transfers", download_transfers, schemas.ExportTransfers)
-    yield admin.form_route(PATH, import_statement, Permission.PAYMENTS_WRITE, max_bytes=_MAX_FORM_BYTES)
+    yield admin.form_route(PATH, import_statement, schemas.ImportBankStatements, max_bytes=_MAX_FORM_BYTES)
 
 
 async def _read_upload(request: web.Request, form: Form) -> bytes:

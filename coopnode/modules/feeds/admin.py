@@ -12,7 +12,6 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import _
-from coopnode.common.permissions import Permission
 from coopnode.modules.feeds.models import FeedKind, MissingProductPolicy
 from coopnode.modules.feeds.rpc_schemas import (
     AcceptFeedChanges,
@@ -98,7 +97,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.route(ListFeeds)
     yield page.form("", add_feed, AddFeed)
     yield admin.page_route(f"{FEEDS_PATH}/{_NAME_PATTERN}", show_feed, GetFeedLog)
-    yield admin.form_route(f"{FEEDS_PATH}/{_NAME_PATTERN}", handle_feed_action, Permission.PRODUCTS_WRITE)
+    yield admin.form_route(f"{FEEDS_PATH}/{_NAME_PATTERN}", handle_feed_action, RunFeed)
 
 
 def get_source_labels() -> dict[str, str]:

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.common.permissions import Permission
 from coopnode.modules.food_hubs import MODULE
 from coopnode.shop.imports.formats.exporters.dfc import CATALOG_PATH
+from coopnode.shop.imports.rpc_schemas import ExportInventory
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.pages import AdminPage, PageValues
 
@@ -21,4 +21,4 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         path = CATALOG_PATH.format(member=admin.node.context.member_id.hex())
         return lambda tx, _catalog: {"catalog_path": path, "is_on": tx.modules.is_enabled(MODULE)}
 
-    yield AdminPage(admin, "/admin/food-hubs", "admin/food_hubs.html", load).route(Permission.PRODUCTS_READ)
+    yield AdminPage(admin, "/admin/food-hubs", "admin/food_hubs.html", load).route(ExportInventory)

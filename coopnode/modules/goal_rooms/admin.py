@@ -11,7 +11,6 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import translate_message
-from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms import calendar, forms, operations, rpc_schemas, seats
 from coopnode.modules.goal_rooms import guests as room_guests
@@ -129,11 +128,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield overview.action("/{room}/erase-guest", rpc_schemas.EraseRoomGuest, _GUEST_ERASED, refill=False)
     reset = rpc_schemas.GetCalendarUrl(reset=True)
     yield operation_route(admin, "/admin/calendar", type(reset), f"{PATH}#calendar", parse=lambda _form: reset)
-    yield admin.page_route(f"{PATH}/{{room}}", show_room, Permission.PURCHASING_READ)
-    yield admin.page_route(f"{PATH}/{{room}}/export", export_room, Permission.PURCHASING_READ)
-    yield admin.page_route(f"{PATH}/{{room}}/plan.ics", download_calendar, Permission.PURCHASING_READ)
+    yield admin.page_route(f"{PATH}/{{room}}", show_room, rpc_schemas.GetRoom)
+    yield admin.page_route(f"{PATH}/{{room}}/export", export_room, rpc_schemas.GetRoom)
+    yield admin.page_route(f"{PATH}/{{room}}/plan.ics", download_calendar, rpc_schemas.GetRoom)
     page = AdminPage(admin, PATH + "/{room}", "goal_room/layout.html", load_room)
-    yield page.form("", post_action, Permission.PURCHASING_WRITE)
+    yield page.form("", post_action, rpc_schemas.PerformRoomAction)
     yield page.action("/remove", rpc_schemas.RemoveRoom, REMOVED, to=PATH, refill=False)
     yield admin.upload_route(f"{PATH}/{{room}}/files", attach_file, rpc_schemas.AttachRoomFile)
     yield admin.page_route(f"{PATH}/{{room}}/files/{{file}}", download_file, rpc_schemas.GetRoomFile)
@@ -142,5 +141,5 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 def _get_requested_link(admin: AdminAuth, request: web.Request) -> str:
     """Return which guest's private link to show. Its holder can act as that guest, so it needs write access."""
     if link := request.query.get("link", ""):
-        admin.require(request, Permission.PURCHASING_WRITE)
+        admin.require_operation(request, rpc_schemas.PerformRoomAction)
     return link

@@ -8,7 +8,6 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import parse_quantity_input
-from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RequestT, parse_request
 from coopnode.common.schemas import Json
 from coopnode.modules.group_buys import rpc_schemas as schemas
@@ -117,7 +116,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     page = AdminPage(admin, f"{PATH}/view", "admin/group_buy.html", load_group_buy)
     yield page.route(schemas.GetGroupBuy)
     editor = AdminPage(admin, f"{PATH}/new", "admin/group_buy_new.html", load_new, inputs=schemas.CreateGroupBuy)
-    yield editor.route(Permission.PURCHASING_READ)
+    yield editor.route(schemas.ListOutsideSuppliers)
     yield admin.form_route(PATH, editor.catch(create_group_buy), schemas.CreateGroupBuy)
     yield action_route("join", schemas.JoinGroupBuy, _GROUP_BUY_JOINED, _parse_share)
     yield action_route("leave", schemas.LeaveGroupBuy, flash("group_buy_left", "You left the group buy."))

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.permissions import Permission
 from coopnode.modules.hosting import rpc_schemas as schemas
 from coopnode.modules.hosting.operations import remove_moved, summarize_tenant
 from coopnode.modules.hosting.tenants import DEFAULT_MAX_DISK_MB, DEFAULT_MAX_LISTINGS, TenantRegistry
@@ -88,7 +87,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(PATH)
 
     page = AdminPage(admin, PATH, "admin/tenants.html", load)
-    yield page.route(Permission.SECURITY_WRITE)
+    yield page.route(schemas.ListHostingRequests)
     yield page.form("/{action:start|stop|remove|login}", manage_tenant, schemas.StopTenant, refill=False)
     yield page.form("/decide", decide_application, schemas.DecideHostingRequest, refill=False)
     yield admin.form_route(PATH, add_tenant, schemas.AddTenant)

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.common.errors import NotFoundError
-from coopnode.common.permissions import Permission
+from coopnode.modules.hosting.web_operations import CloseTenant, RequestTenantExport, ShowTenantExport
 from coopnode.node.runtime.archives import archive_encryption
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 
@@ -51,6 +51,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         require_tenant()
         return web.Response(status=204, headers={HOST_COMMAND_HEADER: CLOSE_COMMAND})
 
-    yield admin.page_route(MOVE_PATH, show_export, Permission.SECURITY_WRITE)
-    yield admin.form_route(MOVE_PATH, request_export, Permission.SECURITY_WRITE, fresh=True)
-    yield admin.form_route(f"{MOVE_PATH}/close", close_tenant, Permission.SECURITY_WRITE, fresh=True)
+    yield admin.page_route(MOVE_PATH, show_export, ShowTenantExport)
+    yield admin.form_route(MOVE_PATH, request_export, RequestTenantExport)
+    yield admin.form_route(f"{MOVE_PATH}/close", close_tenant, CloseTenant)

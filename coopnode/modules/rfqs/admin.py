@@ -10,7 +10,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom
 from coopnode.modules.rfqs import forms, operations, service
@@ -67,10 +66,10 @@ def _create_buyer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return build
 
     page = AdminPage(admin, QUOTES_PATH, "admin/rfq_quotes.html", load)
-    yield page.route(Permission.PURCHASING_READ)
-    yield admin.page_route(f"{QUOTES_PATH}/{{id}}", page.render, Permission.PURCHASING_READ)
+    yield page.route(schemas.ListRfqQuotes)
+    yield admin.page_route(f"{QUOTES_PATH}/{{id}}", page.render, schemas.ListRfqQuotes)
     send_rfq = create_handler(admin, schemas.SendRfq, QUOTES_PATH + "/{result.id}", parse=forms.parse_request)
-    yield admin.form_route(f"{PATH}/send", page.catch(send_rfq), Permission.PURCHASING_WRITE)
+    yield admin.form_route(f"{PATH}/send", page.catch(send_rfq), schemas.SendRfq)
     yield operation_route(admin, f"{PATH}/close", schemas.CloseRfq, QUOTES_PATH)
 
 
@@ -93,5 +92,5 @@ def _create_seller_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return build
 
     page = AdminPage(admin, ANSWER_PATH, "admin/rfq_answer.html", load)
-    yield page.route(Permission.CUSTOMER_PRICES_WRITE)
+    yield page.route(schemas.QuoteRfq)
     yield page.action("", schemas.QuoteRfq, parse=forms.parse_answer, to="/admin/orders/{result.id}?side=seller")

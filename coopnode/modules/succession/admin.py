@@ -7,10 +7,14 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.succession import handover
-from coopnode.modules.succession.rpc_schemas import CreateSuccessor, GetPredecessorFile, JoinSuccessor
+from coopnode.modules.succession.rpc_schemas import (
+    CreateSuccessor,
+    GetPredecessorFile,
+    JoinSuccessor,
+    ListPredecessorFiles,
+)
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.governance.members.rpc_schemas import CreateInvitation
 from coopnode.node.runtime.liveness import report as liveness
@@ -47,7 +51,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def move(request: web.Request, form: Form) -> web.StreamResponse:
         """Found a successor, or join the one in `invitation`, and restart the node."""
-        admin.require_operation(request, CreateSuccessor(""))
         if form.get("confirm") != "1":
             raise InvalidInputError("Confirm that you want to leave this co-op.")
         if "invitation" in form:
@@ -75,7 +78,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return download_response(record.data, path.replace("/", "-"), "application/octet-stream")
 
     page = AdminPage(admin, PATH, "admin/successor.html", load)
-    yield page.route(Permission.GOVERNANCE_READ)
-    yield page.form("", move, Permission.GOVERNANCE_VOTE)
+    yield page.route(ListPredecessorFiles)
+    yield page.form("", move, CreateSuccessor(name=""))
     yield admin.form_route(f"{PATH}/invite", invite, CreateInvitation)
     yield admin.page_route(f"{PATH}/record", download_record, GetPredecessorFile)

@@ -1,4 +1,8 @@
-"""API schemas for carts and the checkout."""
+"""API schemas for carts and the checkout.
+
+An estimate is computed locally from the sellers' published records and is not binding. Checkout sends the orders to the
+sellers; anyone with the resulting access token can then act as the buyer.
+"""
 
 from __future__ import annotations
 

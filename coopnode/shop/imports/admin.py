@@ -18,7 +18,6 @@ from aiohttp import web
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError
 from coopnode.common.i18n import Message, translate_message
-from coopnode.common.permissions import Permission
 from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.node.server.request_bodies import MAX_FORM_FIELDS, MultipartBody
@@ -27,7 +26,7 @@ from coopnode.shop.imports import pipeline as import_pipeline
 from coopnode.shop.imports.column_suggestions import propose_mapping, suggest_mapping
 from coopnode.shop.imports.formats import native_csv
 from coopnode.shop.imports.reader import has_vendor_format, open_table
-from coopnode.shop.imports.rpc_schemas import GetLastImport
+from coopnode.shop.imports.rpc_schemas import BeginImport, ContinueImport, GetLastImport, UndoImport
 from coopnode.shop.imports.runner import ImportOptions, ImportOutcome
 from coopnode.shop.imports.table_sources import UnknownColumnsError, UnreadableFileError
 from coopnode.shop.site import csrf
@@ -160,9 +159,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await asyncio.to_thread(run)
 
     yield admin.page_route("/admin/stock/import", show_upload_form, GetLastImport)
-    yield admin.upload_route("/admin/stock/import", upload_file, Permission.PRODUCTS_WRITE)
-    yield admin.form_route("/admin/stock/import/continue", continue_import, Permission.PRODUCTS_WRITE)
-    yield admin.form_route("/admin/stock/import/undo", undo_import, Permission.PRODUCTS_WRITE)
+    yield admin.upload_route("/admin/stock/import", upload_file, BeginImport)
+    yield admin.form_route("/admin/stock/import/continue", continue_import, ContinueImport)
+    yield admin.form_route("/admin/stock/import/undo", undo_import, UndoImport)
 
 
 def _hash_questions(outcome: ImportOutcome) -> str:

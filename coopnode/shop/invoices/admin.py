@@ -17,6 +17,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.invoices import pages as invoices
 from coopnode.shop.invoices.rpc_schemas import (
     CheckInvoice,
+    ExportOrderDocument,
     GetInvoiceSettings,
     IssueInvoice,
     SetInvoiceSettings,
@@ -26,6 +27,7 @@ from coopnode.shop.invoices.settings import STANDARD_RATES_BP, suggest_settings
 from coopnode.shop.orders import addresses
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders.admin import orders
+from coopnode.shop.orders.rpc_schemas import GetOrder
 from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.payments.methods import load_payment_methods
 from coopnode.shop.site.admin.auth import AdminAuth, Form
@@ -75,7 +77,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         order = request.match_info["order"]
         side = request.query.get("side", "")
         if request.match_info["kind"] in ("invoice", "credit-note"):
-            admin.require(request, Permission.INVOICES_READ)
+            admin.require_operation(request, ExportOrderDocument)
         order_path = f"/admin/orders/{order}" + (f"?side={side}" if side in set(OrderSide) else "")
 
         def find_thread_id(tx: Transaction) -> bytes:
@@ -93,9 +95,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.form("", save_settings, SetInvoiceSettings)
     void_path = "/admin/orders/{order}/invoice/{invoice}/void"
     yield operation_route(admin, void_path, VoidInvoice, SALE_URL, ORDER_UPDATED)
-    yield admin.page_route("/admin/orders/{order}/{kind:order|confirmation}", show_document, Permission.ORDERS_READ)
+    yield admin.page_route("/admin/orders/{order}/{kind:order|confirmation}", show_document, GetOrder)
     yield admin.page_route(
-        "/admin/orders/{order}/{kind:packing-slip|invoice|credit-note}/{number}", show_document, Permission.ORDERS_READ
+        "/admin/orders/{order}/{kind:packing-slip|invoice|credit-note}/{number}", show_document, GetOrder
     )
 
 

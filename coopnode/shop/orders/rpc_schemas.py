@@ -465,6 +465,11 @@ class SubmitOrderAction(RpcRequest[OrderView], tag="order.submit_action"):
     ship_unpaid: bool = False
     """Confirms a shipment for an order that still awaits its payment in advance."""
 
+    @classmethod
+    def for_seller(cls, action: str) -> SubmitOrderAction:
+        """Return a sample request, for a route that sends only this action."""
+        return cls("", action, side="seller")
+
     def list_permissions(self) -> list[Permission]:
         """Return the buyer's permission, the seller's for this action, or both if the side is left open."""
         by_side = {

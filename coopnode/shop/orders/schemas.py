@@ -1,8 +1,4 @@
-"""API schemas for orders.
-
-An estimate is computed locally from the sellers' published records and is not binding. Checkout sends the orders to the
-sellers; anyone with the resulting access token can then act as the buyer.
-"""
+"""API schemas for orders."""
 
 from __future__ import annotations
 

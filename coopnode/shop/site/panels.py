@@ -72,4 +72,4 @@ def _list_modules(slot: str) -> list[Module]:
 
 @cache
 def _find_builder(module: Module, slot: str) -> Callable[[PanelPage], Mapping[str, object]] | None:
-    return getattr(module.import_file("panels"), slot, None) if (module.directory / "panels.py").exists() else None
+    return getattr(module.import_file("panels"), slot, None) if module.has_file("panels") else None

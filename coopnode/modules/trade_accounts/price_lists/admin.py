@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.trade_accounts.price_lists import files
 from coopnode.modules.trade_accounts.price_lists import rpc_schemas as schemas
@@ -146,7 +145,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route(
         PATH + "/{action:import|customers|add|remove}",
         change_price_list,
-        Permission.CUSTOMER_PRICES_WRITE,
+        schemas.ImportPriceList,
         max_bytes=MAX_UPLOAD_BYTES,
     )
 

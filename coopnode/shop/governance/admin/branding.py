@@ -8,8 +8,7 @@ from dataclasses import replace
 from aiohttp import web
 
 from coopnode.common.branding import BRANDING_PARAMETER, CoopBranding, parse_branding, read_branding
-from coopnode.common.permissions import Permission
-from coopnode.node.governance.rpc_schemas import CreateProposal, SetPolicyEffect
+from coopnode.node.governance.rpc_schemas import CreateProposal, GetPolicyParameter, SetPolicyEffect
 from coopnode.shop.products.admin.images import MAX_UPLOAD_BYTES, ImageUploader
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.forms import FormErrors
@@ -54,5 +53,5 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await page.render(request, form, errors)
 
     page = AdminPage(admin, PATH, "admin/branding.html", load)
-    yield page.route(Permission.GOVERNANCE_READ)
+    yield page.route(GetPolicyParameter)
     yield admin.form_route(PATH, propose_branding, CreateProposal, max_bytes=MAX_UPLOAD_BYTES)

@@ -10,7 +10,6 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
-from coopnode.common.permissions import Permission
 from coopnode.common.qr import read_qr_code
 from coopnode.common.rpc import RpcRequest
 from coopnode.node.governance.members.rpc_schemas import CreateCoop, JoinCoop
@@ -25,6 +24,7 @@ from coopnode.shop.site import rendering
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.forms import FormErrors
 from coopnode.shop.site.redirects import see_other
+from coopnode.shop.site.web_operations import ShowOverview
 from coopnode.shop.users import admin_sessions
 
 PATH = "/admin/coop"
@@ -121,5 +121,5 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     await admin.execute(request, operation)
         return await render(request, form, errors) if errors else see_other(PATH)
 
-    yield admin.page_route(PATH, show_joining, Permission.ADMIN_ACCESS)
-    yield admin.form_route(PATH, start_coop, Permission.GOVERNANCE_VOTE, max_bytes=MAX_IMAGE_BYTES)
+    yield admin.page_route(PATH, show_joining, ShowOverview)
+    yield admin.form_route(PATH, start_coop, JoinCoop, max_bytes=MAX_IMAGE_BYTES)

@@ -8,7 +8,6 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import _, translate_message
-from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.storage import Transaction
@@ -19,6 +18,7 @@ from coopnode.shop.invoices.operations import load_document
 from coopnode.shop.orders import descriptions
 from coopnode.shop.orders.operations import find_order
 from coopnode.shop.orders.rpc_schemas import GetOrder, OrderView, SubmitOrderAction
+from coopnode.shop.orders.web_operations import PrintOrders
 from coopnode.shop.site.admin import lists
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.flash import flash
@@ -87,9 +87,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/orders_print.html", build)
 
     yield admin.form_route(f"{PATH}/accept", accept, SubmitOrderAction)
-    yield admin.form_route(f"{PATH}/ship", ship, Permission.SHIPMENTS_WRITE)
-    yield admin.form_route(f"{PATH}/print", open_print_view, Permission.ORDERS_READ)
-    yield admin.page_route(f"{PATH}/print", show_print_view, Permission.ORDERS_READ)
+    yield admin.form_route(f"{PATH}/ship", ship, SubmitOrderAction.for_seller("shipment"))
+    yield admin.form_route(f"{PATH}/print", open_print_view, PrintOrders)
+    yield admin.page_route(f"{PATH}/print", show_print_view, PrintOrders)
 
 
 def _name_order(number: str, customer: str) -> str:

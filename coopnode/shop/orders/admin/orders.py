@@ -17,7 +17,6 @@ from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.inputs import parse_date_ms
 from coopnode.common.money import parse_price_input
-from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.node.server.api import catalog
 from coopnode.node.server.headers import start_download
@@ -30,6 +29,7 @@ from coopnode.shop.orders import rpc_schemas, saved_replies
 from coopnode.shop.orders.admin import staff_orders
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.shop.orders.rpc_schemas import GetOrder
+from coopnode.shop.orders.web_operations import ShowPurchases, SubmitOrderForm
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
 from coopnode.shop.site.admin import lists
 from coopnode.shop.site.admin.auth import AdminAuth, Form
@@ -173,7 +173,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield replies.action("", rpc_schemas.SetSavedReply, flash("reply_saved", "Reply saved."))
     yield replies.button("/remove", rpc_schemas.RemoveSavedReply, REMOVED)
     yield admin.page_route(f"{PATH}/{{order}}", show_order, rpc_schemas.GetOrder)
-    yield admin.form_route(f"{PATH}/{{order}}", post_order_event, Permission.ORDERS_READ)
+    yield admin.form_route(f"{PATH}/{{order}}", post_order_event, SubmitOrderForm)
     page = AdminPage(admin, PATH + "/{order}", "admin/order.html", load_order)
     yield page.action("/refund", RefundCardPayment, _REFUND_REQUESTED, _parse_refund, to=PATH + "/{order}?side=seller")
     erased = flash("erased", "The name and address have been erased.")
@@ -214,7 +214,7 @@ async def _parse_filters(admin: AdminAuth, request: web.Request) -> rpc_schemas.
 def require_read_access(admin: AdminAuth, request: web.Request, side: str) -> None:
     """End the request with 403 if the orders on *side* are purchases and the user may read only sales."""
     if side == OrderSide.BUYER:
-        admin.require(request, Permission.PURCHASING_READ)
+        admin.require_operation(request, ShowPurchases)
 
 
 def parse_event_data(form: Form) -> Json:

@@ -13,7 +13,6 @@ from yarl import URL
 
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError
-from coopnode.common.permissions import Permission
 from coopnode.common.rpc import parse_request
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
@@ -113,7 +112,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     yield admin.page_route(INVENTORY_PATH, list_inventory, ListInventory)
     yield admin.form_route(f"{INVENTORY_PATH}/quantity", set_quantity, SetStock)
-    yield admin.form_route(f"{INVENTORY_PATH}/bulk/set_stock", update_products, Permission.STOCK_WRITE)
+    yield admin.form_route(f"{INVENTORY_PATH}/bulk/set_stock", update_products, UpdateProducts([], "set_stock"))
     for name in ("publish", "unpublish", "delete", "set_price", "set_category"):
         yield admin.form_route(f"{INVENTORY_PATH}/bulk/{name}", update_products, UpdateProducts)
     yield from _create_export_routes(admin)

@@ -13,14 +13,13 @@ from aiohttp import web
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import _
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
-from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.node.catalog import barcode_lookup
 from coopnode.node.catalog.barcode_lookup import BarcodeLookupResult
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.catalog.variants import MAX_OPTIONS
-from coopnode.node.inventory.rpc_schemas import GetProductVariants, SaveProduct
+from coopnode.node.inventory.rpc_schemas import GetInventoryItem, GetProductVariants, SaveProduct
 from coopnode.node.server.request_bodies import read_posted_form
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import ALLERGENS
@@ -152,5 +151,5 @@ class ProductEditor:
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes of the product editor."""
     editor = ProductEditor(admin)
-    yield admin.page_route(EDITOR_PATH, editor.show, Permission.PRODUCTS_READ)
-    yield admin.form_route(EDITOR_PATH, editor.submit, Permission.PRODUCTS_WRITE, max_bytes=MAX_FORM_BYTES)
+    yield admin.page_route(EDITOR_PATH, editor.show, GetInventoryItem)
+    yield admin.form_route(EDITOR_PATH, editor.submit, SaveProduct, max_bytes=MAX_FORM_BYTES)

@@ -1,7 +1,8 @@
 """Access control and shared helpers for admin pages.
 
 Every admin route is registered through `page_route`, `form_route` or `upload_route`. They check the host, session,
-permission and CSRF token, ask for fresh authentication, and write the audit log.
+permission and CSRF token, ask for fresh authentication, and write the audit log. A route names the operation that it
+runs or shows, whose declaration decides all of this.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from aiohttp import hdrs, web
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
 from coopnode.common.permissions import Permission
-from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name
+from coopnode.common.rpc import DeclaredOperation, ResultT, RpcRequest, get_operation_name, list_required_permissions
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.runtime import audit
@@ -42,8 +43,6 @@ from coopnode.shop.users.tables.users import UserRow, UserTable
 Form = Mapping[str, str]
 PageHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 FormHandler = Callable[[web.Request, Form], Awaitable[web.StreamResponse]]
-Access = Permission | type[RpcRequest[Any]]
-"""Who may use a route: whoever may run an operation or, for a route without one of its own, has a permission."""
 ACCOUNT_PATH = "/admin/account"
 CONFIRM_PATH = "/admin/confirm"
 LOGOUT_PATH = "/admin/logout"
@@ -71,8 +70,8 @@ class AdminAuth:
 
     # Routes
 
-    def page_route(self, path: str, handler: PageHandler, access: Access, *, fresh: bool = False) -> web.RouteDef:
-        """Return a GET route that requires *access*. For *fresh*, see `require_fresh`. Downloads are audited."""
+    def page_route(self, path: str, handler: PageHandler, operation: DeclaredOperation) -> web.RouteDef:
+        """Return a GET route for those who may run *operation*. Downloads are audited."""
 
         async def handle(request: web.Request) -> web.StreamResponse:
             csrf.check_host(request, self.node.context.config.public_url)
@@ -80,7 +79,7 @@ class AdminAuth:
             if current is None:
                 return mark_no_store(see_other("/login", next=request.rel_url.raw_path_qs))
             request[_STATE_KEY] = self._create_state(request, current)
-            return await self._run(request, None, partial(handler, request), access, fresh=fresh)
+            return await self._run(request, None, partial(handler, request), operation)
 
         return web.get(path, handle)
 
@@ -88,39 +87,39 @@ class AdminAuth:
         self,
         path: str,
         handler: FormHandler,
-        access: Access,
+        operation: DeclaredOperation,
         *,
-        fresh: bool = False,
         max_bytes: int = MAX_BODY_BYTES,
     ) -> web.RouteDef:
-        """Return a POST route that requires *access* and a valid CSRF token, and that writes the audit log.
+        """Return a POST route for those who may run *operation*. It checks the CSRF token and writes the audit log.
 
-        For *fresh*, see `require_fresh`. *max_bytes* allows a larger form.
+        *max_bytes* allows a larger form.
         """
-        permission = access if isinstance(access, Permission) else access.permission
+        permissions = list_required_permissions(operation)
 
         async def handle(request: web.Request) -> web.StreamResponse:
             current = await self.require_login(request)
-            await read_posted_form(request, max_bytes if current.can(permission) else MAX_BODY_BYTES, is_staff=True)
+            is_allowed = all(map(current.can, permissions))
+            await read_posted_form(request, max_bytes if is_allowed else MAX_BODY_BYTES, is_staff=True)
             form = await read_form(request)
             # Checked again because a client can hold back the body until its user has been removed.
             request[_STATE_KEY] = self._create_state(request, await self.require_login(request))
             csrf.check_csrf_token(self.get_session_token(request), form)
             if SAVED_FORM_FIELD in form and path != CONFIRM_PATH:
                 form = self._restore_form(request, form[SAVED_FORM_FIELD])
-            return await self._run(request, form, partial(handler, request, form), access, fresh=fresh)
+            return await self._run(request, form, partial(handler, request, form), operation)
 
         return web.post(path, handle)
 
-    def upload_route(self, path: str, handler: PageHandler, access: Access, *, fresh: bool = False) -> web.RouteDef:
+    def upload_route(self, path: str, handler: PageHandler, operation: DeclaredOperation) -> web.RouteDef:
         """Like `form_route`, for a handler that streams the body and therefore checks the CSRF token itself.
 
-        An upload is not kept while the user authenticates again, so make the page with the form `fresh` too.
+        An upload is not kept while the user authenticates again, so give the page with the form the same operation.
         """
 
         async def handle(request: web.Request) -> web.StreamResponse:
             request[_STATE_KEY] = self._create_state(request, await self.require_login(request))
-            return await self._run(request, None, partial(handler, request), access, fresh=fresh)
+            return await self._run(request, None, partial(handler, request), operation)
 
         return web.post(path, handle)
 
@@ -128,30 +127,22 @@ class AdminAuth:
         self,
         request: web.Request,
         form: Form | None,
-        call: partial[Awaitable[web.StreamResponse]],
-        access: Access,
-        *,
-        fresh: bool,
+        call: Callable[[], Awaitable[web.StreamResponse]],
+        operation: DeclaredOperation,
     ) -> web.StreamResponse:
         """Run a handler if the user may, and record the outcome unless an operation has done so."""
-        if isinstance(access, Permission):
-            action = f"{call.func.__module__.removesuffix('.admin').rpartition('.')[2]}.{call.func.__name__}"
-            permission = access
-        else:
-            action = get_operation_name(access)
-            permission = access.permission
-            fresh |= access.sensitive_action is not None
+        action = get_operation_name(operation if isinstance(operation, type) else type(operation))
         state = request[_STATE_KEY]
         is_post = request.method == "POST"
         outcome = AuditOutcome.FAILED
         is_audited = is_post and request.path != CONFIRM_PATH
         try:
             if not state.current.needs_second_factor:
-                self.require(request, permission)
+                state.actor.require(*list_required_permissions(operation))
             elif "/".join(request.path.split("/")[:3]) not in (ACCOUNT_PATH, CONFIRM_PATH, LOGOUT_PATH):
                 outcome = AuditOutcome.DENIED
                 return mark_no_store(see_other(ACCOUNT_PATH))
-            if fresh:
+            if _is_sensitive(operation):
                 self.require_fresh(request)
             response = await call()
             if is_post:
@@ -191,7 +182,7 @@ class AdminAuth:
         operation: RpcRequest[ResultT],
         run: Callable[[Any], Awaitable[ResultT]] | None = None,
     ) -> ResultT:
-        """Call `NodeRuntime.execute_as` for the user. It can end the request as `require` and `require_fresh` do."""
+        """Call `NodeRuntime.execute_as` for the user. It can end the request as `require_operation` does."""
         return await self.node.execute_as(request[_STATE_KEY].actor, operation, run)
 
     def get_user(self, request: web.Request) -> UserRow:
@@ -202,13 +193,9 @@ class AdminAuth:
         """Return whether the user has all the permissions. Templates have `can("orders:read")`."""
         return request[_STATE_KEY].current.permissions.issuperset(permissions)
 
-    def require(self, request: web.Request, permission: Permission) -> None:
-        """End the request with 403 unless the user has a permission beyond the route's own."""
-        request[_STATE_KEY].actor.require(permission)
-
-    def require_operation(self, request: web.Request, operation: RpcRequest[Any]) -> None:
+    def require_operation(self, request: web.Request, operation: DeclaredOperation) -> None:
         """End the request as `execute` would if the user may not run an operation, without running it."""
-        request[_STATE_KEY].actor.require(*operation.list_permissions(), fresh=operation.is_sensitive())
+        request[_STATE_KEY].actor.require(*list_required_permissions(operation), fresh=_is_sensitive(operation))
 
     def require_fresh(self, request: web.Request) -> None:
         """Mark the request as sensitive, so that the owner is notified if it succeeds. Call it before any change.
@@ -400,3 +387,7 @@ def _get_tenant_name(config: NodeConfig) -> str:
     parts = urlsplit(config.public_url)
     name = parts.path.strip("/").rpartition("/")[2] or (parts.hostname or "").partition(".")[0]
     return name if config.hosting_url else ""
+
+
+def _is_sensitive(operation: DeclaredOperation) -> bool:
+    return operation.sensitive_action is not None if isinstance(operation, type) else operation.is_sensitive()

@@ -8,7 +8,6 @@ from aiohttp import web
 
 from coopnode.common.features import find_owner
 from coopnode.common.i18n import _, format_month
-from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.node.catalog import publication_status
 from coopnode.node.catalog.queries import CatalogReader
@@ -49,6 +48,7 @@ from coopnode.shop.site.admin.forms import FormErrors
 from coopnode.shop.site.admin.pages import AdminPage, PageValues
 from coopnode.shop.site.flash import flash
 from coopnode.shop.site.redirects import see_other
+from coopnode.shop.site.web_operations import ShowOverview
 
 MAX_DASHBOARD_ITEMS = 5
 """Pending items shown on the dashboard. The rest are on their own pages."""
@@ -123,7 +123,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             await admin.execute(request, ReconnectToCoop(form.get("invitation", "")))
         return await health.render(request, form, errors) if errors else see_other(health.path, done=_RECONNECTED)
 
-    yield admin.page_route("/admin", show_dashboard, Permission.ADMIN_ACCESS)
+    yield admin.page_route("/admin", show_dashboard, ShowOverview)
     health = AdminPage(admin, "/admin/health", "admin/health.html", load_health)
     yield health.route(GetStatus)
     yield health.form("/reconnect", reconnect, ReconnectToCoop)

@@ -9,7 +9,6 @@ from datetime import UTC, datetime
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.permissions import Permission
 from coopnode.node.governance.members.rpc_schemas import (
     GetKey,
     GetRecoverySheet,
@@ -84,4 +83,4 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.form("/rotate", rotate_key, RotateKey)
     yield page.form("/lost-sheet", replace_sheet, ReplaceRecoverySheet)
     yield page.form("/passphrase", set_passphrase, SetKeyPassphrase)
-    yield admin.form_route(f"{PATH}/recovery-sheet", download_recovery_sheet, Permission.SECURITY_WRITE)
+    yield admin.form_route(f"{PATH}/recovery-sheet", download_recovery_sheet, GetRecoverySheet)

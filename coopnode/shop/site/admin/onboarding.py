@@ -10,7 +10,6 @@ from msgspec import Struct
 from coopnode.common.config import SETTINGS
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message, find_zone
-from coopnode.common.permissions import Permission
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.runtime.backups.status import build_backup_report
 from coopnode.node.runtime.connectivity.address_test import is_publicly_reachable
@@ -29,6 +28,7 @@ from coopnode.shop.shipping.operations import list_shipping_methods
 from coopnode.shop.shipping.rpc_schemas import ListShippingMethods
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.redirects import see_other
+from coopnode.shop.site.web_operations import HideChecklist
 
 HIDDEN_KEY = "setup_checklist_hidden"
 
@@ -95,4 +95,4 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.node.write(lambda tx: tx.meta.set(HIDDEN_KEY, b"1"))
         return see_other("/admin")
 
-    yield admin.form_route("/admin/checklist/hide", hide_checklist, Permission.SETTINGS_WRITE)
+    yield admin.form_route("/admin/checklist/hide", hide_checklist, HideChecklist)

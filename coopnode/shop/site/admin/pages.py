@@ -21,12 +21,12 @@ from msgspec.structs import asdict
 
 from coopnode.common.errors import NodeError, ParseError
 from coopnode.common.inputs import iter_input_fields
-from coopnode.common.rpc import RequestT, RpcRequest
+from coopnode.common.rpc import DeclaredOperation, RequestT, RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.server.request_bodies import MAX_BODY_BYTES
 from coopnode.node.storage import Transaction
-from coopnode.shop.site.admin.auth import Access, AdminAuth, Form, FormHandler
+from coopnode.shop.site.admin.auth import AdminAuth, Form, FormHandler
 from coopnode.shop.site.admin.forms import FormErrors, FormValues, parse_form
 from coopnode.shop.site.redirects import see_other
 from coopnode.shop.site.rendering import ContextBuilder
@@ -84,14 +84,9 @@ class AdminPage(Struct, frozen=True):
     inputs: type[Struct] | None = None
     """The request whose fields the template shows with `forms.input`."""
 
-    def route(self, access: Access) -> web.RouteDef:
-        """Return the GET route."""
-
-        @wraps(self.load, updated=())
-        async def show(request: web.Request) -> web.StreamResponse:
-            return await self.render(request)
-
-        return self.admin.page_route(self.path, show, access)
+    def route(self, operation: DeclaredOperation) -> web.RouteDef:
+        """Return the GET route, for those who may run *operation*."""
+        return self.admin.page_route(self.path, self.render, operation)
 
     def action(
         self,
@@ -112,11 +107,17 @@ class AdminPage(Struct, frozen=True):
         return operation_route(self.admin, self.path + suffix, request_type, self._get_url_format(), done)
 
     def form(
-        self, suffix: str, handler: FormHandler, access: Access, *, refill: bool = True, max_bytes: int = MAX_BODY_BYTES
+        self,
+        suffix: str,
+        handler: FormHandler,
+        operation: DeclaredOperation,
+        *,
+        refill: bool = True,
+        max_bytes: int = MAX_BODY_BYTES,
     ) -> web.RouteDef:
         """Return the POST route for a hand-written handler. See `catch`."""
         return self.admin.form_route(
-            self.path + suffix, self.catch(handler, refill=refill), access, max_bytes=max_bytes
+            self.path + suffix, self.catch(handler, refill=refill), operation, max_bytes=max_bytes
         )
 
     def catch(self, handler: FormHandler, *, refill: bool = True) -> FormHandler:

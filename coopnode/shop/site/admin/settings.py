@@ -12,7 +12,6 @@ from msgspec import Struct
 
 from coopnode.common.config import HTTPS_AUTO, SETTINGS, NodeConfig, update_setting
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.common.setting_changes import format_setting, parse_setting
 from coopnode.common.setting_definitions import SettingSection, SettingValue
@@ -21,10 +20,12 @@ from coopnode.node.runtime.backups.status import build_backup_report
 from coopnode.node.runtime.connectivity import report as connectivity
 from coopnode.node.runtime.connectivity.address_test import run_address_test
 from coopnode.node.runtime.node_runtime import NodeRuntime
-from coopnode.node.runtime.rpc_schemas import CopyShop, ExportHeldBackup, VerifyRecoverySheet
+from coopnode.node.runtime.rpc_schemas import CopyShop, ExportHeldBackup, RestartNode, VerifyRecoverySheet
 from coopnode.node.runtime.settings import TRIAL_MINUTES
 from coopnode.node.server.shutdown import SHUTDOWN_KEY
 from coopnode.shop.notifications.channels import send_test_notification
+from coopnode.shop.notifications.rpc_schemas import SendTestNotification
+from coopnode.shop.site import web_operations
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.forms import FormErrors
 from coopnode.shop.site.admin.onboarding import get_node_notices
@@ -161,14 +162,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Link to the settings pages that the user may open."""
         return await admin.render_page(request, "admin/settings/overview.html", {})
 
-    yield admin.page_route(PATH, show_overview, Permission.ADMIN_ACCESS)
-    yield admin.page_route(general.path, general.show, Permission.SETTINGS_READ)
-    yield admin.form_route(general.path, general.save, Permission.SETTINGS_WRITE)
+    yield admin.page_route(PATH, show_overview, web_operations.ShowOverview)
+    yield admin.page_route(general.path, general.show, web_operations.ShowGeneralSettings)
+    yield admin.form_route(general.path, general.save, web_operations.SaveGeneralSettings)
     for page in (email, address, backups, advanced):
-        yield admin.page_route(page.path, page.show, Permission.SECURITY_WRITE)
-        yield admin.form_route(page.path, page.save, Permission.SECURITY_WRITE, fresh=True)
-    yield admin.form_route(f"{email.path}/test", send_test_email, Permission.SECURITY_WRITE)
-    yield admin.form_route(f"{address.path}/test", check_address, Permission.SECURITY_WRITE)
+        yield admin.page_route(page.path, page.show, web_operations.ShowNodeSettings)
+        yield admin.form_route(page.path, page.save, web_operations.SaveNodeSettings)
+    yield admin.form_route(f"{email.path}/test", send_test_email, SendTestNotification)
+    yield admin.form_route(f"{address.path}/test", check_address, web_operations.CheckAddress)
     yield from _create_backup_routes(admin, backups)
     yield from _create_restart_routes(admin)
 
@@ -210,7 +211,7 @@ def _create_backup_routes(admin: AdminAuth, page: SettingsPage) -> Iterator[web.
     yield admin.form_route(f"{path}/test", test_sheet, VerifyRecoverySheet)
     yield admin.form_route(f"{path}/export", export_held_backup, ExportHeldBackup)
     yield admin.form_route(f"{path}/create", back_up, CopyShop)
-    yield admin.form_route(f"{path}/download", download_backup, Permission.SECURITY_WRITE, fresh=True)
+    yield admin.form_route(f"{path}/download", download_backup, web_operations.DownloadBackup)
 
 
 def _create_restart_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -234,8 +235,8 @@ def _create_restart_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         node.settings.confirm()
         return see_other("/admin", done=_SETTINGS_SAVED)
 
-    yield admin.form_route(f"{PATH}/restart", restart, Permission.SETTINGS_WRITE)
-    yield admin.form_route(f"{PATH}/confirm", confirm, Permission.SECURITY_WRITE)
+    yield admin.form_route(f"{PATH}/restart", restart, RestartNode)
+    yield admin.form_route(f"{PATH}/confirm", confirm, web_operations.ConfirmNodeSettings)
 
 
 def _read_field(form: Form, name: str) -> str | None:

@@ -10,7 +10,6 @@ from markupsafe import Markup
 from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.permissions import Permission
 from coopnode.common.qr import render_qr_svg
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
@@ -20,7 +19,7 @@ from coopnode.shop.site.admin.forms import FormErrors
 from coopnode.shop.site.flash import flash
 from coopnode.shop.site.redirects import see_other
 from coopnode.shop.site.rendering import SESSION_TOKEN_KEY
-from coopnode.shop.users import admin_sessions, passkeys, passwords, totp
+from coopnode.shop.users import admin_sessions, passkeys, passwords, totp, web_operations
 from coopnode.shop.users.tables.sessions import SessionTable
 from coopnode.shop.users.tables.users import UserRow, UserTable
 
@@ -106,12 +105,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.node.write(end)
         return see_other(PATH, done=flash("ended", "That browser has been logged out."))
 
-    yield admin.page_route(PATH, show_account, Permission.ADMIN_ACCESS)
-    yield admin.form_route(f"{PATH}/password", set_password, Permission.ADMIN_ACCESS, fresh=True)
-    yield admin.form_route(f"{PATH}/password/remove", remove_password, Permission.ADMIN_ACCESS, fresh=True)
-    yield admin.form_route(f"{PATH}/passkeys", add_passkey, Permission.ADMIN_ACCESS, fresh=True)
-    yield admin.form_route(f"{PATH}/passkeys/remove", remove_passkey, Permission.ADMIN_ACCESS, fresh=True)
-    yield admin.form_route(f"{PATH}/sessions/end", end_session, Permission.ADMIN_ACCESS)
+    yield admin.page_route(PATH, show_account, web_operations.ShowAccount)
+    yield admin.form_route(f"{PATH}/password", set_password, web_operations.SetPassword)
+    yield admin.form_route(f"{PATH}/password/remove", remove_password, web_operations.RemovePassword)
+    yield admin.form_route(f"{PATH}/passkeys", add_passkey, web_operations.AddPasskey)
+    yield admin.form_route(f"{PATH}/passkeys/remove", remove_passkey, web_operations.RemovePasskey)
+    yield admin.form_route(f"{PATH}/sessions/end", end_session, web_operations.EndSession)
     yield from _create_totp_routes(admin)
 
 
@@ -151,10 +150,10 @@ def _create_totp_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             admin, request, lambda tx, user: totp.replace_recovery_codes(tx, admin.node.context.env, user)
         )
 
-    yield admin.page_route(f"{PATH}/totp", show_totp_setup, Permission.ADMIN_ACCESS)
-    yield admin.form_route(f"{PATH}/totp", enable_totp, Permission.ADMIN_ACCESS, fresh=True)
-    yield admin.form_route(f"{PATH}/totp/remove", disable_totp, Permission.ADMIN_ACCESS, fresh=True)
-    yield admin.form_route(f"{PATH}/recovery-codes", replace_recovery_codes, Permission.ADMIN_ACCESS, fresh=True)
+    yield admin.page_route(f"{PATH}/totp", show_totp_setup, web_operations.ShowAccount)
+    yield admin.form_route(f"{PATH}/totp", enable_totp, web_operations.EnableTotp)
+    yield admin.form_route(f"{PATH}/totp/remove", disable_totp, web_operations.DisableTotp)
+    yield admin.form_route(f"{PATH}/recovery-codes", replace_recovery_codes, web_operations.ReplaceRecoveryCodes)
 
 
 async def _change_credentials(admin: AdminAuth, request: web.Request, change: CredentialChange) -> web.Response:

@@ -34,6 +34,7 @@ from coopnode.shop.users import admin_sessions, passkeys, passwords, totp, users
 from coopnode.shop.users.destinations import get_passkey_key, get_password_key
 from coopnode.shop.users.login_throttle import LoginThrottle
 from coopnode.shop.users.tables.users import UserRow, UserTable
+from coopnode.shop.users.web_operations import ConfirmIdentity, LogOut
 
 ADMIN_HOME = "/admin"
 DEVICE_COOKIE_MAX_AGE_S = 365 * 86_400
@@ -132,8 +133,8 @@ def create_routes(admin: auth.AdminAuth) -> Iterator[web.RouteDef]:
     yield web.get("/login", show_login)
     yield web.get("/login/{token}", show_login)
     yield web.post("/login", log_in)
-    yield admin.form_route(auth.CONFIRM_PATH, confirm_identity, Permission.ADMIN_ACCESS)
-    yield admin.form_route(auth.LOGOUT_PATH, log_out, Permission.ADMIN_ACCESS)
+    yield admin.form_route(auth.CONFIRM_PATH, confirm_identity, ConfirmIdentity)
+    yield admin.form_route(auth.LOGOUT_PATH, log_out, LogOut)
 
 
 def _needs_credentials(tx: Transaction, user_id: int) -> bool:
