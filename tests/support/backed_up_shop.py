@@ -13,11 +13,8 @@ from coopnode.shop.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
 from coopnode.shop.orders.rpc_schemas import CreateOrder
 from coopnode.shop.orders.schemas import OrderItemInput
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
-from tests.support.backed_up_node import BackedUpNode
-from tests.support.backed_up_node import run_backed_up_node
-from tests.support.order_environment import BILLING
-from tests.support.order_environment import FLOUR
-from tests.support.order_environment import INVOICE_SETTINGS
+from tests.support.backed_up_node import BackedUpNode, run_backed_up_node
+from tests.support.order_environment import BILLING, FLOUR, INVOICE_SETTINGS
 from tests.support.rpc import rpc
 
 

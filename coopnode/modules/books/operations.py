@@ -151,7 +151,7 @@ def _list_warnings(tx: Transaction, context: NodeContext, books: service.Books) 
         warnings.append(Message("A backup was restored. Later sales may be lost: compare with your last export."))
         if books.differs_from_closing:
             warnings.append(Message("Not all entries of a closed period are back. Its original export stays valid."))
-    return warnings + (_list_restore_faults(MessageBox(tx, context)) if restored_ms else [])
+    return warnings + (_list_restore_faults(tx, context) if restored_ms else [])
 
 
 def _write_zip(

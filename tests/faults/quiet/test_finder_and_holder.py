@@ -43,11 +43,8 @@ from coopnode.protocol.p2p import tunnel
 from coopnode.shop.cart import checkout
 from coopnode.shop.orders.rpc_schemas import CreateOrder, CustomerDetails
 from coopnode.shop.orders.schemas import OrderItemInput
-from tests.support.backed_up_node import SHEET
-from tests.support.backed_up_node import configure
-from tests.support.backed_up_node import patient_rounds
-from tests.support.backed_up_shop import BackedUpShop
-from tests.support.backed_up_shop import shop
+from tests.support.backed_up_node import SHEET, configure, patient_rounds
+from tests.support.backed_up_shop import BackedUpShop, shop
 from tests.support.backups import get_sheet, write_file
 from tests.support.cli_runner import NodeCli
 from tests.support.network import run_cluster, wait_until

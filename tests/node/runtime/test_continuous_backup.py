@@ -50,11 +50,7 @@ from coopnode.shop.notifications.security import get_backup_warnings
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel
 from coopnode.shop.orders.rpc_schemas import CreateOrder
 from coopnode.shop.orders.schemas import OrderItemInput
-from tests.support.backed_up_node import BackedUpNode
-from tests.support.backed_up_node import SHEET
-from tests.support.backed_up_node import configure
-from tests.support.backed_up_node import patient_rounds
-from tests.support.backed_up_node import shop
+from tests.support.backed_up_node import SHEET, BackedUpNode, configure, patient_rounds, shop
 from tests.support.backups import get_sheet, write_file
 from tests.support.cli_runner import NodeCli
 from tests.support.network import LiveNode, run_cluster, wait_until
