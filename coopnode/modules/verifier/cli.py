@@ -16,7 +16,6 @@ import click
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.cli import output
 from coopnode.node.cli.context import json_option, with_examples
-from coopnode.protocol.messaging.messages import is_guest_party
 
 if TYPE_CHECKING:
     from coopnode.protocol.goal_rooms.testimonial import SignedTestimonial
@@ -155,7 +154,7 @@ def _describe_offer(offer_proof: VerifiedOffer) -> VerifiedClaim:
 def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
     """Describe an order and its status, given the order's verified proof."""
     from coopnode.common.money import format_minor
-    from coopnode.protocol.messaging.messages import get_party_member_id
+    from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
     from coopnode.shop.payments.views import list_signed_accounts, list_signed_urls
 
     order = order_proof.order
@@ -199,7 +198,7 @@ def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
 
 def _describe_testimonial(testimonial: SignedTestimonial, state_proof: VerifiedState) -> VerifiedClaim:
     """Describe a buyer's testimonial, given its verified proof."""
-    from coopnode.protocol.messaging.messages import get_party_member_id
+    from coopnode.protocol.messaging.messages import get_party_member_id, is_guest_party
 
     buyer = get_party_member_id(testimonial.buyer)
     subject = testimonial.subject_id.hex()

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import dataclasses
+import os
 import shutil
 from functools import partial
 from hashlib import sha256
+from itertools import product
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -36,7 +38,10 @@ from coopnode.node.storage.engines import open_read_only
 from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol import backups
 from coopnode.protocol.backups import MAX_NUMBER, LogPosition, format_name
+from coopnode.protocol.crypto import signing
 from coopnode.protocol.crypto.identity import IdentityStatement, encode_identity_body, resolve_identity
+from coopnode.protocol.crypto.keys import derive_public_key
+from coopnode.protocol.encoding import encode
 from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, CoopState
 from coopnode.protocol.limits import EPOCHS_PER_ERA
 from coopnode.protocol.p2p import tunnel
@@ -454,7 +459,8 @@ async def test_holder_who_lies_is_named_and_costs_little_time(
     )
     assert shop.list_restored_orders() == {order}
     assert wasted_ms <= 38_000
-    assert ["at cora" in str(problem) for problem in result.problems] == [True] * (lie != "never answers")
+    expected = [] if lie == "never answers" else ["at cora", "--patient"]
+    assert all(text in str(problem) for text, problem in zip(expected, result.problems, strict=True))
 
 
 @pytest.mark.parametrize("is_other_holder_off", [False, True])
@@ -524,6 +530,18 @@ async def test_member_cannot_write_a_backup_that_the_sheet_opens(shop: BackedUpS
         await shop.restore(str(export))
 
 
+def sign_again(source: LogDirectory, target: LogDirectory, seed: bytes) -> None:
+    """Copy all logs with their ciphertexts, under another signing key."""
+    for name, size in source.get_sizes().items():
+        at = LogPosition(name)
+        for entry in source.iter_entries(name, size):
+            header = [name, at.number, at.offset, at.previous_id, derive_public_key(seed)]
+            body = encode([*header, entry.wrapped_key, entry.nonce, entry.ciphertext])
+            signed = signing.sign_object(backups.BACKUP_DOMAIN, signing.NO_COOP, body, seed)
+            target.append(name, at.offset, backups._prefix_length(signed), Environment().now_ms())
+            at = at.advance(signed)
+
+
 @pytest.mark.parametrize("is_stalling", [False, True])
 async def test_member_who_claims_the_recovery_key_is_named_and_stops_no_restore(
     shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch, is_stalling: bool
@@ -532,6 +550,7 @@ async def test_member_who_claims_the_recovery_key_is_named_and_stops_no_restore(
     await shop.back_up()
     bert = shop.cluster["bert"]
     bert_id = bert.context.member_id
+    first_seed = bert.context.keys.signing_seed
     stolen = {"next_hash": shop.anna.context.keys.identity.current.next_hash}
     with patch(
         "coopnode.protocol.crypto.identity.encode_identity_body", lambda **body: encode_identity_body(**body | stolen)
@@ -542,11 +561,13 @@ async def test_member_who_claims_the_recovery_key_is_named_and_stops_no_restore(
     )
     forged = holder.get_directory(bert.data_dir, bert_id)
     forge_backup(shop, forged.path)
+    slow_logs = forged.get_sizes()
     await shop.cluster.stop("anna")
+    sign_again(holder.get_directory(bert.data_dir, shop.anna.context.member_id), forged, first_seed)
     read = MemberStore.read
 
     async def stall(store: MemberStore, name: str, offset: int, size: int) -> bytes:
-        if name in forged.get_sizes():
+        if name in slow_logs:
             await asyncio.Future()
         return await read(store, name, offset, size)
 
@@ -562,7 +583,7 @@ async def test_old_roster_hides_no_holder(tmp_path: Path, monkeypatch: pytest.Mo
     async with run_cluster(tmp_path) as cluster:
         anna, bert = await cluster.create_coop("anna", "bert")
         shop = BackedUpShop(cluster, anna)
-        old_roster = bert.context.database.read(build_roster_proof, bert.context.require_coop())
+        old_roster = await anna.node.write(lambda tx: build_roster_proof(tx, anna.context.require_coop()))
         await cluster.join("cora", (await anna.node.execute(CreateInvitation(endpoints=[anna.node.url]))).invitation)
         await shop.wait_for_holders()
         orders = {await shop.sell()}
@@ -593,3 +614,67 @@ async def test_quickest_holder_never_has_the_only_copy_of_an_order(shop: BackedU
             await shop.restore(str(held.path))
         assert shop.list_restored_orders() == {order}
         shutil.rmtree(shop.target.path)
+
+
+@pytest.mark.parametrize("has_same_ending", [False, True])
+async def test_old_disk_cannot_replace_a_log_by_reusing_its_name(shop: BackedUpShop, has_same_ending: bool) -> None:
+    lagging = LogDirectory(await lose_old_disk(shop))
+    await shop.wait_for_holders()
+    order = await shop.sell(is_invoiced=True)
+    await shop.back_up()
+    await shop.cluster.stop("anna")
+    current = holder.get_directory(shop.cluster["cora"].data_dir, shop.anna.context.member_id)
+    sizes = current.get_sizes()
+    for name in (max(sizes), *filter(backups.is_pack, sizes)):
+        lagging.get_path(name).unlink()
+        forge_generation(shop, lagging.path, name, records.FileRecord("padding", os.urandom(sizes[name])))
+        if has_same_ending:
+            current.append(name, sizes[name], lagging.get_path(name).read_bytes()[sizes[name] :], 1)
+    for member in ("bert", "cora"):
+        url = shop.cluster[member].node.url
+        with pytest.raises(restore.SeveralBranchesError) as raised:
+            await shop.restore(url)
+        _thiefs, own = raised.value.branches
+        problems = (await shop.restore(url, branch=own)).problems
+        assert shop.list_restored_orders() == {order}
+        assert "are missing" not in restore.format_problems(problems)
+        shutil.rmtree(shop.target.path)
+
+
+async def test_owner_can_insist_on_holders_that_a_thief_has_filled_with_junk(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    order = await shop.sell()
+    await shop.back_up()
+    await shop.cluster.stop("anna")
+    for name, number in product(("bert", "cora"), range(30)):
+        junk = format_name(0, MAX_NUMBER - number, b"junk")
+        holder.append(shop.cluster[name].context, shop.anna.context.member_id, junk, 0, b"x")
+    monkeypatch.setattr("coopnode.node.runtime.backups.download.MAX_WASTED_MS", 1)
+    with pytest.raises(NodeError, match="--patient"):
+        await shop.restore()
+    result = await run_cli(
+        shop.target.path, "restore", "--patient", "--from", shop.cluster["bert"].node.url, stdin=SHEET
+    )
+    assert result.exit_code == 0, result.output
+    assert shop.list_restored_orders() == {order}
+
+
+async def test_roster_from_before_the_sheet_keeps_no_later_order_from_a_file_restore(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    bert = shop.cluster["bert"]
+    old_rosters = [await bert.node.write(lambda tx: build_roster_proof(tx, bert.context.require_coop()))]
+    sheet = await shop.rotate_key(SHEET)
+    await shop.save(b"in the file")
+    file = write_file(shop.anna.context, shop.cluster.path)
+    order = await shop.sell()
+    await shop.back_up()
+    await shop.cluster.stop("anna")
+
+    def serve_old_roster_first(*arguments: Any) -> bytes:
+        return old_rosters.pop() if old_rosters else build_roster_proof(*arguments)
+
+    monkeypatch.setattr(chain_and_joining, "build_roster_proof", serve_old_roster_first)
+    await shop.restore(str(file), sheet)
+    assert (old_rosters, shop.list_restored_orders()) == ([], {order})

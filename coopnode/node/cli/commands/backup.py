@@ -169,6 +169,7 @@ def _verify_backup(file: Path) -> None:
 @click.option("--before", type=click.DateTime(), metavar="TIME", help="Leave out later changes. A date or time in UTC.")
 @click.option("--branch", default="", metavar="NAME", help="Which branch to take, if the restore has shown several.")
 @click.option("--previous-sheet", is_flag=True, help="Also ask for the recovery key that your current one replaced.")
+@click.option("--patient", "is_patient", is_flag=True, help="Read all that the members list, however long it takes.")
 @click.option("--final", "is_final", is_flag=True, help="Confirm that your old node is out of use for good.")
 @json_option
 @with_examples(
@@ -187,6 +188,7 @@ def restore(
     before: datetime | None,
     branch: str,
     previous_sheet: bool,
+    is_patient: bool,
     is_final: bool,
 ) -> None:
     """Restore a backup into a data directory.
@@ -217,7 +219,7 @@ def restore(
         recovery_key = prompt_recovery_key()
         previous_key = str(click.prompt("Previous recovery key", hide_input=True, err=True)) if previous_sheet else ""
         key_passphrase = os.environ.get(PASSPHRASE_ENV_VAR)
-        options = restoring.RestoreOptions(recovery_key, previous_key, before_ms, branch, key_passphrase)
+        options = restoring.RestoreOptions(recovery_key, previous_key, before_ms, branch, key_passphrase, is_patient)
         location = str(file.absolute()) if file else source or ""
         result = _restore_with_sheet(location, options, target, listen, is_final=is_final)
         notes = [

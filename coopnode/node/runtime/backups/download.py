@@ -3,15 +3,26 @@
 from __future__ import annotations
 
 import asyncio
+import tempfile
 from collections import Counter, defaultdict
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine, Iterable, Sequence
+from contextlib import suppress
 from functools import partial
+from itertools import compress
 from pathlib import Path
 from typing import Any
 
 from coopnode.common.environment import Environment
 from coopnode.common.i18n import Message
-from coopnode.node.runtime.backups.stores import BackupStore, LogDirectory, StoredLog, StoreError, fetch_entries
+from coopnode.node.runtime.backups.stores import (
+    CHUNK_BYTES,
+    BackupStore,
+    LogDirectory,
+    MemberStore,
+    StoredLog,
+    StoreError,
+    fetch_entries,
+)
 from coopnode.node.state.supervision import cancel_tasks
 from coopnode.protocol.backups import BackupEntry, check_successor
 from coopnode.protocol.crypto.identity import MemberIdentity
@@ -26,6 +37,7 @@ MAX_ATTEMPTS = 3
 """How often a store may fail to answer for one log, within those limits."""
 MIN_PATIENCE_S = 1.0
 """How long the quickest store has to itself, before the others are asked too."""
+COMPARISON_TIMEOUT_S = 20.0
 PROGRESS_INTERVAL_MS = 3_000
 
 
@@ -47,12 +59,18 @@ class LogSource:
         self.latency_ms = 0
         self.failures = Counter[str]()
         """By log."""
+        self.compared_sizes = Counter[str]()
+        """By log, how far its copy has been compared with the downloaded one."""
+        self.listing = list(self.logs.values())
+        """What it claimed at first. `logs` loses the claims that it has failed to meet."""
 
 
 class LogDownloader:
-    """Downloads logs into the directory *path*."""
+    """Downloads logs into the directory *path*. With *is_patient*, no store is given up for wasting time."""
 
-    def __init__(self, path: Path, env: Environment, report_progress: Callable[[Message], None]) -> None:
+    def __init__(
+        self, path: Path, env: Environment, report_progress: Callable[[Message], None], *, is_patient: bool = False
+    ) -> None:
         path.mkdir(mode=0o700, exist_ok=True)
         self.directory = LogDirectory(path)
         self.sources: list[LogSource] = []
@@ -61,8 +79,10 @@ class LogDownloader:
         self.signers = defaultdict[str, set[bytes]](set)
         """The keys that have signed what was downloaded, by log."""
         self._env = env
+        self._is_patient = is_patient
         self._report_progress = report_progress
         self._last_entries: dict[str, BackupEntry] = {}
+        self._entry_ends = defaultdict[str, list[int]](list)
         self._wasted_ms = Counter[bytes]()
         self._reported: set[str] = set()
         self._received_bytes = 0
@@ -102,14 +122,91 @@ class LogDownloader:
                 file.writelines(entry.to_bytes() for entry in entries)
             self.signers[name].update(entry.signer for entry in entries)
             self._last_entries[name] = entries[-1]
+            self._entry_ends[name] += (entry.next_position.offset for entry in entries)
             self._count_bytes(entries[-1].next_position.offset - size)
             size = entries[-1].next_position.offset
         return size
+
+    async def split_off_other_versions(self, names: Sequence[str]) -> list[LogDownloader]:
+        """Return a separate downloader for each store whose copy of one of these logs is not the downloaded one.
+
+        A name does not determine a log. Anyone with an old disk can sign another version for a store that lags behind.
+        """
+        if len(self.sources) < 2:
+            return []
+        sources = [source for source in self.sources if self._is_believed(source, MAX_WASTED_MS)]
+        results = await asyncio.gather(*(self._has_other_version(source, names) for source in sources))
+        downloaders = []
+        for source in compress(sources, results):
+            path = Path(tempfile.mkdtemp(dir=self.directory.path))
+            downloader = LogDownloader(path, self._env, self._report_progress, is_patient=self._is_patient)
+            downloader.sources.append(LogSource(source.store, source.listing, source.identity, source.party))
+            downloaders.append(downloader)
+        return downloaders
+
+    async def _has_other_version(self, source: LogSource, names: Sequence[str]) -> bool:
+        sizes = {stored.name: stored.size for stored in source.listing}
+        try:
+            async with asyncio.timeout(None if self._is_patient else COMPARISON_TIMEOUT_S):
+                for name in names:
+                    if await self._has_other_entry(source, name, sizes.get(name, 0)):
+                        return True
+        except (StoreError, TimeoutError) as error:
+            self._wasted_ms[source.party] += MAX_WASTED_MS
+            self.report(source.store.label, str(error) or "it does not answer")
+        return False
+
+    async def _has_other_entry(self, source: LogSource, name: str, listed_size: int) -> bool:
+        """Return whether a store shows a validly signed entry that the downloaded log lacks. Raises StoreError.
+
+        Mere damage does not count, or any holder could have its copy read at its own pace.
+        """
+        end = min(listed_size, self.directory.get_size(name))
+        if end <= source.compared_sizes[name]:
+            return False
+        source.compared_sizes[name] = end
+        offsets = [0, *(offset for offset in self._entry_ends[name] if offset < end), end]
+        if await self._is_same(source, name, offsets[-3:][0], end):
+            return False
+        low = 0
+        high = len(offsets) - 2
+        while low < high:  # Find the first entry that differs.
+            middle = (low + high) // 2
+            if await self._is_same(source, name, offsets[middle], offsets[middle + 1]):
+                low = middle + 1
+            else:
+                high = middle
+        with suppress(ProtocolError):
+            entries = await fetch_entries(source.store, StoredLog(name, listed_size, 0), offsets[low], source.identity)
+            data = b"".join(entry.to_bytes() for entry in entries[:1])
+            if data != self.directory.read(name, offsets[low], len(data)):
+                return True
+        self.report(source.store.label, Message("it is damaged or forged"))
+        return False
+
+    async def _is_same(self, source: LogSource, name: str, start: int, end: int) -> bool:
+        """Compare a copy up to *end*. If its store cannot hash it, the entries from *start* stand for the rest."""
+        if isinstance(source.store, MemberStore) and (digest := await source.store.hash_prefix(name, end)):
+            return digest == await asyncio.to_thread(self.directory.hash_prefix, name, end)
+        for offset in range(start, end, CHUNK_BYTES):
+            size = min(CHUNK_BYTES, end - offset)
+            if await source.store.read(name, offset, size) != self.directory.read(name, offset, size):
+                return False
+        return True
+
+    @property
+    def has_given_up(self) -> bool:
+        """Whether a store was left out for wasting time. An honest one may have been filled with junk."""
+        return not all(self._is_believed(source, MAX_WASTED_MS) for source in self.sources)
+
+    def _is_believed(self, source: LogSource, allowance_ms: int) -> bool:
+        return self._is_patient or self._wasted_ms[source.party] < allowance_ms
 
     def delete(self, name: str) -> None:
         """Free the space of a log that has been read."""
         self.directory.get_path(name).unlink(missing_ok=True)
         self._last_entries.pop(name, None)
+        self._entry_ends.pop(name, None)
 
     async def _fetch(
         self, name: str, offset: int, check: Callable[[list[BackupEntry]], None], allowance_ms: int
@@ -118,7 +215,7 @@ class LogDownloader:
         while sources := [
             source
             for source in self.sources
-            if name in source.logs and source.logs[name].size > offset and self._wasted_ms[source.party] < allowance_ms
+            if name in source.logs and source.logs[name].size > offset and self._is_believed(source, allowance_ms)
         ]:
             if entries := await self._race(sources, partial(self._ask, name=name, offset=offset, check=check)):
                 return entries

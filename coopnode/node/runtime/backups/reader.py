@@ -6,9 +6,10 @@ import shutil
 import tempfile
 import zlib
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
+from hashlib import sha256
 from pathlib import Path
 from typing import NamedTuple
 
@@ -36,6 +37,8 @@ from coopnode.protocol import backups
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.errors import ProtocolError
 
+_ENDING_BYTES = 128
+"""More than the signature of an entry, and less than the smallest entry."""
 _NO_KEYS = MemberKeys(b"", b"", ())
 
 
@@ -61,13 +64,10 @@ class BackupBranch:
     order_count: int = 0
     generations: Sequence[str] = ()
     """Those from which it was built."""
-    has_namesake: bool = False
-    """Whether another branch's name ends like this one's, as a thief can arrange."""
-
-    @property
-    def short_name(self) -> str:
-        """What the operator calls it."""
-        return self.name if self.has_namesake else _get_suffix(self.name)
+    fingerprint: str = ""
+    """A hash of that commit's end, which tells versions of one generation apart."""
+    short_name: str = ""
+    """What the operator calls it: the end of `name` or, if a thief has made that ambiguous, more."""
 
 
 class MissingBlobs(NamedTuple):
@@ -99,6 +99,8 @@ class BackupReader:
         """The owner's keys as the other members know them, if one has answered."""
         self._seeds = seeds
         self._branches: dict[str, BackupBranch] = {}
+        self._other_readers: list[BackupReader] = []
+        """One for each store with another version of a generation."""
         self._last_proofs: dict[tuple[str, int], bytes] = {}
         """By the name of a generation and its downloaded size."""
 
@@ -107,31 +109,48 @@ class BackupReader:
 
         Those that go no further than *known_sizes* are left out.
         """
-        names = [name for name in sorted(self.downloader.list_names(), reverse=True) if not backups.is_pack(name)]
-        for name in [name for name in names if f"-{name}".endswith(self._suffix)] or names:
-            covered = [get_included_size(known_sizes or {}, name)]
-            covered += [await self._check_claim(branch, name) for branch in self._branches.values()]
-            if await self.downloader.has_entry(name, max(covered)) and (branch := await self._rebuild(name)):
-                self._branches[name] = branch
-        branches = [branch for branch in self._branches.values() if not self._is_outdated_copy(branch)]
+        names = self._list_generations()
+        await self._rebuild_all(known_sizes or {})
+        for downloader in await self.downloader.split_off_other_versions(names):
+            reader = BackupReader(downloader, self._seeds, self.before_ms)
+            reader.identity = self.identity
+            await reader._rebuild_all(known_sizes or {})
+            self._other_readers.append(reader)
+        readers = (*self._other_readers, self)
+        distinct = {branch.fingerprint: branch for reader in readers for branch in reader._branches.values()}
+        branches = [branch for branch in distinct.values() if not self._is_outdated_copy(branch)]
         leaves = [branch for branch in branches if not any(self._is_continued(branch, other) for other in branches)]
-        suffixes = Counter(map(_get_suffix, names))
-        for branch in branches:
-            branch.has_namesake = suffixes[_get_suffix(branch.name)] > 1
+        _assign_short_names(branches, names)
         return sorted(leaves or branches, key=lambda branch: branch.time_ms, reverse=True)
 
-    async def can_decrypt(self) -> bool:
-        """Return whether the recovery keys open the beginning of any log."""
-        for name in sorted(self.downloader.list_names(), reverse=True):
+    async def has_backup_of(self, member_id: bytes) -> bool:
+        """Return whether the recovery keys open the beginning of a generation that this member has written."""
+        for name in self._list_generations():
             size = await self.downloader.download(name, 1)
             with suppress(ProtocolError, ValueError, RecursionError, zlib.error):
-                if next(self._iter_records(name, size), None):
+                first, _ = next(self._iter_records(name, size), (None, 0))
+                if _get_author(first) == member_id:
                     return True
         return False
 
+    def _list_generations(self) -> list[str]:
+        return [name for name in sorted(self.downloader.list_names(), reverse=True) if not backups.is_pack(name)]
+
+    async def _rebuild_all(self, known_sizes: Mapping[str, int]) -> None:
+        names = self._list_generations()
+        for name in [name for name in names if f"-{name}".endswith(self._suffix)] or names:
+            covered = [get_included_size(known_sizes, name)]
+            covered += [await self._check_claim(branch, name) for branch in self._branches.values()]
+            if await self.downloader.has_entry(name, max(covered)) and (branch := await self._rebuild(name)):
+                self._branches[name] = branch
+
+    def _get_reader(self, branch: BackupBranch) -> BackupReader:
+        """Return the reader that has built a branch."""
+        return next((reader for reader in self._other_readers if reader._branches.get(branch.name) is branch), self)
+
     def is_authentic(self, branch: BackupBranch) -> bool:
         """Return whether a branch bears the keys that its names give. In a file, any key can sign under any name."""
-        return all(self._has_known_signers(name) for name in branch.generations)
+        return all(map(self._get_reader(branch)._has_known_signers, branch.generations))
 
     def _has_known_signers(self, name: str) -> bool:
         return self.identity is None or self.downloader.signers[name] <= get_signers(self.identity, name)
@@ -139,7 +158,7 @@ class BackupReader:
     async def _check_claim(self, branch: BackupBranch, name: str) -> int:
         """Return how much of a generation a branch includes, or 0 if the stores have a commit that it cannot prove."""
         size = self._get_claimed_size(branch, name)
-        if not size or _is_believed(branch, name):
+        if not size or name == branch.name or _is_believed(branch, name):
             return size
         proof = branch.proofs.get(name)
         return size if proof and commit_proofs.implies(proof, await self._fetch_last_proof(name)) else 0
@@ -198,6 +217,8 @@ class BackupReader:
         except Exception:
             self.note(Message("The end of the backup is unreadable and was left out."))
         if name in branch.sizes and self._inspect(branch):
+            ending = self.downloader.directory.read(name, branch.sizes[name] - _ENDING_BYTES, _ENDING_BYTES)
+            branch.fingerprint = sha256(name.encode() + ending).hexdigest()[:16]
             return branch
         shutil.rmtree(branch.data_dir.path)
         return None
@@ -230,7 +251,7 @@ class BackupReader:
             branch.sizes[branch.name] = chain[branch.name]
 
     def _inspect(self, branch: BackupBranch) -> bool:
-        """Set the branch's `member_id` and `order_count`, and return whether this release can use it."""
+        """Set the branch's `member_id` and `order_count`, and return whether it is the owner's and can be used."""
         try:
             branch.member_id = branch.keys.identity.member_id
             with closing(open_database(branch.data_dir.database)) as database:
@@ -244,30 +265,30 @@ class BackupReader:
         except (StorageError, ProtocolError, ValueError):
             self.note(Message("The end of the backup is unreadable and was left out."))
             return False
-        return True
+        return self.identity is None or branch.member_id == self.identity.member_id
 
     async def complete(self, branch: BackupBranch) -> MissingBlobs | None:
         """Add a branch's images and documents, and return what is missing. Raises OSError or StorageError."""
         # What it only claims to include stays reported as another branch, so that the holders keep it.
         for name in (branch.sizes.keys() & self.downloader.list_names()) - {branch.name}:
-            if not await self._check_claim(branch, name):
+            if not await self._get_reader(branch)._check_claim(branch, name):
                 del branch.sizes[name]
                 branch.proofs.pop(name, None)
         has_all_packs = True
         with open_for_replay(branch.data_dir.database) as changes:
             references = changes.list_references()
+
+            def store_file(record: FileRecord) -> None:
+                if record.is_document:
+                    changes.insert_document(references.pop(bytes.fromhex(record.name), ()), record.content)
+                else:
+                    _store_image(branch.data_dir, record)
+
             for name, needed in branch.packs.items():
-                size = await self.downloader.download(name, needed)
-                has_all_packs &= size >= needed
-                try:
-                    for record, _ in self._iter_records(name, min(size, needed)):
-                        if isinstance(record, FileRecord) and record.is_document:
-                            changes.insert_document(references.pop(bytes.fromhex(record.name), ()), record.content)
-                        elif isinstance(record, FileRecord):
-                            _store_image(branch.data_dir, record)
-                except (ProtocolError, ValueError, zlib.error):
-                    has_all_packs = False
-                self.downloader.delete(name)
+                await self.downloader.download(name, needed)
+                # Files are checked against their hashes, so every version of a pack can contribute.
+                versions = [self.downloader, *await self.downloader.split_off_other_versions([name])]
+                has_all_packs &= any([await self._read_pack(version, name, needed, store_file) for version in versions])
             message_ids = changes.clear_references(references.values())
             changes.commit(changes.get_counters())
         if has_all_packs and not message_ids:
@@ -279,6 +300,22 @@ class BackupReader:
         )
         self.note(text)
         return MissingBlobs(message_ids)
+
+    async def _read_pack(
+        self, downloader: LogDownloader, name: str, needed_size: int, store_file: Callable[[FileRecord], None]
+    ) -> bool:
+        """Pass on the files in a pack and delete it. Return whether it was whole."""
+        size = min(needed_size, await downloader.download(name, needed_size))
+        entries = downloader.directory.iter_entries(name, size) if size else ()
+        try:
+            for record, _ in records.iter_records(entries, self._seeds):
+                if isinstance(record, FileRecord) and sha256(record.content).hexdigest() == record.name:
+                    store_file(record)
+        except (ProtocolError, ValueError, zlib.error):
+            return False
+        finally:
+            downloader.delete(name)
+        return size == needed_size
 
     def _iter_records(self, name: str, size: int) -> Iterator[tuple[BackupRecord, int]]:
         return records.iter_records(self.downloader.directory.iter_entries(name, size) if size else (), self._seeds)
@@ -292,13 +329,32 @@ class BackupReader:
 def _is_believed(branch: BackupBranch, name: str) -> bool:
     """Return whether a branch needs no proof for a generation. Only the sheet begins an era, and 0.3 had no proofs."""
     is_later_era = backups.get_era(name) < backups.get_era(branch.name)
-    return name == branch.name or is_later_era or backups.is_old_generation(name)
+    return is_later_era or backups.is_old_generation(name)
 
 
 def _has_proof(branch: BackupBranch, earlier: BackupBranch, name: str) -> bool:
     """Return whether *branch* has had as much of a generation as *earlier*."""
     proof = branch.proofs.get(name, b"")
     return _is_believed(branch, name) or commit_proofs.implies(proof, earlier.proofs.get(name, b""))
+
+
+def _get_author(first: BackupRecord | None) -> bytes | None:
+    """Return whose generation begins with this record. Raises ProtocolError."""
+    if isinstance(first, SnapshotRecord):
+        return first.keys.identity.member_id
+    return first.member_id if isinstance(first, GenerationRecord) else None
+
+
+def _assign_short_names(branches: Sequence[BackupBranch], generations: Sequence[str]) -> None:
+    suffix_counts = Counter(map(_get_suffix, generations))
+    version_counts = Counter(branch.name for branch in branches)
+    for branch in branches:
+        if version_counts[branch.name] > 1:
+            branch.short_name = branch.fingerprint
+        elif suffix_counts[_get_suffix(branch.name)] > 1:
+            branch.short_name = branch.name
+        else:
+            branch.short_name = _get_suffix(branch.name)
 
 
 def _get_suffix(name: str) -> str:

@@ -44,6 +44,8 @@ class GenerationRecord(Struct, frozen=True, array_like=True, tag="generation"):
 
     bases: dict[LogName, int]
     """The generations to apply first, in order, with their sizes in bytes. Empty if a snapshot follows."""
+    member_id: bytes = b""
+    """Whose it is. A signature does not show that, because a holder can sign the same ciphertext."""
 
 
 class SnapshotRecord(Struct, frozen=True, array_like=True, tag="snapshot"):

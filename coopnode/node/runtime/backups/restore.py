@@ -72,6 +72,8 @@ class RestoreOptions(Struct, frozen=True):
     """The short name of the branch to take, if there are several."""
     key_passphrase: str | None = None
     """Encrypts the new keys."""
+    is_patient: bool = False
+    """Whether to read all that the members list, even if a thief has filled their stores with junk."""
 
 
 class RestoreResult(Struct, frozen=True):
@@ -253,6 +255,10 @@ class _SheetRestore:
                 branches = await self._read_own_storage(source, search)
             else:
                 branches = await self._read_from_members(source, search)
+            if self._reader.downloader.has_given_up:
+                self._reader.note(
+                    Message("If orders are missing, run `coopnode restore` with --patient, which can take long.")
+                )
             branch = self._choose(branches)
             keys = self._recover_keys(branch)
             missing = await self._reader.complete(branch)
@@ -277,7 +283,9 @@ class _SheetRestore:
 
     def _create_reader(self) -> BackupReader:
         path = Path(tempfile.mkdtemp(dir=self._scratch))
-        downloader = LogDownloader(path, self._env, self._rendezvous.report_progress)
+        downloader = LogDownloader(
+            path, self._env, self._rendezvous.report_progress, is_patient=self._options.is_patient
+        )
         return BackupReader(downloader, self._seeds, self._options.before_ms, self._options.branch)
 
     async def _read_own_storage(self, source: str, sheet_search: SheetSearch) -> list[BackupBranch]:
@@ -287,8 +295,7 @@ class _SheetRestore:
         if not branches:
             return []
         member_id = branches[0].member_id
-        with closing(open_database(branches[0].data_dir.database)) as database:
-            coop_id = database.read(lambda tx: tx.meta.get("coop_id"))
+        coop_id = _read_coop_id(branches[0])
         addresses = _read_addresses(branches[0])
         if coop_id is None or not addresses:
             return branches
@@ -312,6 +319,8 @@ class _SheetRestore:
             readers = await _exclude_impostors(readers)
         for search, reader in readers.items():
             branches = await self._read_holders(search, reader)
+            if len(readers) > 1:  # A holder can show the true backup under a co-op of their own making.
+                branches = [branch for branch in branches if _read_coop_id(branch) == search.coop_id]
             if found and branches:
                 raise NodeError(
                     "Several co-ops or members claim to be yours, so someone is lying, perhaps with your old disk. "
@@ -388,7 +397,8 @@ async def _exclude_impostors(readers: Mapping[HolderSearch, BackupReader]) -> di
     async def is_owner(search: HolderSearch) -> bool:
         search.add_sources(readers[search].downloader)
         with suppress(TimeoutError):
-            return await asyncio.wait_for(readers[search].can_decrypt(), OWNER_PROOF_TIMEOUT_S)
+            async with asyncio.timeout(OWNER_PROOF_TIMEOUT_S):
+                return await readers[search].has_backup_of(search.identity.member_id)
         return False
 
     results = await asyncio.gather(*map(is_owner, readers))
@@ -399,6 +409,11 @@ async def _exclude_impostors(readers: Mapping[HolderSearch, BackupReader]) -> di
                 Message("{name} claims your recovery key as theirs. Tell the members.", name=impostor.owner_name)
             )
     return owners
+
+
+def _read_coop_id(branch: BackupBranch) -> bytes | None:
+    with closing(open_database(branch.data_dir.database)) as database:
+        return database.read(lambda tx: tx.meta.get("coop_id"))
 
 
 def _read_coop(branch: BackupBranch) -> local_coop_state.LocalCoopView | None:

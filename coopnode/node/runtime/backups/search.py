@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 import logging
 import tempfile
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import AsyncExitStack, closing, contextmanager, suppress
+from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Sequence
+from contextlib import AsyncExitStack, aclosing, closing, contextmanager, suppress
+from functools import cache, partial
 from pathlib import Path
 
 from coopnode.common.config import NodeConfig
@@ -76,6 +77,7 @@ class HolderSearch:
 
     def __init__(self, identity: MemberIdentity, before_ms: int) -> None:
         self.identity = identity
+        self.coop_id = b""
         self.owner_name = ""
         self.answered: set[bytes] = set()
         self.awaited: dict[bytes, str] = {}
@@ -90,6 +92,7 @@ class HolderSearch:
     async def ask(self, client: PeerClient, coop: LocalCoopView, addresses: Iterable[PeerAddressRow]) -> None:
         """Ask at all *addresses* at once, and then everyone whom they name. *client* must stay open for reading."""
         self._connection = client, coop
+        self.coop_id = coop.coop_id
         self.owner_name = _get_name(coop, self.identity.member_id)
         # By the roster, because a member who is asked may leave the others out.
         for member_id in rank_members(coop.state, self.identity.member_id)[:MAX_CANDIDATES]:
@@ -238,7 +241,7 @@ class SheetSearch:
         resources: AsyncExitStack,
         confirm: Callable[[Message], bool] = lambda _: True,
     ) -> None:
-        self._confirm = confirm
+        self._is_final = cache(partial(confirm, _IS_FINAL_QUESTION))
         self.addresses: list[PeerAddressRow] = []
         """The address from the operator at which a member has answered, if any."""
         self._seed = seed
@@ -272,24 +275,31 @@ class SheetSearch:
 
         The shop's *own_url* decides which kinds of address may be dialed.
         """
-        context = self._resources.enter_context(_open_visitor(self._scratch, self._env, own_url))
-        if not await _import_first_roster(context, coop_id, addresses):
-            return None
-        with suppress(InvalidInputError):
-            for identity in _find_identities(context, self._seed):
-                if identity.member_id == member_id:
-                    return await self._ask(context, identity, addresses, own_url)
+        prober = self._resources.enter_context(_open_visitor(self._scratch, self._env, own_url))
+        async with aclosing(_iter_answering(prober, coop_id, addresses)) as answering:
+            async for address in answering:  # The first to answer may have a roster from before this sheet.
+                context = self._resources.enter_context(_open_visitor(self._scratch, self._env, own_url))
+                try:
+                    await asyncio.wait_for(join.import_roster(context, address, coop_id), DEADLINE_S)
+                    identities = _find_identities(context, self._seed)
+                except (PeerRequestError, ProtocolError, TimeoutError, InvalidInputError):
+                    continue
+                for identity in identities:
+                    if identity.member_id == member_id:
+                        return await self._ask(context, identity, addresses, own_url)
         return None
 
     async def _ask(
         self, visitor: NodeContext, identity: MemberIdentity, addresses: Sequence[PeerAddressRow], own_url: str
     ) -> HolderSearch:
         search = HolderSearch(identity, self._before_ms)
-        is_trial = visitor.require_state().rules_version == 1 and not self._confirm(_IS_FINAL_QUESTION)
-        client = SheetClient(visitor, own_url, identity, self._seed, is_trial=is_trial)
-        await self._resources.enter_async_context(client)
+        client = await self._resources.enter_async_context(self._create_client(visitor, identity, own_url))
         await search.ask(client, visitor.require_coop(), addresses)
         return search
+
+    def _create_client(self, visitor: NodeContext, identity: MemberIdentity, own_url: str) -> SheetClient:
+        is_trial = visitor.require_state().rules_version == 1 and not self._is_final()
+        return SheetClient(visitor, own_url, identity, self._seed, is_trial=is_trial)
 
     async def _wait_for_holders(self, own_urls: Sequence[str], rendezvous: HolderRendezvous) -> list[HolderSearch]:
         """Wait for the whole period. Otherwise an impostor with a false roster could win by dialing first."""
@@ -335,7 +345,7 @@ class SheetSearch:
             coop = context.require_coop()
             for identity in identities:
                 search = self._get_search(coop, identity)
-                client = await resources.enter_async_context(SheetClient(context, own_url, identity, self._seed))
+                client = await resources.enter_async_context(self._create_client(context, identity, own_url))
                 rendezvous.report_progress(Message("{name} has connected.", name=_get_name(coop, holder_id)))
                 await search.ask(client, coop, [offer.address])
             await asyncio.Future()
@@ -351,8 +361,10 @@ class SheetSearch:
         return search
 
 
-async def _import_first_roster(context: NodeContext, coop_id: bytes, addresses: Sequence[PeerAddressRow]) -> bool:
-    """Download the public state from the first node that answers, and return whether any has."""
+async def _iter_answering(
+    context: NodeContext, coop_id: bytes, addresses: Sequence[PeerAddressRow]
+) -> AsyncGenerator[PeerAddressRow]:
+    """Yield the addresses at which a node of the co-op answers, the quickest first."""
 
     async def probe(address: PeerAddressRow) -> PeerAddressRow:
         target = TunnelTarget(address, coop_id, AnyListener.UNVERIFIED)
@@ -364,12 +376,9 @@ async def _import_first_roster(context: NodeContext, coop_id: bytes, addresses: 
         try:
             for next_probe in asyncio.as_completed(probes):
                 with suppress(PeerRequestError, ProtocolError, TimeoutError):
-                    address = await next_probe
-                    await asyncio.wait_for(join.import_roster(context, address, coop_id), DEADLINE_S)
-                    return True
+                    yield await next_probe
         finally:
             await cancel_tasks(*probes)
-    return False
 
 
 def _get_name(coop: LocalCoopView, member_id: bytes) -> str:

@@ -157,6 +157,14 @@ class LogDirectory:
         with self.get_path(name).open("rb") as file:
             return os.pread(file.fileno(), size, offset)
 
+    def hash_prefix(self, name: str, size: int) -> bytes:
+        """Return the SHA-256 of a log's first *size* bytes, or of all if it has fewer."""
+        digest = hashlib.sha256()
+        with self.get_path(name).open("rb") as file:
+            while chunk := file.read(min(CHUNK_BYTES, size - file.tell())):
+                digest.update(chunk)
+        return digest.digest()
+
     def iter_entries(self, name: str, size: int) -> Iterator[BackupEntry]:
         """Yield the entries in a log's first *size* bytes. Raises ProtocolError at one that is damaged or cut off."""
         previous = None
@@ -269,6 +277,10 @@ class MemberStore:
     async def read(self, name: str, offset: int, size: int) -> bytes:
         """See `BackupStore`."""
         return await self._request(f"/{name}?offset={offset}&size={size}")
+
+    async def hash_prefix(self, name: str, size: int) -> bytes | None:
+        """Return the SHA-256 of a log's first *size* bytes, or None if the member runs 0.3. Raises StoreError."""
+        return await self._request(f"/{name}/hash?size={size}") if self._version >= HOLDER_VERSION else None
 
     async def append(self, name: str, offset: int, data: bytes) -> None:
         """See `BackupStore`. Small appends use the open connection, which saves a tunnel's handshake."""

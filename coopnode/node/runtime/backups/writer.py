@@ -261,7 +261,7 @@ class BackupWriter:
 
         def iter_records() -> Iterator[BackupRecord]:
             if entry.position is None:
-                yield GenerationRecord(entry.chain.generations)
+                yield GenerationRecord(entry.chain.generations, self._context.member_id)
             if not entry.chain.generations:
                 yield records.build_snapshot_record(changes, keys)
             for number, row in enumerate(rows, 1):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+from collections import defaultdict
 
 import msgspec
 from aiohttp import hdrs, web
@@ -23,6 +24,7 @@ from coopnode.protocol.errors import RejectionReason
 def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
     """Return the routes of protocol/spec/backups.md §4."""
     context = node.context
+    hashing = defaultdict[bytes, asyncio.Lock](asyncio.Lock)
 
     def identify_owner(request: web.Request) -> bytes:
         coop = context.require_coop()
@@ -53,6 +55,18 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         except OSError:
             return web.Response(status=404)
 
+    async def hash_backup(request: web.Request) -> web.Response:
+        """Return the hash of a log's beginning."""
+        owner_id = identify_owner(request)
+        directory = holder.get_directory(context.data_dir, owner_id)
+        size = _parse_number(request, "size")
+        async with hashing[owner_id]:  # so that no member can occupy all threads
+            try:
+                digest = await asyncio.to_thread(directory.hash_prefix, request.match_info["name"], size)
+            except OSError:
+                return web.Response(status=404)
+        return web.Response(body=digest)
+
     async def append_backup(request: web.Request) -> web.Response:
         """Extend a log."""
         target = identify_owner(request), request.match_info["name"], _parse_number(request, "offset")
@@ -74,6 +88,7 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         web.get(BACKUPS_PATH, list_backups),
         web.post(BACKUPS_PATH, retire_backups),
         web.get(path, read_backup),
+        web.get(f"{path}/hash", hash_backup),
         web.post(path, append_backup),
     ]
 
