@@ -114,6 +114,7 @@ nav:
       - reference/http-api.md
       - reference/compatibility.md
   - Development:
+      - development/tour.md
       - development/modules.md
       - development/operations.md
       - development/testing.md

@@ -115,3 +115,14 @@ def test_links_outside_the_site_point_to_existing_files() -> None:
     assert [
         f"{page.relative_to(ROOT)}: {target}" for page, target in links if not (page.parent / target).exists()
     ] == []
+
+
+def test_tour_is_short_and_names_existing_functions() -> None:
+    tour = (ROOT / "docs/development/tour.md").read_text("utf-8")
+    assert len(tour.split()) <= 800
+    _, listing, ballot, order = tour.split("\n## ")
+    for section in (listing, ballot, order):
+        steps = re.findall(r"`(\w+)` in `(\S+\.py)`", section)
+        assert 0 < len(steps) == len(re.findall(r"^\d+\. ", section, re.M)) <= 12
+        for function, file in steps:
+            assert f"def {function}(" in (ROOT / "coopnode" / file).read_text("utf-8"), f"{file} lacks {function}"
