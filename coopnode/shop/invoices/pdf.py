@@ -44,8 +44,11 @@ _COLUMN_WIDTHS = {3: (32 * mm, 36 * mm), 5: (21 * mm, 31 * mm, 17 * mm, 27 * mm)
 """Of the columns after the first, by the number of columns."""
 _LOCK = threading.Lock()
 """ReportLab's fonts keep state while a document is written."""
-REGULAR, BOLD = "figo", "figbo"
-"""FiraGO's names in pymupdf-fonts, a package that holds nothing but fonts."""
+
+# FiraGO's names in pymupdf-fonts, a package that holds nothing but fonts.
+REGULAR = "figo"
+BOLD = "figbo"
+
 SYSTEM_FONT_DIRS = [Path("/usr/share/fonts"), Path("/usr/local/share/fonts")]
 FALLBACK_FONT_FILES = ("DroidSansFallback*.ttf", "wqy-microhei.ttc", "wqy-zenhei.ttc", "NanumGothic.ttf")
 PLACEHOLDER = "?"
@@ -82,7 +85,7 @@ def render_layout(layout: DocumentLayout, author: str, issued_ms: int, qr: Any, 
             invariant=True,
             lang=i18n.get_locale(),
         ).build(list(_iter_flowables(layout, qr)))
-    return output.getvalue()
+    return pdf_archive_format.fix_stream_endings(output.getvalue())
 
 
 def _iter_flowables(layout: DocumentLayout, qr: Any) -> Iterator[Flowable]:

@@ -15,6 +15,7 @@ from reportlab.pdfgen.canvas import Canvas
 from coopnode.common.xml import escape_text
 
 ATTACHMENT_NAME = "factur-x.xml"
+_STREAM_START = b"\nstream\n"
 _FACTUR_X = "urn:factur-x:pdfa:CrossIndustryDocument:invoice:1p0#"
 _FACTUR_X_PROPERTIES = {
     "DocumentFileName": (ATTACHMENT_NAME, "The name of the embedded XML document"),
@@ -47,12 +48,19 @@ _XMP_PROPERTY = """<rdf:li rdf:parseType="Resource"><pdfaProperty:name>{name}</p
 <pdfaProperty:description>{description}</pdfaProperty:description></rdf:li>"""
 
 
-def _format_stream(stream: PDFStream, document: Any, original: Any = PDFStream.format) -> bytes:
-    return re.sub(rb"endstream\n\Z", b"\nendstream\n", original(stream, document))
+def fix_stream_endings(pdf: bytes) -> bytes:
+    """Add the line break before each `endstream` that PDF/A requires (6.1.7.1) and ReportLab omits.
 
-
-# PDF/A requires a line break before "endstream" (6.1.7.1). ReportLab omits it and has no option for it.
-PDFStream.format = _format_stream  # type: ignore[method-assign,assignment]
+    The optional line break before `stream` makes room for it, so that the offsets of all objects stay valid.
+    """
+    fixed = bytearray(pdf)
+    end = 0
+    while (start := pdf.find(_STREAM_START, end)) != -1:
+        length = int(re.findall(rb"/Length (\d+)", pdf[end:start])[-1])
+        end = start + len(_STREAM_START) + length
+        if pdf.startswith(b"endstream", end):
+            fixed[start:end] = pdf[start + 1 : end] + b"\n"
+    return bytes(fixed)
 
 
 def declare_pdf_a(canvas: Canvas, title: str, author: str, created: datetime, cii: bytes | None) -> None:
