@@ -90,6 +90,7 @@ class SourceModule:
     """Top-level package names. A relative import appears as "."."""
     calls: list[tuple[int, str]]
     strings: list[tuple[int, str]]
+    packed_code: list[tuple[int, str]]
 
     def is_in(self, package: str) -> bool:
         return self.path.startswith(f"coopnode/{package}/")
@@ -97,7 +98,7 @@ class SourceModule:
 
 def parse_module(path: Path) -> SourceModule:
     tree = ast.parse(path.read_text("utf-8"))
-    module = SourceModule(path.relative_to(ROOT).as_posix(), ast.get_docstring(tree) or "", [], [], [])
+    module = SourceModule(path.relative_to(ROOT).as_posix(), ast.get_docstring(tree) or "", [], [], [], [])
     for node in ast.walk(tree):
         if isinstance(node, ast.Import):
             module.imports.extend((node.lineno, alias.name.partition(".")[0]) for alias in node.names)
@@ -107,7 +108,20 @@ def parse_module(path: Path) -> SourceModule:
             module.calls.append((node.lineno, ast.unparse(node.func)))
         elif isinstance(node, ast.Constant) and isinstance(node.value, str):
             module.strings.append((node.lineno, node.value))
+        elif isinstance(node, ast.Assign | ast.IfExp) and is_packed(node):
+            module.packed_code.append((node.lineno, ast.unparse(node)))
     return module
+
+
+def is_packed(node: ast.Assign | ast.IfExp) -> bool:
+    """Return whether this is `a, b = x, y` other than a swap, or a conditional expression that contains another."""
+    match node:
+        case ast.Assign(targets=[ast.Tuple(targets), *_], value=ast.Tuple(values)):
+            is_swap = sorted(map(ast.unparse, targets)) == sorted(map(ast.unparse, values))
+            return not is_swap and not any(isinstance(target, ast.Starred) for target in targets)
+        case ast.IfExp():
+            return any(isinstance(inner, ast.IfExp) and inner is not node for inner in ast.walk(node))
+    return False
 
 
 @pytest.fixture(scope="module")
@@ -166,6 +180,10 @@ def test_only_the_cli_prints(modules: list[SourceModule]) -> None:
 
 def test_time_comes_from_the_environment(modules: list[SourceModule]) -> None:
     assert find_violations(iter(modules), "calls", CLOCK_CALL.search) == []
+
+
+def test_one_idea_per_line(modules: list[SourceModule]) -> None:
+    assert find_violations(iter(modules), "packed_code", bool) == []
 
 
 def test_every_module_has_a_docstring(modules: list[SourceModule]) -> None:

@@ -13,8 +13,12 @@ from typing import IO, Any
 
 from coopnode.common.errors import InvalidInputError
 
-LARGE_SIZE_PX, CARD_SIZE_PX, THUMBNAIL_SIZE_PX = 1_200, 520, 240
-"""Length of the longer side on product pages, on product cards and in lists."""
+LARGE_SIZE_PX = 1_200
+"""Length of the longer side on product pages."""
+CARD_SIZE_PX = 520
+"""The same on product cards."""
+THUMBNAIL_SIZE_PX = 240
+"""The same in lists."""
 MAX_IMAGE_BYTES = 12 * 1024 * 1024
 """Maximum size of an input file; enough for camera photos."""
 MAX_PIXELS = {"JPEG": 60_000_000, "PNG": 25_000_000, "WEBP": 17_000_000, "GIF": 25_000_000}

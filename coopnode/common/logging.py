@@ -82,7 +82,15 @@ def _strip_control_chars(text: str) -> str:
     """Return the text as one line without control characters."""
     if text.isprintable():
         return text
-    return "".join(char if char.isprintable() else " " if char.isspace() else _REPLACEMENT for char in text)
+    return "".join(_make_printable(char) for char in text)
+
+
+def _make_printable(char: str) -> str:
+    if char.isprintable():
+        return char
+    if char.isspace():
+        return " "
+    return _REPLACEMENT
 
 
 def _format_exception(error: BaseException) -> str:

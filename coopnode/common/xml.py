@@ -44,7 +44,9 @@ def parse_tree(data: bytes, max_nodes: int) -> Element:
 
     def start(name: str, attributes: dict[str, str]) -> None:
         nonlocal depth, count, pending_bytes
-        depth, count, pending_bytes = depth + 1, count + 1 + len(attributes), 0
+        depth += 1
+        count = count + 1 + len(attributes)
+        pending_bytes = 0
         if depth > MAX_DEPTH or count > max_nodes:
             raise XmlLimitError
         builder.start(name.rpartition(":")[2], attributes)

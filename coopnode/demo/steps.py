@@ -65,8 +65,11 @@ SEARCH_QUERY = "tyre"
 SHOPPING_LIST = ("2 Fahrradschläuche", "M8x40 bolts x 60", "3 LED lamps E27", "carrot seeds")
 TRIP_START = "47.045,8.31"
 """Coordinates where the demo's shopping trip starts."""
-CURATOR_SHOP, STOREFRONT_NAME, STOREFRONT_QUERIES = "bicycles", "Night Ride", ("city tyre", "LED lamp", "oat flakes")
-"""The shop that curates a storefront, the storefront's name, and searches for its products."""
+CURATOR_SHOP = "bicycles"
+"""The shop that curates a storefront."""
+STOREFRONT_NAME = "Night Ride"
+STOREFRONT_QUERIES = ("city tyre", "LED lamp", "oat flakes")
+"""Searches for the storefront's products."""
 COMMISSION_BP = 800
 ENTRY_SHOP = "mill"
 """The shop whose node is queried for other shops' products."""

@@ -18,8 +18,12 @@ ExactNumber = int | Decimal
 """A decoded number. Whole numbers are decoded as `int`."""
 Quantity = ExactNumber
 """A number of units of sale, with at most QUANTITY_PLACES decimals."""
-QUANTITY_PLACES, PRICE_PLACES, RATE_PLACES = 3, 8, 2
-"""Decimals of a quantity, of a unit price in minor units, and of a tax rate in basis points."""
+QUANTITY_PLACES = 3
+"""Decimals of a quantity."""
+PRICE_PLACES = 8
+"""Decimals of a unit price in minor units."""
+RATE_PLACES = 2
+"""Decimals of a tax rate in basis points."""
 
 _FRACTIONAL = re.compile(r"(?:0|[1-9][0-9]{0,15})\.([0-9]{0,15}[1-9])")
 

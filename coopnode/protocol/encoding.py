@@ -143,7 +143,8 @@ def check_value_count(data: bytes, max_values: int = MAX_MESSAGE_VALUES) -> None
         unpacker.feed(data[start : start + MIB])
     with suppress(IndexError, ValueError, msgpack.UnpackException):
         while read < declared <= max_values:
-            read, marker = read + 1, data[unpacker.tell()]
+            marker = data[unpacker.tell()]
+            read += 1
             if marker in _ARRAY_MARKERS:
                 declared += unpacker.read_array_header()
             elif marker in _MAP_MARKERS:

@@ -57,9 +57,8 @@ def _read_statement(statement: Element) -> BankStatement:
     booked = [entry for entry in elements if _find_text(entry, "Sts/Cd", "Sts") == "BOOK"]
     entries = tuple(entry for element in booked for entry in _read_entry(element, _read_day(element, statement)))
     amount = statement.find("Bal/Amt")
-    currency = _find_text(statement, "Acct/Ccy") or (
-        entries[0].currency if entries else "XXX" if amount is None else amount.get("Ccy", "")
-    )
+    balance_currency = "XXX" if amount is None else amount.get("Ccy", "")
+    currency = _find_text(statement, "Acct/Ccy") or (entries[0].currency if entries else balance_currency)
     opening, closing, interim = (
         _list_balances(statement, currency, codes) for codes in (("OPBD", "PRCD"), ("CLBD",), ("ITBD",))
     )

@@ -35,8 +35,14 @@ from coopnode.shop.payments.recording import PaymentOutcome, ReportedTransaction
 from coopnode.shop.payments.references import find_payment_references
 
 PAYMENT_ID_PREFIX = "bank:"
-REVERSED, REFUNDED, PREPAID, SETTLED, BILLED = "reversed", "refunded", "prepaid", "settled", "billed"
-"""Outcomes besides the `PaymentOutcome` values."""
+
+# Outcomes besides the `PaymentOutcome` values.
+REVERSED = "reversed"
+REFUNDED = "refunded"
+PREPAID = "prepaid"
+SETTLED = "settled"
+BILLED = "billed"
+
 _ID_CHARS = 10
 KeyT = TypeVar("KeyT")
 

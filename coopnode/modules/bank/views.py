@@ -168,11 +168,13 @@ def build_allocation_view(tx: Transaction, allocation: BankAllocationRow, curren
     """Return an allocation with what it did to its order at the time."""
     order = tx.table(OrderTable).get(allocation.thread_id, OrderSide.SELLER)
     order_id = allocation.thread_id.hex()
+    if allocation.outcome == service.BILLED:
+        number = allocation.thread_id.decode()
+    else:
+        number = order.number if order and order.number else order_id[:8]
     return AllocationView(
         "" if allocation.outcome in (service.PREPAID, service.BILLED) else order_id,
-        allocation.thread_id.decode()
-        if allocation.outcome == service.BILLED
-        else (order.number if order else "") or order_id[:8],
+        number,
         PriceSchema.from_minor(allocation.amount_minor, currency),
         allocation.outcome,
         _OUTCOMES[allocation.outcome],

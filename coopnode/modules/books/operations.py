@@ -126,9 +126,17 @@ def _parse_period(context: NodeContext, text: str) -> tuple[date, date]:
     """Return the first and last day of a year, quarter, month or range of days; for "", of last month."""
     text = text or f"{to_date(context.env.now_ms(), context.config.zone).replace(day=1) - timedelta(days=1):%Y-%m}"
     with suppress(ValueError):
-        if match := re.fullmatch(r"(\d{4})(?:-(\d\d)|-Q([1-4]))?", text):
-            end, count = (int(match[2]), 1) if match[2] else (3 * int(match[3]), 3) if match[3] else (12, 12)
-            return date(year := int(match[1]), end - count + 1, 1), date(year, end, monthrange(year, end)[1])
+        if match := re.fullmatch(r"(?P<year>\d{4})(?:-(?P<month>\d\d)|-Q(?P<quarter>[1-4]))?", text):
+            year = int(match["year"])
+            if match["month"]:
+                first_month = last_month = int(match["month"])
+            elif match["quarter"]:
+                last_month = 3 * int(match["quarter"])
+                first_month = last_month - 2
+            else:
+                first_month = 1
+                last_month = 12
+            return date(year, first_month, 1), date(year, last_month, monthrange(year, last_month)[1])
         first, last = map(date.fromisoformat, text.split(".."))
         if first <= last:
             return first, last

@@ -187,9 +187,15 @@ def _iter_document_entries(
         zone = document.zone
         base = replace(base, party=other.name, party_vat_id=other.vat_id)
         corrections = collective.get_tax_corrections(document, base.order_id)
+    if issued.credited_invoice:
+        document_type = "credit_note"
+    elif body.get("receipt"):
+        document_type = "receipt"
+    else:
+        document_type = "invoice"
     base = replace(
         base,
-        type="credit_note" if issued.credited_invoice else "receipt" if body.get("receipt") else "invoice",
+        type=document_type,
         day=to_date(body.get("booked_ms", issued.issued_ms), zone),
         document_day=to_date(issued.issued_ms, zone),
         number=issued.number,

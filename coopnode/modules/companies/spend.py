@@ -39,8 +39,10 @@ _BINDING_STATUSES = frozenset(OrderStatus) - {
     *(OrderStatus.NEW, OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.REJECTED, OrderStatus.CANCELED)
 }
 Amount = Annotated[int, Meta(ge=0, le=MAX_PRICE_MINOR)]
-MAX_ZIP_BYTES, _MIN_DOCUMENT_BYTES = 256 * 2**20, 4_096
-"""Unpacked size of one download, and the least that a document counts. Imported documents come from strangers."""
+MAX_ZIP_BYTES = 256 * 2**20
+"""Unpacked size of one download. Imported documents come from strangers."""
+_MIN_DOCUMENT_BYTES = 4_096
+"""The least that a document counts toward that size."""
 
 
 class CompanyOrderLine(Struct, frozen=True):

@@ -52,8 +52,11 @@ from coopnode.shop.users import passwords
 MAGIC = b"coopnode company account v1\n"
 MAX_ARCHIVE_VALUES = 2_000_000
 """Enough for about 12,000 orders of ten lines."""
-MAX_PART_BYTES, MAX_PART_VALUES = 16 * 2**20, 100_000
-"""Limits on one purchase, one order, and all other fields. No other thread can run while such a part is decoded."""
+
+# Limits on one purchase, one order, and all other fields. No other thread can run while such a part is decoded.
+MAX_PART_BYTES = 16 * 2**20
+MAX_PART_VALUES = 100_000
+
 MAX_ARCHIVE_MIB = 100
 MAX_ARCHIVE_BYTES = MAX_ARCHIVE_MIB * 2**20
 MAX_IMPORTED_BYTES = 20 * MAX_ARCHIVE_BYTES
@@ -362,7 +365,12 @@ def _import_history(tx: Transaction, context: NodeContext, account_id: int, arch
         previous = matches.pop() if (matches := known[_identify(purchase)]) else None
         if previous is not None and previous.encrypted_token:
             continue
-        number = previous.number if previous else next(unused) if purchase.number in taken else purchase.number
+        if previous:
+            number = previous.number
+        elif purchase.number in taken:
+            number = next(unused)
+        else:
+            number = purchase.number
         numbers[purchase.number] = number
         taken.add(number)
         if previous is not None and purchase.status is not tables.PurchaseStatus.ORDERED:

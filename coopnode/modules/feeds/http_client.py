@@ -175,7 +175,8 @@ async def _send_once(
 
 
 def _with_query(url: str, query: str) -> str:
-    return f"{url}{'&' if '?' in url else '?'}{query}" if query else url
+    separator = "&" if "?" in url else "?"
+    return f"{url}{separator}{query}" if query else url
 
 
 def _without_query(url: str, query: str) -> str:

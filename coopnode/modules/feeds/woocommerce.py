@@ -356,6 +356,7 @@ def _to_export_row(product: Json, weight_unit: str, paths: dict[int, str]) -> Ta
     is_variation = product["type"] == "variation"
     manage_stock = product.get("manage_stock")
     images = product.get("images") or ([product["image"]] if product.get("image") else [])
+    quantity = product.get("stock_quantity") if manage_stock else None
     cells = {
         "id": str(product["id"]),
         "type": str(product["type"]),
@@ -369,7 +370,7 @@ def _to_export_row(product: Json, weight_unit: str, paths: dict[int, str]) -> Ta
         "date sale price starts": _get_time(product, "date_on_sale_from"),
         "date sale price ends": _get_time(product, "date_on_sale_to"),
         "in stock?": "0" if product.get("stock_status") == "outofstock" else "1",
-        "stock": "parent" if manage_stock == "parent" else product.get("stock_quantity") if manage_stock else None,
+        "stock": "parent" if manage_stock == "parent" else quantity,
         "backorders allowed?": _BACKORDERS.get(product.get("backorders") or "no"),
         f"weight ({weight_unit})": product.get("weight"),
         "sale price": product.get("sale_price"),

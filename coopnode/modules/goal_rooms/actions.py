@@ -93,7 +93,12 @@ def propose_goal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Propose a goal. An omitted field keeps its last proposed or adopted value; an empty field is cleared."""
     pending = get_pending_proposals(actor.room)
     adopted = actor.room.adopted_proposal
-    current = pending[-1].terms if pending else {} if adopted is None or actor.room.outcome else adopted.terms
+    if pending:
+        current = pending[-1].terms
+    elif adopted is None or actor.room.outcome:
+        current = {}
+    else:
+        current = adopted.terms
     metrics = current.get("metrics", [])
     terms: ChangeDict = {
         "goal": get_text(form, "goal") or require_text(current, "goal", Message("Enter a goal.")),

@@ -131,7 +131,12 @@ def build_progress_chart(metric: TrackedMetricSchema, created_at_ms: int) -> Jso
     """Return a goal room metric's progress in percent (or None) and SVG paths for its planned and actual values."""
     points = [(reading.date_ms, float(reading.value)) for reading in metric.readings]
     target = float(metric.target)
-    baseline = float(metric.baseline) if metric.baseline is not None else points[0][1] if points else target
+    if metric.baseline is not None:
+        baseline = float(metric.baseline)
+    elif points:
+        baseline = points[0][1]
+    else:
+        baseline = target
     current = points[-1][1] if points else baseline
     percent = (
         None if baseline == target else round(max(0.0, min(1.0, (current - baseline) / (target - baseline))) * 100)

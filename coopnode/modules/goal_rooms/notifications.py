@@ -79,7 +79,12 @@ def update_summaries(
         if seat >= FIRST_STAFF_SEAT:
             continue
         is_active = participant.is_active and not tx.table(GoalRoomTable).is_removed(loaded.room_id)
-        state = "left" if not is_active else "closed" if room.outcome is not None else "open"
+        if not is_active:
+            state = "left"
+        elif room.outcome is not None:
+            state = "closed"
+        else:
+            state = "open"
         tx.table(GoalRoomTable).save_summary(
             RoomSummaryRow(
                 loaded.room_id,

@@ -125,7 +125,12 @@ def _build_plan(actor: RoomActor, template: str) -> list[ChangeDict]:
     sellers = [party for party in room.signers if party != room.buyer]
     changes = []
     for title, is_for_buyer, days in tasks:
-        party = room.buyer if is_for_buyer else sellers[0] if len(sellers) == 1 else None
+        if is_for_buyer:
+            party = room.buyer
+        elif len(sellers) == 1:
+            party = sellers[0]
+        else:
+            party = None
         due_ms = None if days is None else (actor.now_ms // DAY_MS + days) * DAY_MS
         changes.append(actor.add_item(TASK, {"title": title, "assignee": party, "due_ms": due_ms}))
     return changes

@@ -111,7 +111,13 @@ def get_rows(form: ActionInput, name: str, pattern: re.Pattern[str], example: st
             raise InvalidInputError(
                 "Cannot read '{line}'. Write it like: {example}", line=truncate_input(line), example=example
             )
-        fields = match.groupdict("") if match else row if isinstance(row, Mapping) else {}
+        fields: Mapping[str, Any]
+        if match:
+            fields = match.groupdict("")
+        elif isinstance(row, Mapping):
+            fields = row
+        else:
+            fields = {}
         if any(get_text(fields, part) for part in fields):
             rows.append(fields)
     return rows

@@ -72,6 +72,13 @@ def serialize_room(
     rejected = [record for record in room.history if record.reason is not None]
     unreachable = {pending.member_id for pending in tx.messages.list_unacknowledged() if pending.attempts}
     unreachable &= {get_party_member_id(party) for party in room.participants if participant.is_active}
+    status: Literal["open", "closed", "left"]
+    if not participant.is_active:
+        status = "left"
+    elif room.outcome:
+        status = "closed"
+    else:
+        status = "open"
     return schemas.RoomResponse(
         room=room.room_id.hex(),
         title=room.title,
@@ -81,7 +88,7 @@ def serialize_room(
         role=participant.role.value,
         is_active=participant.is_active,
         is_buyer=viewer == room.buyer,
-        status="left" if not participant.is_active else "closed" if room.outcome else "open",
+        status=status,
         pending_actions=tuple(action.value for action in pending_actions),
         due_ms=min(open_items.iter_due_times(room, viewer), default=None),
         participants=tuple(map(serializer.serialize_participant, room.participants.values())),
@@ -359,9 +366,15 @@ def _compare_with_goal(
     if row is None:
         return schemas.GoalComparisonSchema(metric=metric.name, target=metric.target, row=None, verdict="unknown")
     low, likely, high = (_is_reached(metric, value) for value in (row.low, row.likely, row.high))
-    verdict: Literal["certain", "likely", "possible", "missed"] = (
-        "certain" if low and high else "likely" if likely else "possible" if low or high else "missed"
-    )
+    verdict: Literal["certain", "likely", "possible", "missed"]
+    if low and high:
+        verdict = "certain"
+    elif likely:
+        verdict = "likely"
+    elif low or high:
+        verdict = "possible"
+    else:
+        verdict = "missed"
     return schemas.GoalComparisonSchema(metric=metric.name, target=metric.target, row=row, verdict=verdict)
 
 

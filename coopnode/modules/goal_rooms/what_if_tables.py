@@ -186,11 +186,10 @@ class _Table:
             self._parse_row(name)
         if name not in known:
             known[name] = None
-            known[name] = (
-                self._evaluate(self._formulas[name], box, known)
-                if name in self._formulas
-                else _Value(box[name], {name: (1.0, 1.0)} if _width(box[name]) else {})
-            )
+            if name in self._formulas:
+                known[name] = self._evaluate(self._formulas[name], box, known)
+            else:
+                known[name] = _Value(box[name], {name: (1.0, 1.0)} if _width(box[name]) else {})
         if (value := known[name]) is None:
             raise InvalidInputError("Circular reference.")
         return value

@@ -85,9 +85,11 @@ def get_piece_step(listing: ListingRecord) -> Quantity:
     if get_measure_unit(listing) and "weight_tolerance_bp" in listing:
         return SMALLEST_STEP
     step = get_quantity_step(listing)
-    return (
-        step if step <= 1 else SMALLEST_STEP if step % 1 else get_quantity_step(omit_fields(listing, "quantity_step"))
-    )
+    if step <= 1:
+        return step
+    if step % 1:
+        return SMALLEST_STEP
+    return get_quantity_step(omit_fields(listing, "quantity_step"))
 
 
 def build_product(sku: str, listing: ListingRecord, pieces_per_unit: int = 1, freight_bp: int = 0) -> GroupBuyProduct:

@@ -14,8 +14,10 @@ from coopnode.node.cli import output
 from coopnode.node.cli.context import CliContext, add_command, with_examples
 from coopnode.node.runtime.control_client import SocketRpcClient
 
-SQLITE, POSTGRES = "sqlite", "postgres"
-"""Names of the database backends on the command line."""
+# Names of the database backends on the command line.
+SQLITE = "sqlite"
+POSTGRES = "postgres"
+
 _POSTGRES_SCHEMES = ("postgresql://", "postgres://")
 
 

@@ -31,8 +31,10 @@ from coopnode.shop.cart.estimate import ConsolidatedCart, SellerEstimate
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.cart.schemas import ConsolidatedDeliverySchema, PickupStopSchema
 
-MAX_CANDIDATE_MEMBERS, MAX_CANDIDATE_ROUTES = 100, 8
-"""Limits on the members considered (nearest first) and the routes evaluated."""
+MAX_CANDIDATE_MEMBERS = 100
+"""Members considered, nearest first."""
+MAX_CANDIDATE_ROUTES = 8
+"""Routes evaluated."""
 
 
 class ConsolidatedDelivery(Struct, frozen=True):

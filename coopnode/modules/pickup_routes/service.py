@@ -147,7 +147,9 @@ def find_shortest_route(start: GeoPointE7, locations: Sequence[GeoPointE7], end:
     stop_order = []
     while group:
         stop_order.append(index)
-        group, index = group & ~(1 << index), best[group][index][1]
+        previous_index = best[group][index][1]
+        group &= ~(1 << index)
+        index = previous_index
     return meters, stop_order[::-1]
 
 

@@ -10,8 +10,10 @@ from coopnode.shop.orders.schemas import PostalAddress
 
 EACH = "EA"
 """The UN/ECE Recommendation 20 code that procurement systems use for goods that are counted."""
-DEPOSIT_PREFIX, SHIPPING_PREFIX = "DEPOSIT:", "SHIPPING:"
-"""Part IDs of charges, followed by a SKU or a shipping method. As lines, they survive every procurement system."""
+
+# Part IDs of charges, followed by a SKU or a shipping method. As lines, they survive every procurement system.
+DEPOSIT_PREFIX = "DEPOSIT:"
+SHIPPING_PREFIX = "SHIPPING:"
 
 
 class PunchOutError(Exception):

@@ -64,9 +64,11 @@ class _PunchOutPages:
         try:
             detail, content = await self._dispatch(request)
         except PunchOutError as error:
-            code, detail = error.code, str(error)
+            code = error.code
+            detail = str(error)
         except NodeError as error:
-            code, detail = 560 if error.status >= 500 else 400, str(error)
+            code = 560 if error.status >= 500 else 400
+            detail = str(error)
         except StorageError:
             code = 560
             detail = "The request could not be saved. Send it again later."

@@ -34,8 +34,11 @@ MAX_RETURN_URLS = 10
 MAX_SESSIONS = 1_000
 START_TTL_MS = 10 * 60_000
 SESSION_TTL_MS = 4 * 3_600_000
-SESSION_PREFIX, _START_PREFIX = "punchout-", "start-"
-"""Of tokens. A start link passes through other systems' logs, so it works once and is not the session's token."""
+
+# Of tokens. A start link passes through other systems' logs, so it works once and is not the session's token.
+SESSION_PREFIX = "punchout-"
+_START_PREFIX = "start-"
+
 OUTBOUND_POLICY = AddressPolicy(frozenset({AddressKind.PUBLIC}), strict=False)
 """Anyone can register a company, so unlike the operator's webhooks it never reaches the node's local network."""
 TRANSFER_PATH = "/cart/punchout"

@@ -51,7 +51,8 @@ def build_answer_form(terms: SellerTerms, order: OrderState, offer: SellerOffer 
     request = order.request or {}
     form = {"days": "14", "shipping_fee": "0"}
     for number, (item, text) in enumerate(zip(request["items"], request["rfq"]["descriptions"], strict=False), 1):
-        form[f"quantity{number}"], match = str(item[1]), _TRAILING_SKU.search(text)
+        form[f"quantity{number}"] = str(item[1])
+        match = _TRAILING_SKU.search(text)
         if offer is None and match and "price_minor" in (listing := terms.get_listing(match[1]) or {}):
             price = format_amount(listing["price_minor"], listing["currency"])
             form |= {f"sku{number}": match[1], f"price{number}": price}

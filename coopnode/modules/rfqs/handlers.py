@@ -31,8 +31,10 @@ MAX_RESPONSE_REVISIONS = 50
 """Maximum revisions of one response."""
 RESPONSE_RETENTION_MS = 400 * DAY_MS
 """Longer than any RFQ can stay open."""
-NOTIFICATION_SCOPE, NOTIFICATION_KIND = "rfq", "responded"
-"""Scope and kind of response notifications, which are stored with those of orders and rooms."""
+
+# Scope and kind of response notifications, which are stored with those of orders and rooms.
+NOTIFICATION_SCOPE = "rfq"
+NOTIFICATION_KIND = "responded"
 
 
 def _validate_message(message: DirectMessage, _: DirectMessage | None) -> None:

@@ -27,8 +27,11 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 
 PIECES = "C62"
-HELP_REQUEST, HELP_OFFER = "help", "offer"
-"""Kinds for requesting and offering help. Any other record requests goods or services."""
+
+# Kinds for requesting and offering help. Any other record requests goods or services.
+HELP_REQUEST = "help"
+HELP_OFFER = "offer"
+
 _FIRST_PAGE_SIZE = 20
 _MAX_RFQS_PER_MEMBER = 1_000
 """Limits spam."""

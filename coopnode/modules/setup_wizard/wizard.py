@@ -124,7 +124,8 @@ class SetupWizard:
             if not is_valid or self._finished is not None:
                 return self._refuse(request, is_link=True)
             session = self._builder.env.random_bytes(32).hex()
-            self._draft.link_token, self._draft.session_hash = self._builder.env.random_bytes(20).hex(), _hash(session)
+            self._draft.link_token = self._builder.env.random_bytes(20).hex()
+            self._draft.session_hash = _hash(session)
             self._builder.save_draft()
         response = see_other(PATH)
         is_https = csrf.is_https(request, self._config.public_url)

@@ -51,8 +51,9 @@ CONFIDENCE_WEIGHTS = {
 """Log-odds of each piece of evidence, set after a logistic regression on the lines of `benchmarks.list_purchases`."""
 MIN_CONFIDENCE = 75
 """Below this, the buyer is asked."""
-MIN_CONFIDENCE_AMONG_MANY, _MANY_LISTINGS = 94, 6
-"""The same if this many of a seller's listings have all the words. The best of many guesses is often only lucky."""
+MIN_CONFIDENCE_AMONG_MANY = 94
+"""The same if many of a seller's listings have all the words. The best of many guesses is often only lucky."""
+_MANY_LISTINGS = 6
 EQUIVALENCE_MARGIN = 0.35
 """Listings whose log-odds differ by less fit equally well."""
 

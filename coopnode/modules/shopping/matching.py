@@ -37,19 +37,27 @@ from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.catalog.seller_share import share_first_page
 from coopnode.node.storage import Transaction
 
-MAX_CANDIDATES, MAX_FURTHER_CANDIDATES = 17, 8
-"""Products retrieved by the first search for a line, and by each further one."""
+MAX_CANDIDATES = 17
+"""Products retrieved by the first search for a line."""
+MAX_FURTHER_CANDIDATES = 8
+"""Products retrieved by each further search."""
 MAX_SEARCHED_READINGS = 3
 MAX_RECHECKED_PRODUCTS = 3
 """Products whose other offers are examined if no search result matches a line in full."""
 MAX_PRODUCTS = 8
 """Products shown to the buyer per line."""
-MAX_CHEAPEST_OFFERS, MAX_NEAREST_OFFERS = 16, 8
-"""Offers considered per product if there are many."""
+
+# Offers considered per product if there are many.
+MAX_CHEAPEST_OFFERS = 16
+MAX_NEAREST_OFFERS = 8
+
 _MAX_SURPLUS_RATIO = 3
 """A product's pack is too large if it forces buying this many times as much as the best-fitting product does."""
-_MAX_PORTION_MICRO, _MIN_PORTIONS = 50_000, 20
-"""Less than 50 g or ml is a sample or single portion if the product also comes in a pack of this many."""
+
+# Less than 50 g or ml is a sample or single portion if the product also comes in a pack of this many.
+_MAX_PORTION_MICRO = 50_000
+_MIN_PORTIONS = 20
+
 _MAX_PRICE_RATIO = 2
 """If the best match costs more than this many times another seller's good match, the buyer is asked."""
 _SIZE_REASONS = {

@@ -312,7 +312,12 @@ def _parse_title_amount(title: str) -> BaseAmount | None:
         and (amount := named_unit.unit.to_base_amount(round(1_000 * numeral[named_unit.unit.micro >= 1_000_000])))
     ]
     contents = [amount for amount in amounts if amount[0] is not BaseUnit.METER]
-    amount = contents[-1] if contents else amounts[0] if len(amounts) == 1 else None
+    if contents:
+        amount = contents[-1]
+    elif len(amounts) == 1:
+        amount = amounts[0]
+    else:
+        amount = None
     multipack = _MULTIPACK.search(plain)
     return (
         (amount[0], amount[1] * int(multipack[1])) if amount is not None and multipack and int(multipack[1]) else amount

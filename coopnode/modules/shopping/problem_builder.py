@@ -34,16 +34,23 @@ SERVICE_TIME_S = 300
 """Time per stop: parking, finding a few items and paying."""
 HORIZON = timedelta(hours=14)
 """Longer than any shopping trip."""
-CHEAPEST, NEAREST, WIDEST_COVERAGE, MAX_SHOPS = 8, 4, 8, 40
-"""Limits on the shops considered: cheapest and nearest per line, those covering the most lines, and the total.
 
-Higher limits slow down planning and rarely improve the plan.
-"""
-_PENALTY_FACTOR, _BASE_PENALTY_MINOR = 5, 3_000
-"""Penalty for not buying a list item: a multiple of its price plus a fixed amount."""
+# Limits on the shops considered: cheapest and nearest per line, those covering the most lines, and the total. Higher
+# limits slow down planning and rarely improve the plan.
+CHEAPEST = 8
+NEAREST = 4
+WIDEST_COVERAGE = 8
+MAX_SHOPS = 40
+
+# Penalty for not buying a list item: a multiple of its price plus a fixed amount.
+_PENALTY_FACTOR = 5
+_BASE_PENALTY_MINOR = 3_000
+
 _LOOKAHEAD = timedelta(days=7)
-_WINDOW_START_S, _WINDOW_END_S = 2_400, 4_500
-"""A shop counts as usable if it is open at some time in this window after departure."""
+
+# A shop counts as usable if it is open at some time in this window after departure.
+_WINDOW_START_S = 2_400
+_WINDOW_END_S = 4_500
 
 
 class TravelVehicle(StrEnum):

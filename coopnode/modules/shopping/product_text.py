@@ -159,7 +159,8 @@ def analyze_text(text: str, language: str | None = None, grammar: str = "") -> P
     if is_french and nouns and _FRENCH_LINK.search(folded.partition(words[nouns[0]].text)[0]):
         nouns = []  # "Pouding à la vanille" is no vanilla.
     candidates = nouns or [index for index in main if not words[index].phrase.is_qualifier] or main
-    head = candidates[0 if is_head_first else -1] if candidates else None
+    head_position = 0 if is_head_first else -1
+    head = candidates[head_position] if candidates else None
     return ProductText(tuple(words), head, directions, is_head_first, tuple(_iter_spellings(words)))
 
 

@@ -40,8 +40,10 @@ MAX_QUEUED_LISTS = 20
 """Each list takes up to two seconds of CPU time. Further requests get a 503."""
 MAX_CONCURRENT_SOLVERS = 2
 """Concurrent exact solver runs. Each occupies a core for the requested time."""
-SELECTED_MODE_BUDGET_MS, OTHER_MODE_BUDGET_MS = 250, 60
-"""Planning time for the requested mode and for each alternative mode."""
+SELECTED_MODE_BUDGET_MS = 250
+"""Planning time for the requested mode."""
+OTHER_MODE_BUDGET_MS = 60
+"""Planning time for each alternative mode."""
 
 
 class ShoppingService(ModuleService[NodeRuntime]):

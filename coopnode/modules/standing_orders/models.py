@@ -24,8 +24,10 @@ from coopnode.shop.webhooks.tables.webhooks import NOTIFICATION_EVENT, WebhookTa
 
 ORDER_MINUTE = 6 * 60
 """Orders leave at 06:00 local time."""
-NOTICE_LEAD_MS, MIN_NOTICE_MS = 48 * HOUR_MS, 12 * HOUR_MS
-"""How long before an order its notice is sent, and how long the order waits after a notice that was late."""
+NOTICE_LEAD_MS = 48 * HOUR_MS
+"""How long before an order its notice is sent."""
+MIN_NOTICE_MS = 12 * HOUR_MS
+"""How long the order waits after a notice that was late."""
 MAX_HISTORY = 12
 NOTIFICATION_SIDE = "standing_order"
 """Marks the notifications about a standing order, whose ID takes the place of an order's."""

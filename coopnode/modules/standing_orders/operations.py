@@ -169,7 +169,8 @@ def import_standing_order(tx: Transaction, context: NodeContext, user_id: int, c
     )
     if not is_valid or not 0 < len(standing.drafts) <= MAX_SELLERS_PER_CHECKOUT:
         raise InvalidInputError("This file is not an export of a company account.")
-    standing.standing_id, standing.owner = context.env.random_bytes(16), StandingOrderOwner(user_id, account_id)
+    standing.standing_id = context.env.random_bytes(16)
+    standing.owner = StandingOrderOwner(user_id, account_id)
     standing.request_fields = _select_destination(standing.request_fields)
     standing.request_fields.pop("return_url", None)
     standing.is_paused = True

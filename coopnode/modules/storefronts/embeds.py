@@ -14,8 +14,9 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import query
 from coopnode.node.storage import Transaction
 
-PRODUCT_HEIGHT_PX, COLLECTION_HEIGHT_PX = 260, 640
-"""The frame's height on sites that remove the script, which otherwise fits it to its content."""
+# The frame's height on sites that remove the script, which otherwise fits it to its content.
+PRODUCT_HEIGHT_PX = 260
+COLLECTION_HEIGHT_PX = 640
 
 
 def get_embed_snippet(tx: Transaction, context: NodeContext, request: schemas.GetEmbedSnippet) -> schemas.EmbedSnippet:

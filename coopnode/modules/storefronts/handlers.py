@@ -21,8 +21,10 @@ from coopnode.shop.orders import treasury_reporting
 
 LICENSE_NOTIFICATION_SIDE = "license"
 """Distinguishes license notifications from order notifications."""
-REQUESTED, REJECTED = "requested", "rejected"
-"""Notification events for the seller and the requester respectively."""
+REQUESTED = "requested"
+"""Notification event for the seller."""
+REJECTED = "rejected"
+"""Notification event for the requester."""
 
 
 def _validate_license_message(message: DirectMessage, first: DirectMessage | None) -> None:

@@ -19,8 +19,10 @@ from coopnode.node.catalog.schemas import ListingSchema, PriceSchema
 from coopnode.node.runtime.https.models import DomainStatus
 
 ListingT = TypeVar("ListingT")
-MAX_DOMAINS, MAX_EMBED_ORIGINS = 5, 16
-"""Limits for each member and for each storefront, respectively."""
+MAX_DOMAINS = 5
+"""Per member."""
+MAX_EMBED_ORIGINS = 16
+"""Per storefront."""
 
 # Storefronts
 

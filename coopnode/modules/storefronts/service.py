@@ -53,7 +53,8 @@ class StorefrontTraffic(ModuleService[NodeRuntime]):
             return await handler(request)
         domain = addresses.get_host_name(request.host)
         if key := self._can_serve(domain) and (await self._load_domains()).get(domain):
-            request[DOMAIN_STOREFRONT_KEY], request[HOME_PAGE_KEY] = key, "storefront"
+            request[DOMAIN_STOREFRONT_KEY] = key
+            request[HOME_PAGE_KEY] = "storefront"
         page = _STOREFRONT_PAGE.fullmatch(f"/shop/{key}" if key and request.path == "/" else request.path)
         if page and not page["embed"] and request.headers.get("Sec-Fetch-Dest") == "iframe":
             return see_other(f"/shop/{page['member'] or self.node.context.member_id.hex()}/{page['key']}/embed")

@@ -22,8 +22,11 @@ from coopnode.modules.stripe.service import StripeFailure
 API_URL_VARIABLE = "COOPNODE_STRIPE_API_URL"
 """Points the node at a test server instead of Stripe."""
 TIMEOUT_S = 10
-ORDER_KEY, REFUND_KEY = "coopnode_order", "coopnode_refund"
-"""Metadata keys."""
+
+# Metadata keys.
+ORDER_KEY = "coopnode_order"
+REFUND_KEY = "coopnode_refund"
+
 _EXPONENTS = {
     **dict.fromkeys("BIF CLP DJF GNF JPY KMF KRW MGA PYG RWF VND VUV XAF XOF XPF".split(), 0),  # noqa: SIM905
     **dict.fromkeys(("BHD", "JOD", "KWD", "OMR", "TND"), 3),

@@ -45,8 +45,10 @@ from coopnode.shop.payments.recording import ReportedTransaction
 if TYPE_CHECKING:
     from coopnode.modules.stripe.gateway import StripeGateway
 
-MIN_INTERVAL_MS, MAX_INTERVAL_MS = 5_000, 30 * 60_000
-"""An order that awaits a payment or a retry is checked after a tenth of the time since it changed, within these."""
+# An order that awaits a payment or a retry is checked after a tenth of the time since it changed, within these.
+MIN_INTERVAL_MS = 5_000
+MAX_INTERVAL_MS = 30 * 60_000
+
 FOLLOW_UP_MS = 180 * DAY_MS
 """How long a paid order is still checked for refunds and chargebacks. Buyers usually have 120 days to dispute."""
 MAX_LINKS_PER_ORDER = 20
@@ -69,7 +71,9 @@ class StripeReconciler:
         try:
             sessions, is_waiting = await self._reconcile(task)
         except (StripeCallError, NodeError) as failure:
-            sessions, is_waiting, cause = [], True, service.describe_failure(str(failure)[:_MAX_ERROR_CHARS])
+            sessions = []
+            is_waiting = True
+            cause = service.describe_failure(str(failure)[:_MAX_ERROR_CHARS])
         now_ms = self._host.context.env.now_ms()
         age_ms = now_ms - task.changed_ms
         if is_waiting:

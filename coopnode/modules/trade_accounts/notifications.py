@@ -15,8 +15,9 @@ from coopnode.shop.buyers.guests.email_limits import EmailTopic, limit_email
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
 from coopnode.shop.orders.notifications import get_notification_channels
 
-SELLER_SCOPE, CUSTOMER_SCOPE = "trade_seller", "trade_customer"
-"""A notification's `side`. Its `thread_id` is the seller's member ID followed by the customer ID."""
+# A notification's `side`. Its `thread_id` is the seller's member ID followed by the customer ID.
+SELLER_SCOPE = "trade_seller"
+CUSTOMER_SCOPE = "trade_customer"
 
 
 class TradeEvent(StrEnum):

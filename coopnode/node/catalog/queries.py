@@ -125,7 +125,9 @@ class CatalogCache:
             return previous
         state = _CachedState(version)
         if previous is not None and (changed := _list_changed_members(tx, previous.version, version)) is not None:
-            state.names, state.sellers, state.members = previous.names, previous.sellers.copy(), previous.members.copy()
+            state.names = previous.names
+            state.sellers = previous.sellers.copy()
+            state.members = previous.members.copy()
             state.listings = {
                 key: listing
                 for key, listing in previous.listings.copy().items()

@@ -17,8 +17,16 @@ from coopnode.node.catalog.search import measures, tokenizer
 
 Term = tuple[str, str, str]
 """(clause, kind, normalized text). The clause is "" for the product itself, or a relation such as "for"."""
-NAME, COLOR, MATERIAL, QUALITY, CODE, NUMBER, COUNT = "name", "color", "material", "quality", "code", "number", "count"
-"""Kinds of terms. That of a measure is its unit, such as "mm"."""
+
+# Kinds of terms. That of a measure is its unit, such as "mm".
+NAME = "name"
+COLOR = "color"
+MATERIAL = "material"
+QUALITY = "quality"
+CODE = "code"
+NUMBER = "number"
+COUNT = "count"
+
 _RELATION = "relation"
 _FILLER = "filler"
 
@@ -133,7 +141,12 @@ def _read_terms(text: str) -> list[Term]:
     """Return the terms of normalized text, those of the first comma-separated part last."""
     # Leading plain words need no pattern, and what follows them (", 500 g") repeats within a catalog.
     sign = (_FIRST_SIGN_OR_COUNT if "pack of" in text or "lot de" in text else _FIRST_SIGN).search(text)
-    end = len(text) if sign is None else sign.start() if sign[0] == "," else text.rfind(" ", 0, sign.start()) + 1
+    if sign is None:
+        end = len(text)
+    elif sign[0] == ",":
+        end = sign.start()
+    else:
+        end = text.rfind(" ", 0, sign.start()) + 1
     words = text[:end].split()
     tokens = () if sign is None else _scan(text[end:])
     terms: list[Term] = []

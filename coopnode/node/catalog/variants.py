@@ -75,9 +75,13 @@ def build_options(selected: Listing, family: Sequence[Listing]) -> tuple[Variant
             (sku for sku, row in rows.items() if row[column] == value),
             key=lambda sku: (sum(map(str.__ne__, rows[sku], wanted)), is_sold_out(variants[sku])),
         )
-        state: VariantState = (
-            "missing" if rows[sku] != wanted else "sold_out" if is_sold_out(variants[sku]) else "available"
-        )
+        state: VariantState
+        if rows[sku] != wanted:
+            state = "missing"
+        elif is_sold_out(variants[sku]):
+            state = "sold_out"
+        else:
+            state = "available"
         return OptionValueSchema(value=value, sku=sku, state=state, is_selected=value == current[column])
 
     columns = (sorted({row[column] for row in rows.values()}, key=get_value_sort_key) for column in range(len(names)))

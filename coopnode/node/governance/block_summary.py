@@ -258,7 +258,8 @@ def _iter_policy_changes(before: CoopState, after: CoopState) -> Iterator[BlockC
         if previous is not None and previous.value == current.value:
             continue
         parameter = parameters.PARAMETERS.get(name)
-        old = previous.value if previous is not None else None if parameter is None else parameter.default
+        default = None if parameter is None else parameter.default
+        old = default if previous is None else previous.value
         suffix = "" if old is None else _(", previously {value}", value=labels.format_policy_value(name, old))
         label = labels.get_parameter_label(name)
         text = f"{label[:1].upper()}{label[1:]}: {labels.format_policy_value(name, current.value)}{suffix}"

@@ -54,13 +54,18 @@ def make_phrase(text: str, /, **values: str | bytes | int | Callable[[NameResolv
     """
 
     def build_message(get_name: NameResolver) -> Message:
-        resolved = {
-            name: get_name(value) if isinstance(value, bytes) else value(get_name) if callable(value) else value
-            for name, value in values.items()
-        }
+        resolved = {name: _resolve_value(value, get_name) for name, value in values.items()}
         return Message(text, **resolved)
 
     return build_message
+
+
+def _resolve_value(value: Any, get_name: NameResolver) -> Any:
+    if isinstance(value, bytes):
+        return get_name(value)
+    if callable(value):
+        return value(get_name)
+    return value
 
 
 class PhraseRenderer(Struct, frozen=True):
@@ -415,10 +420,10 @@ def _iter_counted_totals(count: CountResult, options: Sequence[str]) -> Iterator
 
     A ranked count skips the candidates who cannot be elected, so their total is zero even if ballots rank them first.
     """
-    kind, _target, _chosen, totals = count.rounds[0]
-    last_kind, _unaccepted, electable, _votes = count.rounds[-1]
-    for option, entry in enumerate(zip(totals, options, strict=False)):
-        if kind != "first" or last_kind != SUPPORT_ROUND or option in electable:
+    first = count.rounds[0]
+    last = count.rounds[-1]
+    for option, entry in enumerate(zip(first.figures, options, strict=False)):
+        if first.kind != "first" or last.kind != SUPPORT_ROUND or option in last.chosen:
             yield entry
 
 

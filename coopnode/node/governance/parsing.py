@@ -31,7 +31,12 @@ def parse_duration(text: str) -> int:
     """Parse "20s", "10m", "12h", "7d", "2w", "1y" or "0" into milliseconds."""
     cleaned = text.strip().lower()
     match = re.fullmatch(r"([0-9]{1,9})\s*(s|m|h|d|w|y)(?:ec|in|ours?|ays?|eeks?|ears?)?", cleaned)
-    duration_ms = 0 if cleaned == "0" else -1 if match is None else int(match[1]) * _UNITS_MS[match[2]]
+    if cleaned == "0":
+        duration_ms = 0
+    elif match is None:
+        duration_ms = -1
+    else:
+        duration_ms = int(match[1]) * _UNITS_MS[match[2]]
     if not 0 <= duration_ms <= MAX_DURATION_MS:
         raise InvalidInputError(
             "'{text}' is not a valid duration: use 20s, 10m, 12h, 7d, 2w or 1y, up to 10 years.",

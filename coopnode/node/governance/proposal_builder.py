@@ -89,7 +89,12 @@ def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) 
         method = method or _default_election_method(context, request)
         seats = seats or _default_seats(context, effect)
     if not method:
-        method = effects.MEDIAN if effect["kind"] == "set_by_median" else "approval" if options else "yes_no"
+        if effect["kind"] == "set_by_median":
+            method = effects.MEDIAN
+        elif options:
+            method = "approval"
+        else:
+            method = "yes_no"
     if method not in (effects.MOTION, effects.MEDIAN):
         proposal_checks.check_options(method, request.options)
     elif seats > 1 and not options:

@@ -168,7 +168,7 @@ def _keep(value: StructT, names: Collection[str], **replacements: Any) -> Struct
     """Return a copy with the fields in `names` and `replacements`. All others are None, if allowed, or empty."""
     nullable = _list_nullable_fields(type(value))
     emptied = {
-        name: None if name in nullable else _keep(item, ()) if isinstance(item, Struct) else type(item)()
+        name: None if name in nullable else _make_empty(item)
         for name, item in structs.asdict(value).items()
         if name not in names and name not in replacements
     }
@@ -182,3 +182,7 @@ def _list_nullable_fields(struct_type: type[Struct]) -> frozenset[str]:
         field.name: get_args(field.type)[0] if get_origin(field.type) is Annotated else field.type for field in fields
     }
     return frozenset(name for name, field_type in types.items() if NoneType in get_args(field_type))
+
+
+def _make_empty(value: object) -> object:
+    return _keep(value, ()) if isinstance(value, Struct) else type(value)()

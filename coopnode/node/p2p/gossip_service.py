@@ -283,7 +283,8 @@ class GossipService:
         """Handle a peer's status: fetch the blocks that we lack, check its membership, then sync gossip."""
         try:
             assert connection.peer is not None
-            connection.store_nonce, connection.replica = status.store_nonce, parse_replica_mode(status.replica)
+            connection.replica = parse_replica_mode(status.replica)
+            connection.store_nonce = status.store_nonce
             connection.chain_slot = status.slot
             connection.clock_base_ms = status.time_ms - self._context.env.monotonic_ms() if status.time_ms else None
             await self._follow_chain(connection, status)

@@ -111,7 +111,8 @@ class JobRunner:
                 lambda tx: _find_next_job(tx, self._host.context, kind, worker.destination, running)
             )
         if job is not None:
-            worker.job_id, worker.slow_at_s = job.job_id, asyncio.get_running_loop().time() + SLOW_JOB_S
+            worker.job_id = job.job_id
+            worker.slow_at_s = asyncio.get_running_loop().time() + SLOW_JOB_S
         return job
 
     async def _run(self, kind: JobKind, job: JobRow) -> JobResult:

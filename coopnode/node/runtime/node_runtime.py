@@ -86,8 +86,11 @@ P = ParamSpec("P")
 T = TypeVar("T")
 log = logging.getLogger(__name__)
 READER_THREADS = 2
-MAX_INLINE_LISTINGS, MAX_INLINE_MEMBERS = 200_000, 200
-"""In a larger co-op, a single step of a search could hold up the event loop."""
+
+# In a larger co-op, a single step of a search could hold up the event loop.
+MAX_INLINE_LISTINGS = 200_000
+MAX_INLINE_MEMBERS = 200
+
 TICK_INTERVAL_S = 5.0
 BULK_PAUSE_S = 0.05
 """How long a step of bulk work waits after another write. An order or a peer's change takes several in a row."""

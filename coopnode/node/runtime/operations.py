@@ -44,6 +44,9 @@ def get_status(tx: Transaction, context: NodeContext, request: rpc_schemas.GetSt
     version = (
         None if head is None else rpc_schemas.PublishedVersion(head.version.epoch, head.version.rev, head.record_count)
     )
+    membership_status = None
+    if entry is not None:
+        membership_status = "suspended" if entry.suspended_until_ms else entry.status
     return rpc_schemas.NodeStatus(
         publication=publication_status.get_publication_status(tx, context),
         name=context.config.name,
@@ -52,7 +55,7 @@ def get_status(tx: Transaction, context: NodeContext, request: rpc_schemas.GetSt
         coop=None if coop is None else coop.state.name,
         coop_id=None if coop is None else coop.coop_id.hex(),
         is_member=context.is_member,
-        membership_status=None if entry is None else "suspended" if entry.suspended_until_ms else entry.status,
+        membership_status=membership_status,
         block=None if coop is None else coop.state.slot,
         polls_awaiting_ballot=len(polls),
         members=members,

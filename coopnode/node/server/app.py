@@ -84,7 +84,9 @@ def create_app(node: NodeRuntime) -> web.Application:
     after_cache = _create_module_middleware(node, is_after_cache=True)
     app = _create_base_app([*middlewares, after_cache, resubmission.create_middleware(node.context.env)], readiness)
     app.cleanup_ctx.append(partial(request_metrics.lag_monitor_context, node.context.tasks))
-    app[METRICS_KEY], app[TUNNEL_APP_KEY], app[fair_queue.SEARCH_LIMIT_KEY] = metrics, tunnel_app, search_limit
+    app[METRICS_KEY] = metrics
+    app[TUNNEL_APP_KEY] = tunnel_app
+    app[fair_queue.SEARCH_LIMIT_KEY] = search_limit
     app.router.add_get(CHANNEL_PATH, _create_channel_handler(node))
     app.router.add_routes(create_probe_routes(readiness))
     route_groups.add_route_groups(app, tunnel_app, services)

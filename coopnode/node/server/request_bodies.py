@@ -26,8 +26,11 @@ MAX_PARTS = 32
 """In a stranger's multipart body. A part costs a hundred times as much to parse as a URL-encoded field."""
 MAX_PART_HEADER_LINES = 24
 MAX_PART_HEADER_BYTES = 1_024
-MAX_SMALL_CHUNKS, _SMALL_CHUNK_BYTES = 2_000, 256
-"""With `Transfer-Encoding: chunked`, a chunk of one byte costs as much as a large one."""
+
+# With `Transfer-Encoding: chunked`, a chunk of one byte costs as much as a large one.
+MAX_SMALL_CHUNKS = 2_000
+_SMALL_CHUNK_BYTES = 256
+
 FORM_CHARSETS = frozenset({"utf-8", "utf8", "us-ascii", "iso-8859-1", "iso-8859-15", "windows-1252"})
 """Some other codecs, such as Punycode, take quadratic time or produce lone surrogates."""
 _CHUNK_BYTES = 128 * 1024

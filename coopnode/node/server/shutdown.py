@@ -17,8 +17,10 @@ from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.monitoring.readiness import READINESS_KEY
 from coopnode.node.storage import StaleDatabaseError, StorageError
 
-DRAIN_TIMEOUT_S, DRAIN_POLL_INTERVAL_S = 2.0, 0.05
-"""Grace period for open connections, and how often to check whether any remain."""
+DRAIN_TIMEOUT_S = 2.0
+"""Grace period for open connections."""
+DRAIN_POLL_INTERVAL_S = 0.05
+"""How often to check whether any remain."""
 SHUTDOWN_TIMEOUT_S = 10.0
 """Time allowed for in-flight requests to finish."""
 

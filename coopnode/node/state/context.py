@@ -580,7 +580,8 @@ class NodeContext:
         account = self._get_own_account()
         wait_ms = account.get_wait_ms(now_ms, cost)
         if wait_ms:
-            self.publish_due_ms, self.exhausted_bucket = now_ms + wait_ms, account.get_limiting_bucket(now_ms, cost)
+            self.exhausted_bucket = account.get_limiting_bucket(now_ms, cost)
+            self.publish_due_ms = now_ms + wait_ms
         return wait_ms > 0
 
     def mark_announced(self, post_commit: PostCommit) -> None:

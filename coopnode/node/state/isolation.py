@@ -19,8 +19,11 @@ from coopnode.protocol.errors import ProtocolError
 
 T = TypeVar("T")
 log = logging.getLogger(__name__)
-MAX_SET_ASIDE_PER_MEMBER, MAX_SET_ASIDE_PER_ORIGIN = 20, 1_000
-"""Limits on the items of one kind that are recorded for one member, and for any other origin."""
+
+# Limits on the items of one kind that are recorded for one member, and for any other origin.
+MAX_SET_ASIDE_PER_MEMBER = 20
+MAX_SET_ASIDE_PER_ORIGIN = 1_000
+
 GOSSIP_JOB = "gossip"
 CONSENSUS_JOB = "consensus"
 BLOCK_JOB = "block"

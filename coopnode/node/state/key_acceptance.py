@@ -5,8 +5,9 @@ from __future__ import annotations
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 
-_ACCEPTED_KEY, _REJECTED_KEY = "accepted_signing_key", "rejected_signing_key"
-"""Keys in `meta`: the signing key with which a member last admitted or refused a session of ours."""
+# Keys in `meta`: the signing key with which a member last admitted or refused a session of ours.
+_ACCEPTED_KEY = "accepted_signing_key"
+_REJECTED_KEY = "rejected_signing_key"
 
 
 def is_accepted(tx: Transaction, context: NodeContext) -> bool:

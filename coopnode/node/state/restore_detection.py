@@ -17,8 +17,11 @@ MAX_GAPS = 512
 """Number of starts remembered. A peer that was offline for more of them reveals nothing."""
 MIN_GAP_SIZE = 1 << 12
 """Minimum sequence numbers skipped per start. Most restores lose fewer gossip items than this."""
-RANDOM_BYTES, DISCARDED_BITS = 3, 4
-"""Adds up to a million numbers per gap, so that 8,000 starts fit into a four-byte cursor."""
+
+# Adds up to a million numbers per gap, so that 8,000 starts fit into a four-byte cursor.
+RANDOM_BYTES = 3
+DISCARDED_BITS = 4
+
 _MISSING_KEY = "missing_periods_ms"
 _MAX_MISSING_PERIODS = 8
 _NUMBER_BYTES = 8

@@ -211,7 +211,8 @@ class Database:
             if isinstance(error, sqlite3.Error) or (isinstance(error, OSError) and error.errno in _DISK_ERROR_TEXTS):
                 storage_error = translate_error(error, self.path)
                 if isinstance(storage_error, (StorageUnavailableError, StaleDatabaseError)):
-                    self.write_error, self.write_failures = str(storage_error), self.write_failures + 1
+                    self.write_error = str(storage_error)
+                    self.write_failures += 1
                 raise storage_error from error
             raise
         finally:

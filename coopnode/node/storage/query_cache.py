@@ -14,8 +14,9 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any, cast
 
-MAX_RESULTS, MAX_RESULT_BYTES = 128, 8_192
-"""The number applies to each combination of tables."""
+MAX_RESULTS = 128
+"""For each combination of tables."""
+MAX_RESULT_BYTES = 8_192
 _CACHED = "SELECT /* cached */"
 _READS = ("SELECT", "PRAGMA", "SAVEPOINT", "RELEASE")
 _Rows = list[tuple[Any, ...]]

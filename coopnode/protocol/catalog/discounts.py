@@ -15,13 +15,17 @@ from msgspec import Struct
 from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal
 
-DISCOUNT, DISCOUNT_CODE = "discount", "discount-code"
+DISCOUNT = "discount"
 """Collection of discount rules, visible to members only."""
-MEMBERS, CRITERION, NAMED, MUTUAL = "members", "criterion", "named", "mutual"
-"""Who gets a discount: all members, those certified to meet a criterion, named ones, or those who reciprocate.
+DISCOUNT_CODE = "discount-code"
 
-Rules for named members come from price lists (`protocol.orders.price_lists`), never from records.
-"""
+# Who gets a discount: all members, those certified to meet a criterion, named ones, or those who reciprocate. Rules for
+# named members come from price lists (`protocol.orders.price_lists`), never from records.
+MEMBERS = "members"
+CRITERION = "criterion"
+NAMED = "named"
+MUTUAL = "mutual"
+
 BASIS_POINTS = 10_000
 MAX_DISCOUNT_RULES = 100
 """Only a seller's first rules by key count, because buyers' nodes evaluate all of them for every displayed price."""

@@ -18,12 +18,17 @@ from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_SKU_BYTES, MAX_TEXT_BYTES, MAX_TITLE_BYTES
 
-GUIDE, HANDBOOK = "guide", "handbook"
-"""Catalog collections of the co-op's guides: public, and members only."""
+GUIDE = "guide"
+"""Catalog collection of the co-op's public guides."""
+HANDBOOK = "handbook"
+"""Catalog collection of the guides for members only."""
 EDITOR = "editor"
 """The elected office whose holders publish guides."""
-BRAND, BRAND_LICENSE = "brand", "brand-license"
-"""Collections of the co-op's brands and of the licenses to use them."""
+
+# Collections of the co-op's brands and of the licenses to use them.
+BRAND = "brand"
+BRAND_LICENSE = "brand-license"
+
 STEWARD = "steward"
 """The elected office whose holders publish the co-op's brands and their licenses, and can place interim holds."""
 OfficeTerm = tuple[int, int]

@@ -80,22 +80,27 @@ def hash_subtree(packed: bytes, depth: int) -> bytes:
     if count <= LEAF_ENTRIES:
         return _sha256(b"\x01" + packed).digest()
     max_leaf_bytes = LEAF_ENTRIES * ENTRY_BYTES
-    hashes = [
+    hashes = []
+    for part in split_entries(packed, depth):
         # Most children are leaves, so hash them inline to avoid a call.
-        EMPTY_HASH
-        if not part
-        else _sha256(b"\x01" + part).digest()
-        if len(part) <= max_leaf_bytes
-        else hash_subtree(part, depth + 1)
-        for part in split_entries(packed, depth)
-    ]
+        if not part:
+            hashes.append(EMPTY_HASH)
+        elif len(part) <= max_leaf_bytes:
+            hashes.append(_sha256(b"\x01" + part).digest())
+        else:
+            hashes.append(hash_subtree(part, depth + 1))
     return hash_node(count, sum_entry_sizes(packed), hashes)
 
 
 def split_entries(packed: bytes, depth: int) -> list[bytes]:
     """Split the sorted record digests of a trie node at `depth` among its 16 children."""
     column = packed[depth // 2 :: ENTRY_BYTES]
-    low, step = (0, 16) if depth % 2 == 0 else (column[0] & 0xF0 if column else 0, 1)
+    if depth % 2 == 0:
+        low = 0
+        step = 16
+    else:  # All entries share the high half of this byte.
+        low = column[0] & 0xF0 if column else 0
+        step = 1
     parts = []
     start = 0
     for bound in range(low + step, low + 17 * step, step):

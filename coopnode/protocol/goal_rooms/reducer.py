@@ -163,7 +163,8 @@ def _apply_create(step: _ReducerStep, change: RoomChange) -> None:
             raise ProtocolError(RejectionReason.NOT_A_PARTY, "the buyer must be another member or the author's guest")
         room.buyer = buyer
         founders.append((buyer, name, changes.RoomRole.BUYER))
-    room.title, room.rfq_key = change["title"], change.get("rfq", "")
+    room.title = change["title"]
+    room.rfq_key = change.get("rfq", "")
     for party, name, role in founders:
         room.participants[party] = RoomParticipant(
             party, name, role, changes.RoomHistoryAccess.ALL, step.entry.entry_id, party

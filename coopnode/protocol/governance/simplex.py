@@ -364,7 +364,8 @@ class SimplexConsensus:
             return
         votes = slot_state.accepts if vote.kind is VoteKind.ACCEPT else slot_state.finals
         earlier = next((block_id for block_id, tellers in votes.items() if tellers & bit), None)
-        kind = VoteKind.SKIP if earlier is None else VoteKind.ACCEPT if vote.kind is VoteKind.ACCEPT else VoteKind.FINAL
+        block_vote_kind = VoteKind.ACCEPT if vote.kind is VoteKind.ACCEPT else VoteKind.FINAL
+        kind = VoteKind.SKIP if earlier is None else block_vote_kind
         self._evidence[vote.teller] = (ConsensusVote(vote.teller, kind, vote.slot, earlier), vote)
 
     def _check_quorums(self, slot_state: _SlotState, proposal: BlockProposal) -> None:

@@ -46,8 +46,10 @@ CURRENT_STATUSES = frozenset({ACTIVE, NEWCOMER, ASSOCIATE, DORMANT})
 
 MAX_MEMBERS_ALL_TELLERS = 6
 TELLER_SEATS = (4, 7, 10, 13)
-ABSENCES_KEY, PROXIES_KEY = b"absences", b"proxies"
-"""Each is a single salted entry, because a key per member would show outsiders whom it concerns."""
+
+# Each is a single salted entry, because a key per member would show outsiders whom it concerns.
+ABSENCES_KEY = b"absences"
+PROXIES_KEY = b"proxies"
 
 
 @dataclass(frozen=True)

@@ -29,8 +29,11 @@ from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.governance.visibility import StateRows
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_SIGNED_BYTES
 
-TELLERS_KEY, MEMBER_PREFIX, POLICY_PREFIX = b"tellers", b"member/", b"policy/"
-"""State keys and key prefixes."""
+# State keys and key prefixes.
+TELLERS_KEY = b"tellers"
+MEMBER_PREFIX = b"member/"
+POLICY_PREFIX = b"policy/"
+
 _MAX_ELEMENTS = MAX_MESSAGE_BYTES
 """Bounded only by the message size."""
 _BYTES = validation.blob(1, MAX_MESSAGE_BYTES)

@@ -56,8 +56,9 @@ _RESULTS = validation.array(
     limits.MAX_BATCH_PACKETS,
 )
 
-RECEIVED, STORED = "received", "stored"
-"""Delivery statuses: received by the recipient (with a receipt) or stored by a relay. Others are rejection reasons."""
+# Delivery statuses: received by the recipient (with a receipt) or stored by a relay. Others are rejection reasons.
+RECEIVED = "received"
+STORED = "stored"
 
 
 class MessagePacket(Struct, frozen=True):

@@ -128,17 +128,17 @@ def check_trade_message(message: DirectMessage) -> None:
     if len(message.recipients) != 1 or not message.starts_thread:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "a trade account message has one recipient and its own thread")
     customer, seller = (message.author, message.recipients[0])[:: 1 if is_from_customer else -1]
-    if customer[-1]:
+    if is_guest_party(customer):
         is_valid = len(body["customer"]) == COMPANY_KEY_BYTES
     else:
         is_valid = body["customer"] == get_party_member_id(customer) and body["type"] not in _COMPANY_ONLY_TYPES
     if is_guest_party(seller) or not is_valid:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "the customer must be a company or the member itself")
-    required, optional = (
-        (_COMPANY_SCHEMAS[body["type"]] if customer[-1] else {}, {})
-        if is_from_customer
-        else _SELLER_SCHEMAS[body["type"]]
-    )
+    if not is_from_customer:
+        required, optional = _SELLER_SCHEMAS[body["type"]]
+    else:
+        required = _COMPANY_SCHEMAS[body["type"]] if is_guest_party(customer) else {}
+        optional = {}
     validation.check_fields(body, _COMMON | required, optional)
 
 

@@ -33,8 +33,12 @@ COST_COLLECTION = "cost"
 """The collection in which a member reports its node's running cost, under COST_KEY."""
 COST_KEY = b"self"
 MAX_MONTH = 999_912
-REVERSAL, BANK_ACCOUNT, REBATE_BASIS = "reversal", "bank_account", "rebate_basis"
-"""Kinds of journal record that are not payments."""
+
+# Kinds of journal record that are not payments.
+REVERSAL = "reversal"
+BANK_ACCOUNT = "bank_account"
+REBATE_BASIS = "rebate_basis"
+
 ENTRY_ID_BYTES = 8
 
 

@@ -39,8 +39,9 @@ from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments import pain, transfers
 from coopnode.shop.payments.schemas import TransferFileRequest
 
-SELLER_WAIT_MS, POLL_INTERVAL_S = 4_000, 0.1
+SELLER_WAIT_MS = 4_000
 """How long checkout waits for sellers to respond. Most do within a second."""
+POLL_INTERVAL_S = 0.1
 MAX_CODES_PER_MINUTE = 10
 AWAITING_SELLER = (OrderStatus.REQUESTED, OrderStatus.ORDERED)
 """Statuses in which the seller's node must respond."""

@@ -121,7 +121,7 @@ def read_file(path: Path) -> list[QuickOrderLine]:
 
 def _split_line(text: str) -> list[str]:
     text = text[:_MAX_LINE_CHARS].strip(" ")
-    delimiter = "\t" if "\t" in text else ";" if ";" in text else ","
+    delimiter = next((char for char in "\t;" if char in text), ",")
     if delimiter == "," and (match := _CODE_AND_QUANTITY.fullmatch(text)):
         return [match[1].strip('"'), match[2]]
     return next(csv.reader([" ".join(text.splitlines())], delimiter=delimiter), [])
@@ -246,7 +246,8 @@ class QuickOrderMatcher:
             similar = self._filter(results[code])
             same_sku = [key for key in similar if key[1].casefold() == code.code.casefold()]
             exact = self._filter((*same_sku, *results.get(gtin, ())))
-            row.keys, row.is_exact = exact or similar, bool(exact) and len(results[code]) < MAX_CODE_MATCHES
+            row.keys = exact or similar
+            row.is_exact = bool(exact) and len(results[code]) < MAX_CODE_MATCHES
 
     def _filter(self, keys: Iterable[ListingKey]) -> list[ListingKey]:
         """Return the listings of the sellers that the buyer can order from, those with a contract first."""

@@ -48,7 +48,12 @@ def set_discount(state: CliContext, name: str, *, criterion: str, mutual: bool, 
     """
     if criterion and mutual:
         raise InvalidInputError("Use only one of --criterion and --mutual.")
-    audience = "criterion" if criterion else "mutual" if mutual else "members"
+    if criterion:
+        audience = "criterion"
+    elif mutual:
+        audience = "mutual"
+    else:
+        audience = "members"
     request = rpc_schemas.SetDiscount(name=name, audience=audience, criterion=criterion, **fields)
     if not replace:
         saved = state.execute(rpc_schemas.ListDiscounts()).discounts

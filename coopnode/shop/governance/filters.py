@@ -45,9 +45,8 @@ def build_rounds_table(tally: TallySchema, options: Sequence[str]) -> Json:
         totals: Sequence[int | None] = counts
         if kind == "runoff":  # has totals for the two finalists only
             totals = [counts[affected.index(option)] if option in affected else None for option in range(len(options))]
-        cells.append(
-            ["" if total is None else format_ranked_votes(total) if is_ranked else count(total) for total in totals]
-        )
+        format_total = format_ranked_votes if is_ranked else count
+        cells.append(["" if total is None else format_total(total) for total in totals])
     rows = [
         {"name": name, "cells": [column[index] for column in cells], "chosen": name in (tally.chosen or ())}
         for index, name in enumerate(options)

@@ -31,8 +31,11 @@ MIN_AFFECTED = 3
 """Fewer products than this never count as "most"."""
 MIN_SOLD_OUT = 10
 """Nearly everything selling out is implausible only with this many stock levels; a small bakery does so daily."""
-MAX_STOCK_FACTOR, MIN_STOCK_JUMP_MILLI = 100, 1_000_000
-"""A quantity that grows by this factor, to this level or more, suggests a wrong unit or decimal separator."""
+
+# A quantity that grows by this factor, to this level or more, suggests a wrong unit or decimal separator.
+MAX_STOCK_FACTOR = 100
+MIN_STOCK_JUMP_MILLI = 1_000_000
+
 MAX_PLAUSIBLE_STOCK_MILLI = 10**10
 """Ten million or more is probably a barcode or a date."""
 MIN_PRICE_PER_GRAM_MINOR = 10
@@ -340,7 +343,8 @@ def _describe_example(sku: bytes, before: str, after: str) -> Message:
 def _describe_change(pair: RecordDiff, kind: ListingChangeKind) -> ListingChange:
     before, after = ({} if value is None else unpack(value) for value in (pair.published, pair.drafted))
     change = ListingChange(pair.key.decode(), kind, (after or before)["title"])
-    change.price_before, change.price = get_listing_price(before), get_listing_price(after)
+    change.price_before = get_listing_price(before)
+    change.price = get_listing_price(after)
     if kind == "changed":
         change.fields = sorted(name for name in {*before, *after} if before.get(name) != after.get(name))
         if change.price == change.price_before:

@@ -42,12 +42,18 @@ from coopnode.shop.imports.sku_index import CompactIndex, normalize_sku, seek_si
 T = TypeVar("T")
 BATCH_RECORDS = 2_000
 """The number of records that are compared at once, and later changed in one transaction."""
-BLOCKS_PER_BATCH, MAX_BLOCK_BYTES = 4, 200_000
-"""Changes are stored in smaller blocks, because a sale has to decode the one with its product."""
+
+# Changes are stored in smaller blocks, because a sale has to decode the one with its product.
+BLOCKS_PER_BATCH = 4
+MAX_BLOCK_BYTES = 200_000
+
 STOCK_REFRESH_MS = 24 * 60 * 60 * 1000
 """The age after which an import republishes an unchanged quantity, so that buyers see that it is current."""
-_ROWS_PER_SEEK, _MIN_SEEKS = 1_000, 50
-"""Seeking for similar SKUs gives way to a scan before it has cost as much, and is not tried in a small range."""
+
+# Seeking for similar SKUs gives way to a scan before it has cost as much, and is not tried in a small range.
+_ROWS_PER_SEEK = 1_000
+_MIN_SEEKS = 50
+
 MAX_UNKNOWN_EXAMPLES = 10
 MAX_EXAMPLES = 50
 """The number of example listings reported for each kind of change. All are counted."""

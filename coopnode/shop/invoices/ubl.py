@@ -39,18 +39,29 @@ DESPATCH_PROFILE = "urn:fdc:peppol.eu:poacc:bis:despatch_advice:3"
 TRANSACTION_PREFIX = "urn:fdc:peppol.eu:poacc:trns:"
 PURCHASE_ORDER_CODE = "220"
 """UNCL 1001 document type code."""
-ACCEPTED, CHANGED, REJECTED = "AP", "CA", "RE"
-"""UNCL 4343 response codes for the whole order."""
-LINE_ACCEPTED, LINE_CHANGED, LINE_REJECTED = "5", "3", "7"
-"""UNCL 1229 line status codes."""
+
+# UNCL 4343 response codes for the whole order.
+ACCEPTED = "AP"
+CHANGED = "CA"
+REJECTED = "RE"
+
+# UNCL 1229 line status codes.
+LINE_ACCEPTED = "5"
+LINE_CHANGED = "3"
+LINE_REJECTED = "7"
+
 OUTSTANDING_REASON = "To follow in a later shipment."
 VAT = "VAT"
 FISCAL = "FC"
-DISCOUNT_CODE, DELIVERY_CODE = "95", "DL"
-"""Reason codes for allowances (UNCL 5189) and charges (UNCL 7161)."""
+DISCOUNT_CODE = "95"
+"""Reason code of an allowance (UNCL 5189)."""
+DELIVERY_CODE = "DL"
+"""Reason code of a charge (UNCL 7161)."""
 GTIN_SCHEME = "0160"
-OBJECT_CODE, PURCHASE_ORDER_SCHEME = "130", "ON"
-"""The document type of an invoiced object (UNCL 1001), and the qualifier for a buyer's order number (UNCL 1153)."""
+OBJECT_CODE = "130"
+"""The document type of an invoiced object (UNCL 1001)."""
+PURCHASE_ORDER_SCHEME = "ON"
+"""The qualifier for a buyer's order number (UNCL 1153)."""
 
 
 def render_invoice(invoice: Invoice) -> str:
@@ -182,7 +193,12 @@ def render_order(document: OrderDocument) -> str:
 def render_order_response(document: OrderDocument) -> str:
     """Render the seller's full acceptance, partial acceptance or rejection as XML."""
     is_fully_accepted = all(line.quantity == line.ordered for line in document.lines)
-    code = REJECTED if document.is_rejected else ACCEPTED if is_fully_accepted else CHANGED
+    if document.is_rejected:
+        code = REJECTED
+    elif is_fully_accepted:
+        code = ACCEPTED
+    else:
+        code = CHANGED
     lines = document.lines if code == CHANGED else ()  # Peppol expects no lines for a full acceptance or rejection
     return (
         open_document("OrderResponse")
@@ -245,7 +261,12 @@ def _render_order_line(line: DocumentLine, currency: str) -> str:
 
 
 def _render_response_line(line: DocumentLine, currency: str) -> str:
-    status = LINE_ACCEPTED if line.quantity == line.ordered else LINE_CHANGED if line.quantity else LINE_REJECTED
+    if line.quantity == line.ordered:
+        status = LINE_ACCEPTED
+    elif line.quantity:
+        status = LINE_CHANGED
+    else:
+        status = LINE_REJECTED
     return _group(
         "LineItem",
         _value("ID", str(line.number)),

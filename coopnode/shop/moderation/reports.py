@@ -29,8 +29,10 @@ from coopnode.shop.moderation.tables import ListingReportTable, ReportRow
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
 
-OPERATOR_SCOPE, REPORTER_SCOPE = "report", "reporter"
-"""Who a notification about a report is for."""
+# Who a notification about a report is for.
+OPERATOR_SCOPE = "report"
+REPORTER_SCOPE = "reporter"
+
 RECEIVED = "report_received"
 DECIDED = "report_decided"
 MAX_NAME_BYTES = 200

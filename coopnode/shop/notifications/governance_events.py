@@ -20,19 +20,20 @@ from coopnode.protocol.governance.state import CoopState
 from coopnode.shop.notifications.builders import describe_sender
 from coopnode.shop.notifications.channels import OutgoingNotification
 
-PROPOSED, DECIDED, ADMITTED, SUPPORTED, LEAVING = EVENT_KINDS = (
-    "proposal_made",
-    "poll_decided",
-    "member_admitted",
-    "member_supported",
-    "member_leaving",
-)
+PROPOSED = "proposal_made"
+DECIDED = "poll_decided"
+ADMITTED = "member_admitted"
+SUPPORTED = "member_supported"
+LEAVING = "member_leaving"
+EVENT_KINDS = (PROPOSED, DECIDED, ADMITTED, SUPPORTED, LEAVING)
 MAX_AGE_MS = 30 * DAY_MS
 """How long, in block time, a result or admission is still announced by a node that was away."""
 PROXY_VOTE = "proxy_vote"
 PROXY_NOTICE_MS = 30 * DAY_MS
 """How long after a poll has ended the giver of a proxy is still notified."""
-CALLED, SCHEDULED = RECONVENE_KINDS = ("reconvene_called", "reconvene_scheduled")
+CALLED = "reconvene_called"
+SCHEDULED = "reconvene_scheduled"
+RECONVENE_KINDS = (CALLED, SCHEDULED)
 
 
 def list_events(tx: Transaction, context: NodeContext) -> dict[str, tuple[bytes, str]]:

@@ -41,8 +41,10 @@ from coopnode.shop.shipping import delivery_days
 
 PRICE_LIMIT_DAYS = 30
 """How long a price limit stays valid. It outlasts a holiday; after that the buyer may have bought elsewhere."""
-MEMBER_SEAT, GUEST_SEAT = 0, 1
-"""Sender numbers that distinguish whether the node is buying for its own member or for a guest."""
+
+# Sender numbers that distinguish whether the node is buying for its own member or for a guest.
+MEMBER_SEAT = 0
+GUEST_SEAT = 1
 
 
 @dataclass(frozen=True, slots=True)

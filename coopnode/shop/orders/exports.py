@@ -37,8 +37,10 @@ EXPORT_COLUMNS = (
 )
 _UNSOLD_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
 """Orders in these statuses are exported with quantity 0."""
-SHIPPING_SKU, DISCOUNT_SKU = "shipping", "discount"
-"""Placeholder SKUs for the rows that are not goods."""
+
+# Placeholder SKUs for the rows that are not goods.
+SHIPPING_SKU = "shipping"
+DISCOUNT_SKU = "discount"
 
 
 def export_orders(tx: Transaction, context: NodeContext, request: schemas.ExportOrders) -> schemas.OrderCsvBatch:

@@ -29,8 +29,10 @@ from coopnode.shop.orders.schemas import PostalAddress
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
 from coopnode.shop.payments.status import iter_events
 
-MAX_CACHED_EVENTS, MAX_CACHED_BYTES = 16, 16_384
-"""Only the states of orders within these limits are cached, since the other party decides an order's size."""
+# Only the states of orders within these limits are cached, since the other party decides an order's size.
+MAX_CACHED_EVENTS = 16
+MAX_CACHED_BYTES = 16_384
+
 CORRECTABLE_FIELDS = ("name", "email", "phone", "shipping_address", "billing_address")
 _CUSTOMER_EVENTS = (events.OrderEventKind.REQUEST_QUOTE, events.OrderEventKind.PLACE_ORDER)
 

@@ -143,7 +143,9 @@ def _fit_quantity(
     step = get_quantity_step(listing)
     min_quantity = listing.get("min_quantity", 0)
     quantity = ceil(Fraction(max(requested, min_quantity)) / Fraction(step)) * step
-    reasons = [] if quantity == requested else [MINIMUM_QUANTITY if requested < min_quantity else QUANTITY_STEP]
+    reasons = []
+    if quantity != requested:
+        reasons.append(MINIMUM_QUANTITY if requested < min_quantity else QUANTITY_STEP)
     if available is None or quantity <= available:
         return quantity, reasons
     quantity = available // step * step

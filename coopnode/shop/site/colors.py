@@ -13,8 +13,11 @@ MIN_CONTRAST = 4.6
 STEPS = 40
 _WHITE = (255, 255, 255)
 _BLACK = (0, 0, 0)
-LIGHT_BACKGROUND, DARK_BACKGROUND = (246, 244, 239), (32, 38, 36)
-"""The backgrounds with the least contrast, `--subtle`; keep in sync with static/style.css."""
+
+# The backgrounds with the least contrast, `--subtle`; keep in sync with static/style.css.
+LIGHT_BACKGROUND = (246, 244, 239)
+DARK_BACKGROUND = (32, 38, 36)
+
 DEFAULT_ACCENT = "12654a"
 DEFAULT_BANNER = "143d30"
 Rgb = Sequence[int]

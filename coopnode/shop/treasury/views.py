@@ -152,7 +152,8 @@ def _build_dispute_view(
     if audit is not None and audit.proven is None:
         view.proof_deadline_ms = audit.deadline_ms
     elif audit is not None and audit.proven is not None:
-        view.proven, view.proven_fee = price(audit.proven[0].sold.net_minor), price(audit.proven[0].sold.fee_minor)
+        view.proven = price(audit.proven[0].sold.net_minor)
+        view.proven_fee = price(audit.proven[0].sold.fee_minor)
     return view
 
 

@@ -15,7 +15,8 @@ MIN_PASSWORD_CHARS = 12
 MAX_PASSWORD_CHARS = 200
 MIN_STRENGTH = 3
 """On zxcvbn's scale from 0 to 4. It stands for an estimated 10^8 guesses or more."""
-_MIN_RATED_CHARS, _MAX_RATED_CHARS = 20, 72
+_MIN_RATED_CHARS = 20
+_MAX_RATED_CHARS = 72
 """zxcvbn takes too long on more."""
 _MAX_RATED_SYMBOLS = 10
 """zxcvbn tries every way of reading the different digits and symbols as letters, which takes seconds for twenty."""

@@ -6,6 +6,7 @@ import base64
 import fnmatch
 from collections.abc import Iterator
 from functools import partial
+from typing import Literal
 from urllib.parse import urlsplit
 
 from msgspec.structs import replace
@@ -165,12 +166,19 @@ def _delete_endpoint(name: str, tx: Transaction, _context: NodeContext) -> None:
 def _build_delivery_view(job: JobRow) -> schemas.WebhookDeliveryView:
     event = decode_event(job)
     is_pending = job.status is JobStatus.PENDING
+    status: Literal["pending", "delivered", "failed"]
+    if is_pending:
+        status = "pending"
+    elif job.cause:
+        status = "failed"
+    else:
+        status = "delivered"
     return schemas.WebhookDeliveryView(
         endpoint=job.destination,
         id=event.event_id,
         type=event.event_type,
         order=(event.thread_id or b"").hex(),
-        status="pending" if is_pending else "failed" if job.cause else "delivered",
+        status=status,
         created_at_ms=event.created_at_ms,
         attempts=job.attempts,
         last_attempt_ms=job.last_attempt_ms,

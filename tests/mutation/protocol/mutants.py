@@ -72,7 +72,7 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "stay lazy after a graft",
             "gossip 5",
-            "            link_state.eager, link_state.prune_pending = True, False\n",
+            "            link_state.eager = True\n            link_state.prune_pending = False\n",
             "            pass\n",
             REQUIRED,
             "violations",
@@ -157,7 +157,7 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "keep useful links lazy",
             "gossip 5",
-            "source.eager, source.prune_pending = True, False",
+            "source.eager = True\n                source.prune_pending = False",
             "pass",
             OPTIONAL,
             "violations",
@@ -192,15 +192,15 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "skip the repair graft",
             "gossip 5",
-            "self.prune_pending, self.graft_pending = True, False, True",
-            "self.prune_pending, self.graft_pending = True, False, False",
+            "self.graft_pending = True",
+            "self.graft_pending = False",
             REQUIRED,
             "violations",
         ),
         (
             "stay eager after a prune",
             "gossip 5",
-            "self.eager, self.score = False, 0",
+            "self.eager = False\n        self.score = 0",
             "self.score = 0",
             REQUIRED,
             "random",
@@ -437,7 +437,7 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "keep the old cursor after reconciliation",
             "gossip 6",
-            "self.checkpoint, self._phase = self._first_checkpoint, _Phase.DONE",
+            "self.checkpoint = self._first_checkpoint\n                self._phase = _Phase.DONE",
             "self._phase = _Phase.DONE",
             REQUIRED,
             "reconnect",

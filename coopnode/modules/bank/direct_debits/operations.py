@@ -245,7 +245,11 @@ def _get_status(thread: MandateThread | None, month: int) -> str:
         with suppress(InvalidInputError):  # the member's node may have sent an invalid account
             parse_sepa_account(grant.body["name"], grant.body["iban"], grant.body["bic"])
             return "debited" if is_debited else "ready"
-    return "debited_then_revoked" if is_debited else "revoked" if thread.state.is_revoked else "no_mandate"
+    if is_debited:
+        return "debited_then_revoked"
+    if thread.state.is_revoked:
+        return "revoked"
+    return "no_mandate"
 
 
 def _load_files(mailbox: MessageBox) -> dict[str, list[tuple[MandateThread, DirectMessage]]]:

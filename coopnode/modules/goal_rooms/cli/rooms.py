@@ -188,9 +188,12 @@ def _print_link(state: CliContext, access_token: str) -> None:
 
     config = state.load_config()
     runtime_info = read_runtime_info(state.data_dir)
-    local_url = (
-        runtime_info.url if runtime_info is not None else f"http://{config.host}:{config.port}" if config.port else ""
-    )
+    if runtime_info is not None:
+        local_url = runtime_info.url
+    elif config.port:
+        local_url = f"http://{config.host}:{config.port}"
+    else:
+        local_url = ""
     public_url = config.public_url.rstrip("/")
     output.print_line(f"{public_url or local_url}/room/{access_token}")
     output.print_note(

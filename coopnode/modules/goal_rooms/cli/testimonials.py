@@ -23,6 +23,7 @@ def list_testimonials(state: CliContext, member: str) -> None:
     """List your testimonials, or those published by MEMBER."""
     response = state.execute(schemas.ListTestimonials(member))
     output.exit_if_json(response)
+    audiences = {True: "everybody", False: "only you"}
     rows = [
         (
             testimonial.key,
@@ -30,7 +31,7 @@ def list_testimonials(state: CliContext, member: str) -> None:
             testimonial.result.replace("_", " "),
             f"a guest of {testimonial.buyer_name}" if testimonial.is_guest else testimonial.buyer_name,
             output.format_age(testimonial.age_s),
-            *(() if member else ("everybody" if testimonial.is_published else "only you",)),
+            *(() if member else (audiences[bool(testimonial.is_published)],)),
         )
         for testimonial in response.testimonials
     ]

@@ -15,12 +15,20 @@ from pg8000 import native
 from coopnode.modules.hub.postgres.driver import PostgresDriver, PostgresError, wrap_server_error
 from coopnode.modules.hub.postgres.dsn import PostgresDsn
 
-KEEPALIVE_IDLE_S, KEEPALIVE_INTERVAL_S, KEEPALIVE_PROBES = 30, 5, 3
-"""TCP keepalive settings that detect a dead server within a minute."""
+# TCP keepalive settings that detect a dead server within a minute.
+KEEPALIVE_IDLE_S = 30
+KEEPALIVE_INTERVAL_S = 5
+KEEPALIVE_PROBES = 3
+
 TCP_USER_TIMEOUT_MS = 30_000
 """How long sent data may remain unacknowledged."""
-AUTH_FAILED, TLS_UNAVAILABLE, UNTRUSTED_CERTIFICATE, WRONG_SERVER_KIND = "auth", "tls", "certificate", "server_kind"
-"""Error codes for connection failures that have no SQLSTATE."""
+
+# Error codes for connection failures that have no SQLSTATE.
+AUTH_FAILED = "auth"
+TLS_UNAVAILABLE = "tls"
+UNTRUSTED_CERTIFICATE = "certificate"
+WRONG_SERVER_KIND = "server_kind"
+
 _BUSY_SQLSTATE_CLASSES = ("53", "57")
 """SQLSTATE classes of a server that is out of resources, starting or stopping."""
 _CODES_BY_MESSAGE = {"refuses SSL": TLS_UNAVAILABLE, "Authentication method": AUTH_FAILED, "other-error": AUTH_FAILED}

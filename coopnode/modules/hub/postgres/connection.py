@@ -27,14 +27,19 @@ ADVISORY_LOCK_KEY = 0x636F6F70
 """The writer's advisory lock, one per schema."""
 NOTIFY_CHANNEL_SQL = "'coopnode_' || hashtext(current_schema())"
 """The channel on which the writer announces changes. NOTIFY is delivered only on commit."""
-WRITER_COUNTER, COMMIT_COUNTER = "writer", "written"
-"""Counters in the database: the number of writer sessions and of synchronous commits."""
+WRITER_COUNTER = "writer"
+"""Counts writer sessions in the database."""
+COMMIT_COUNTER = "written"
+"""Counts synchronous commits in the database."""
 LOCK_TIMEOUT = "10s"
 """How long a new writer waits for the previous one to release the lock."""
 FETCH_BATCH_ROWS = 2_000
 """Rows fetched per round trip for large results."""
-STATUS_RETRY_DELAY_S, MAX_STATUS_ATTEMPTS = 0.25, 60
-"""Retry policy for determining the outcome of a commit whose response was lost."""
+
+# Retry policy for determining the outcome of a commit whose response was lost.
+STATUS_RETRY_DELAY_S = 0.25
+MAX_STATUS_ATTEMPTS = 60
+
 _KEEPALIVE_SQL = (
     f"SET tcp_keepalives_idle = {connect.KEEPALIVE_IDLE_S}; SET tcp_keepalives_interval = "
     f"{connect.KEEPALIVE_INTERVAL_S};"

@@ -175,7 +175,9 @@ def _get_type_oid(value: Any) -> int:
         return 0
     if isinstance(value, int):  # Booleans are stored as integers.
         return int(native.BIGINT)
-    return int(native.TEXT if isinstance(value, str) else native.FLOAT if isinstance(value, float) else native.BYTES)
+    if isinstance(value, str):
+        return int(native.TEXT)
+    return int(native.FLOAT if isinstance(value, float) else native.BYTES)
 
 
 def _encode_value(value: Any) -> str | None:

@@ -44,8 +44,11 @@ from coopnode.shop.products.pages import catalog as catalog_pages
 
 log = logging.getLogger(__name__)
 NONCE_META_KEY = "store_nonce"
-POLL_INTERVAL_S, DEBOUNCE_S, RETRY_DELAY_S = 1.0, 0.02, 1.0
-"""Polling interval, time to let changes accumulate, and delay before retrying after an error."""
+POLL_INTERVAL_S = 1.0
+DEBOUNCE_S = 0.02
+"""Time to let changes accumulate."""
+RETRY_DELAY_S = 1.0
+"""Delay before retrying after an error."""
 HEALTH_PATHS = ("/healthz", "/readyz")
 
 

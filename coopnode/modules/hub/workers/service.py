@@ -58,8 +58,10 @@ _RESPONSE_HEADERS = (*responses.NOT_MODIFIED_HEADERS, hdrs.CONTENT_TYPE, hdrs.LI
 WORKER_TIMEOUT_S = 30.0
 RESTART_DELAY_S = 1.0
 """Delay before restarting a worker that exited."""
-BLOCK_POLL_INTERVAL_S, INDEX_POLL_INTERVAL_S = 1.0, 0.01
-"""Polling intervals for a new governance block and for search indexer progress."""
+BLOCK_POLL_INTERVAL_S = 1.0
+"""How often to check for a new governance block."""
+INDEX_POLL_INTERVAL_S = 0.01
+"""How often to check the search indexer's progress."""
 MAX_BACKLOG_BYTES = 64 * 1024 * 1024
 """A worker with this much unread IPC data is restarted, which makes it reload everything."""
 

@@ -324,11 +324,10 @@ def _parse_separated(word: str) -> NumeralReadings | None:
     has_groups_of_three = len(first) <= 3 and not first.startswith("0") and all(len(group) == 3 for group in groups)
     if has_groups_of_three and len(set(separators)) == 1:
         as_thousands = decimal * 1_000
-        return (
-            (as_thousands, decimal if separators[0] in ".," and len(separators) == 1 else as_thousands)
-            if as_thousands <= MAX_QUANTITY
-            else None
-        )
+        if as_thousands > MAX_QUANTITY:
+            return None
+        can_be_decimal = separators[0] in ".," and len(separators) == 1
+        return as_thousands, decimal if can_be_decimal else as_thousands
     grouped = (
         len(set(separators[:-1])) == 1
         and separators[-1] != separators[0]

@@ -18,8 +18,12 @@ SURCHARGE_SCALES = (1.0, 0.5, 0.8, 1.3)
 
 Packs are indivisible, so no single value suits all plans.
 """
-INITIAL_MULTIPLIER, MULTIPLIER_GROWTH, MAX_EXPANSIONS = 0.5, 4, 5
-"""Search for the surcharge, as a multiple of prices: start at 0.5 and quadruple until spending fits the budget."""
+
+# Search for the surcharge, as a multiple of prices: start at 0.5 and quadruple until spending fits the budget.
+INITIAL_MULTIPLIER = 0.5
+MULTIPLIER_GROWTH = 4
+MAX_EXPANSIONS = 5
+
 BISECTION_STEPS = 3
 
 

@@ -339,8 +339,9 @@ class _ParetoFront:
     __slots__ = ("bits", "gains", "parts", "sales")
 
     def __init__(self, parts: list[_PartialSourcing], bits: int) -> None:
-        self.parts, self.bits = parts, bits
-        """`bits` is the bitmask of the sellers that affect `parts`."""
+        self.parts = parts
+        self.bits = bits
+        """The bitmask of the sellers that affect `parts`."""
         self.gains: list[tuple[int, int]] | None = None
         """(seller, saving if opened), computed lazily."""
         self.sales: list[tuple[int, int]] = []

@@ -24,8 +24,11 @@ from coopnode.modules.shopping.planner.seller_assignment import AllocationSnapsh
 from coopnode.modules.shopping.planner.shipping_costs import AllocationCost, estimate_best_fee, find_cheapest_shipping
 
 FIRST_ROUND_ITERATIONS = 250
-START_TEMPERATURE, END_TEMPERATURE = 0.3, 0.001
-"""Temperatures at the start and end of a round, as a fraction of the best cost."""
+
+# Temperatures at the start and end of a round, as a fraction of the best cost.
+START_TEMPERATURE = 0.3
+END_TEMPERATURE = 0.001
+
 SHORT_TOUR_STOPS = 10
 """One stop matters less in a longer tour, so longer tours start cooler and are mostly changed by region."""
 MIN_COOLING_RATIO = 10

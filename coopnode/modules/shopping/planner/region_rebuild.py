@@ -14,8 +14,10 @@ from random import Random
 
 from coopnode.modules.shopping.planner.route_improvement import improve_tour
 
-MIN_REGION_SIZE, MAX_REGION_SIZE = 4, 48
-"""In shops. Sizes are drawn log-uniformly."""
+# In shops. Sizes are drawn log-uniformly.
+MIN_REGION_SIZE = 4
+MAX_REGION_SIZE = 48
+
 MAX_OPTIMISM = 3.0
 """A shop is inserted on trial if its detour costs up to this multiple of its prize."""
 PRIZE_NOISE = 0.25

@@ -17,8 +17,10 @@ from coopnode.common.distances import UNREACHABLE
 from coopnode.modules.shopping.planner.objective_weights import PlanningObjective
 from coopnode.modules.shopping.planner.route_improvement import build_neighbor_lists, improve_tour
 
-START, END = 0, 1
-"""Indexes of the tour's start and end in the route graph. Seller 0 has index 2, and so on."""
+# Indexes of the tour's start and end in the route graph. Seller 0 has index 2, and so on.
+START = 0
+END = 1
+
 FIRST_SELLER_NODE = 2
 MAX_NEW_LEGS = 100
 """Once the tour has gained this many new edges, clearing the insertion cache is cheaper than updating it."""
@@ -244,7 +246,8 @@ class PurchaserTour:
         leg_costs = self.leg_costs
         self.stops.insert(index, node)
         if self._successors:
-            self._successors[before], self._successors[node] = node, after
+            self._successors[before] = node
+            self._successors[node] = after
             self._new_legs += [(before, node), (node, after)]
         self._dirty += [before, after, node]
         self.cost += leg_costs[before][node] + leg_costs[node][after] - leg_costs[before][after] + self.stop_costs[node]
@@ -299,7 +302,9 @@ class PurchaserTour:
         self.cost = snapshot.cost
         self._wait_cost = snapshot.wait_cost
         insertions, legs, new = snapshot.insertion_cache
-        self._insertions, self._successors, self._new_legs = dict(insertions), dict(legs), new[:]
+        self._insertions = dict(insertions)
+        self._successors = dict(legs)
+        self._new_legs = new[:]
         self._dirty.clear()
 
     def _accept_if_better(self, stops: list[int], gain: int) -> bool:

@@ -19,11 +19,11 @@ MAX_KNAPSACK_STATES = 200
 """Beam width when searching for a way to reach a threshold."""
 MAX_TURNS = 6
 """How often purchases may be moved back to one seller while balancing orders between sellers."""
-INITIAL_SHADOW_PRICE, SHADOW_PRICE_GROWTH = 0.1, 1.5
-"""Penalty for moving purchases away from a seller that needs them to reach a shipping threshold.
 
-It starts at a tenth of their price and grows each time, so that goods do not move between two sellers forever.
-"""
+# Penalty for moving purchases away from a seller that needs them to reach a shipping threshold. It starts at a tenth of
+# their price and grows each time, so that goods do not move between two sellers forever.
+INITIAL_SHADOW_PRICE = 0.1
+SHADOW_PRICE_GROWTH = 1.5
 
 
 class AllocationCost(NamedTuple):

@@ -33,8 +33,11 @@ MAX_QUEUED = 20
 """Further requests are rejected, since they would wait longer than a user will."""
 STARTUP_ALLOWANCE_S = 20
 """Time allowed for startup and I/O on a busy machine."""
-WARM_START_MS, WARM_START_ITERATIONS = 5_000, 5_000
-"""Limits of the local search that precedes the exact solver. A good initial plan speeds up the solver."""
+
+# Limits of the local search that precedes the exact solver. A good initial plan speeds up the solver.
+WARM_START_MS = 5_000
+WARM_START_ITERATIONS = 5_000
+
 TIMEOUT_FACTOR = 5
 """A request times out after this multiple of its time budget."""
 _LENGTH_PREFIX_BYTES = 8

@@ -57,7 +57,13 @@ def classify_listing(
     if phrase in _get_keywords() and (match := _classify_phrase(path, phrase)):
         return match
     # Without a category to go by, only the head noun counts: a cheese grater is not cheese.
-    for word in words[:1] if is_french else reversed(words) if path else words[-1:]:
+    if is_french:
+        candidates = words[:1]
+    elif path:
+        candidates = words[::-1]
+    else:
+        candidates = words[-1:]
+    for word in candidates:
         if _match_phrase(word) and (match := _classify_phrase(path, word)) is not None:
             return match
     return path

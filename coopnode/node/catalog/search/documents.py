@@ -32,29 +32,43 @@ from coopnode.protocol.catalog.moderation import compute_fingerprints
 from coopnode.protocol.catalog.records import LISTING, decode_record
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 
-TITLE, LABEL, TEXT, SUFFIXES = "title", "label", "text", "suffixes"
-"""Full-text fields. LABEL holds brand, category, tags and sizes.
-
-SUFFIXES holds the reversed title for compounding languages, so that "mehl" finds "weizenmehl".
-"""
+TITLE = "title"
+LABEL = "label"
+"""Full-text field with the brand, category, tags and sizes."""
+TEXT = "text"
+SUFFIXES = "suffixes"
+"""The reversed title for compounding languages, so that "mehl" finds "weizenmehl"."""
 QUICK_FIELDS = {TITLE: "quick_title", TEXT: "quick_text"}
 """Where a quick document has its words. Deleted documents count in word frequencies, so these must be kept apart."""
 QUICK_TERM = "q"
 """Marks a quick document, which stands in for a listing until there is time to analyze it."""
 TERMS = "terms"
-KEY, SELLER, BRAND, CATEGORY, BREVITY = "key", "seller", "brand", "category", "brevity"
-"""KEY is the member ID followed by the SKU, and the only stored field of a listing."""
+KEY = "key"
+"""The member ID followed by the SKU, and the only stored field of a listing."""
+SELLER = "seller"
+BRAND = "brand"
+CATEGORY = "category"
+BREVITY = "brevity"
 ATTRIBUTES = "attributes"
 """A column of "name:value" labels, for the facet."""
-FACET_CODE, BRAND_ID = "facet_code", "brand_id"
-"""The `hash_label` of the category and of the brand. Unlike text, Tantivy can read these for single matches."""
-HAS_BRAND, HAS_ATTRIBUTES, FACET_FLAGS = 1, 2, 3
-"""Flags in the lowest bits of FACET_CODE."""
+
+# The `hash_label` of the category and of the brand. Unlike text, Tantivy can read these for single matches.
+FACET_CODE = "facet_code"
+BRAND_ID = "brand_id"
+
+# Flags in the lowest bits of FACET_CODE.
+HAS_BRAND = 1
+HAS_ATTRIBUTES = 2
+FACET_FLAGS = 3
+
 INTEGER_COLUMNS = LISTING_HASH, PRODUCT, FAMILY, PRICE, PRICE_BAND, UNIT_PRICE = (
     *("listing_hash", "product", "family", "price", "price_band", "unit_price"),
 )
-POSITION, DIGEST = "position", "digest"
-"""Columns for comparing the index with the database: the start of the key's SHA-256, and `compute_digests`."""
+
+# Columns for comparing the index with the database: the start of the key's SHA-256, and `compute_digests`.
+POSITION = "position"
+DIGEST = "digest"
+
 CHECKPOINT = "checkpoint"
 CHECKPOINT_KEY = b"checkpoint"  # Shorter than a member ID, so it cannot collide with a listing key.
 
@@ -156,10 +170,8 @@ def build_quick_documents(member_id: bytes, rows: Sequence[tuple[bytes, bytes]])
     entries = _start_documents(member_id, rows)
     for document, listing in entries:
         document.terms += " " + QUICK_TERM
-        document.quick_title, document.brevity = (
-            tokenizer.fold_text(listing.title),
-            _encode_brevity(len(listing.title) // _QUICK_WORD_CHARS),
-        )
+        document.quick_title = tokenizer.fold_text(listing.title)
+        document.brevity = _encode_brevity(len(listing.title) // _QUICK_WORD_CHARS)
         document.quick_text = tokenizer.fold_text(f"{listing.brand} {' '.join(listing.category)} {listing.text}")
         _add_prices(document, listing)
     return [_encode_document(document).decode() for document, _ in entries]
@@ -240,7 +252,8 @@ def _add_titles(entries: Iterable[tuple[IndexDocument, SearchableListing]], mapp
             listing.category, classify_category(listing.category, mappings)[:2] if mappings else ()
         )
         words, terms, length = title_terms.analyze_title(listing.title, listing.language, foods)
-        document.title, document.brevity = " ".join(words), _encode_brevity(length)
+        document.title = " ".join(words)
+        document.brevity = _encode_brevity(length)
         document.terms += terms
         if listing.language in title_terms.COMPOUNDING_LANGUAGES:
             document.suffixes = document.title[::-1]
@@ -286,7 +299,8 @@ def _add_descriptions(document: IndexDocument, listing: SearchableListing) -> No
         label = label + words
         terms = terms + term
         document.brand = listing.brand
-        document.facet_code, document.brand_id = document.facet_code | HAS_BRAND, hash_label(listing.brand)
+        document.facet_code |= HAS_BRAND
+        document.brand_id = hash_label(listing.brand)
     if listing.category:
         label += _analyze_category(listing.category)
     if listing.tags:

@@ -61,15 +61,20 @@ from coopnode.protocol.durations import HOUR_MS
 
 MIN_RESULTS = 10
 """With fewer matches of all words, listings that have at least two of the words are shown too."""
-_MIN_WINDOW, _OFFER_WINDOW = 40, 1_000
-"""Hits fetched at first."""
+
+# Hits fetched at first.
+_MIN_WINDOW = 40
+_OFFER_WINDOW = 1_000
+
 _MAX_PAGE_OFFERS = 4_096  # Across all products of one page.
 MAX_SELLER_OFFERS = 10
 """A seller's further offers of the same product are neither listed nor counted."""
 _LISTING_PAGE_SIZE = 20
 """The first page of results that are read by offset. It is fixed, so that positions do not depend on the limit."""
-_MAX_SKIPPED_HITS, _MAX_UNUSED_HITS = 16, 200
-"""When looking for other sellers: hits to skip before querying again, and hits of one seller to try."""
+_MAX_SKIPPED_HITS = 16
+"""Hits to skip before querying again, when looking for other sellers."""
+_MAX_UNUSED_HITS = 200
+"""Hits of one seller to try."""
 _FRESHNESS_TIERS_MS = (HOUR_MS, 24 * HOUR_MS, 7 * 24 * HOUR_MS, 30 * 24 * HOUR_MS)
 """Freshness is sorted in tiers. Otherwise frequent publishers would always rank first and results would shift."""
 _SORT_COLUMNS = {SearchSort.PRICE: PRICE, SearchSort.UNIT_PRICE: UNIT_PRICE}

@@ -296,7 +296,8 @@ class SearchIndexer:
         if self.index.is_dirty or self._get_complete_seq() > self.index.checkpoint:
             self.index.commit(self._get_complete_seq())
             self._commit_count += 1
-        self._commit_due_s, self._resume_commits_s = math.inf, get_time_s() + COMMIT_DELAY_S if self._jobs else 0
+        self._commit_due_s = math.inf
+        self._resume_commits_s = get_time_s() + COMMIT_DELAY_S if self._jobs else 0
         self._listings.on_commit()
         if self.index.unranked_count:  # Each commit starts a new indexing thread, with memory of its own.
             release_free_memory()

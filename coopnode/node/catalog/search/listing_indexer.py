@@ -113,7 +113,8 @@ class ListingIndexer:
         """Have a catalog compared with the index. Until then, the index is complete only up to *complete_seq*."""
         due_s = self._remap_due_s.get(stream, 0.0) if is_remap else 0.0
         sweep = self._waiting.setdefault(stream, _Sweep(complete_seq, due_s))
-        sweep.complete_seq, sweep.due_s = min(sweep.complete_seq, complete_seq), min(sweep.due_s, due_s)
+        sweep.complete_seq = min(sweep.complete_seq, complete_seq)
+        sweep.due_s = min(sweep.due_s, due_s)
         sweep.prefixes.update(prefixes)
         sweep.is_remap |= is_remap
 

@@ -17,8 +17,10 @@ from typing import Any
 
 from coopnode.node.catalog.search.documents import SELLER_BITS, hash_listing
 
-_MIN_PENDING_CHANGES, _COMPACTION_DIVISOR = 32, 64
-"""Pending changes are merged once they exceed both this minimum and 1/N of the member's array."""
+# Pending changes are merged once they exceed both this minimum and 1/N of the member's array.
+_MIN_PENDING_CHANGES = 32
+_COMPACTION_DIVISOR = 64
+
 _SELLER_MASK = (1 << SELLER_BITS) - 1
 _MAX_BUCKETS = 2_048
 _STATES = {0: True, 1: False}

@@ -77,7 +77,8 @@ def analyze_title(title: str, language: str, foods: Mapping[str, bool] | None = 
     if "fre" in folded:
         terms += "".join(f" {ABSENT}{to_key(match[1])}" for match in find_free_from(folded))
     keys = [word.rstrip("s") or word for word in content]
-    subject = nouns[0 if language == "fr" else -1] if nouns else ""
+    head_position = 0 if language == "fr" else -1
+    subject = nouns[head_position] if nouns else ""
     if foods and len(nouns) > 1:
         subject = subject if foods.get(subject, True) else ""
         if language == "de" and subject not in foods:  # A variety may follow the noun: "Apfel Elstar".
@@ -110,7 +111,10 @@ def _scan_title(
                 terms += f" {PART}{number}"
         elif not word or word in stop_words:
             words.append(word)
-            negation = last_negation if word in CONJUNCTIONS else negation if word else ""
+            if word in CONJUNCTIONS:
+                negation = last_negation
+            elif not word:
+                negation = ""
             is_detail = is_detail or (bool(nouns) and (not word or word in PREPOSITIONS or word == "fur"))
         elif word in NEGATIONS or word == "no":
             words.append(word)

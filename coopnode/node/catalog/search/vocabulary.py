@@ -216,7 +216,8 @@ class Vocabulary:
             codes = list(dict.fromkeys(term[1:4] for term in terms)) or [""]
             options = [engine.match_terms(TERMS, [term for term in terms if term[1:4] == code]) for code in codes]
             choice = facets.choose_by_sellers(self.searcher, options, own_seller) if len(codes) > 1 else 0
-            self.has_many_currencies, self._default_currency = len(codes) > 1, codes[choice].upper()
+            self.has_many_currencies = len(codes) > 1
+            self._default_currency = codes[choice].upper()
         return self._default_currency
 
     @cached_property

@@ -30,12 +30,13 @@ def list_own_categories(state: CliContext, *, unclear: bool, language: str) -> N
     result = state.execute(ListCategories(language))
     own = [entry for entry in result.own if entry.result is None or not unclear]
     output.exit_if_json(own)
-    rows = [
-        (entry.name, "", "", "unclear")
-        if entry.result is None
-        else (entry.name, entry.result.id, entry.result.labels[-1], "by you" if entry.chosen else "automatically")
-        for entry in own
-    ]
+    rows = []
+    for entry in own:
+        if entry.result is None:
+            rows.append((entry.name, "", "", "unclear"))
+        else:
+            mapped = "by you" if entry.chosen else "automatically"
+            rows.append((entry.name, entry.result.id, entry.result.labels[-1], mapped))
     output.print_table(
         ("your category", "co-op category", "name", "mapped"),
         rows,

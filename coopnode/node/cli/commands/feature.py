@@ -7,7 +7,7 @@ import click
 from coopnode.node.cli import output
 from coopnode.node.cli.context import with_examples
 from coopnode.node.cli.operations import add_operation
-from coopnode.node.runtime.rpc_schemas import DisableFeature, EnableFeature, FeatureList, ListFeatures
+from coopnode.node.runtime.rpc_schemas import DisableFeature, EnableFeature, FeatureList, FeatureView, ListFeatures
 
 
 @click.group("feature")
@@ -23,13 +23,21 @@ def _print_features(listed: FeatureList) -> None:
     rows = (
         (
             view.name,
-            "on" if view.is_enabled else "off" if view.is_opt_in else "on demand",
+            _format_state(view),
             str(view.description),
             ", ".join(view.commands),
         )
         for view in listed.features
     )
     output.print_table(("Name", "State", "What it does", "Commands"), rows, empty="No optional features are installed.")
+
+
+def _format_state(view: FeatureView) -> str:
+    if view.is_enabled:
+        return "on"
+    if view.is_opt_in:
+        return "off"
+    return "on demand"
 
 
 add_operation(feature, ListFeatures, _print_features)

@@ -35,7 +35,12 @@ def _print_jobs(listed: FailedJobList) -> None:
 
 def _format_job(view: FailedJobView) -> tuple[object, ...]:
     next_ms = view.next_attempt_ms
-    next_attempt = "none" if next_ms is None else output.format_time(next_ms) if next_ms else "now"
+    if next_ms is None:
+        next_attempt = "none"
+    elif next_ms:
+        next_attempt = output.format_time(next_ms)
+    else:
+        next_attempt = "now"
     return view.id, view.kind, view.order or view.key, view.origin or "this node", str(view.cause), next_attempt
 
 

@@ -58,8 +58,10 @@ MAX_PICKUP_FAILURES = 3
 """A relay is replaced when this many callers in a row cannot be picked up, for example because of its proxy."""
 STABLE_RESERVATION_MS = 60_000
 """A reservation must have lasted this long to clear the relay's back-off."""
-ANNOUNCEMENTS_PER_MINUTE, ANNOUNCEMENT_BURST = 1, 8
-"""Each change of relays costs a contact statement, and a relay must not be able to use up this node's quota."""
+
+# Each change of relays costs a contact statement, and a relay must not be able to use up this node's quota.
+ANNOUNCEMENTS_PER_MINUTE = 1
+ANNOUNCEMENT_BURST = 8
 
 
 class RelayClientStatus(Struct, frozen=True):

@@ -80,7 +80,8 @@ class UrlCheck(Struct):
             self.due_ms = now_ms + RECHECK_INTERVAL_MS
             self.retry_ms = FIRST_RETRY_MS
         else:
-            self.due_ms, self.retry_ms = now_ms + self.retry_ms, min(2 * self.retry_ms, RECHECK_INTERVAL_MS)
+            self.due_ms = now_ms + self.retry_ms
+            self.retry_ms = min(2 * self.retry_ms, RECHECK_INTERVAL_MS)
 
 
 class ReachabilityService:

@@ -22,8 +22,11 @@ from coopnode.node.state.supervision import TaskSupervisor, contain_errors, idle
 log = logging.getLogger(__name__)
 CHECK_INTERVAL_S = 60.0
 """How often the wall clock is checked. One long timer would not notice a suspended machine or a corrected clock."""
-FIRST_RETRY_MS, MAX_RETRY_MS = 5 * 60_000, 6 * 3_600_000
-"""Doubling from five minutes stays below Let's Encrypt's limit of five failed validations an hour."""
+
+# Doubling from five minutes stays below Let's Encrypt's limit of five failed validations an hour.
+FIRST_RETRY_MS = 5 * 60_000
+MAX_RETRY_MS = 6 * 3_600_000
+
 MAX_RETRY_AFTER_MS = 7 * 86_400_000
 """The longest Retry-After that is honored. Let's Encrypt's limits reset within a week."""
 

@@ -20,8 +20,9 @@ if TYPE_CHECKING:
     from coopnode.node.p2p.reachability.port_mapper import PortMapper
 
 
-CHALLENGE_PORT, DEFAULT_HTTPS_PORT = 80, 443
+CHALLENGE_PORT = 80
 """An authority always validates HTTP-01 challenges on port 80 (RFC 8555, 8.3)."""
+DEFAULT_HTTPS_PORT = 443
 
 
 class RouterPorts:

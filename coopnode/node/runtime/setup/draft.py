@@ -61,7 +61,11 @@ class SetupDraft(msgspec.Struct):
         """The first step that is not done."""
         if self.sheet is not None:
             return "recovery-sheet"
-        return "account" if self.owner is None else "shop" if self.shop is None else "coop"
+        if self.owner is None:
+            return "account"
+        if self.shop is None:
+            return "shop"
+        return "coop"
 
     @property
     def links(self) -> list[str]:

@@ -46,11 +46,10 @@ SEARCH_LIMIT_KEY = web.AppKey[Middleware]("search_limit")
 _IS_SEARCH_KEY = web.RequestKey("is_search", bool)
 MAX_QUEUED_SEARCHES = 256
 """Total across all clients. Beyond this, the longest queue is shed first."""
-MAX_LOCAL_SEARCHES, MAX_FORWARDED_SEARCHES = 2 * MAX_CONCURRENT_REQUESTS, 32
-"""Concurrent searches. The local limit is twice the read concurrency because responses also take time to write.
-
-The forwarded limit applies to partial replicas.
-"""
+MAX_LOCAL_SEARCHES = 2 * MAX_CONCURRENT_REQUESTS
+"""Concurrent searches: twice the read concurrency, because responses also take time to write."""
+MAX_FORWARDED_SEARCHES = 32
+"""Concurrent searches that a partial replica forwards."""
 
 
 class SearchClient(Struct, frozen=True):

@@ -22,11 +22,10 @@ from coopnode.node.server.middleware import responses
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 
 MAX_CACHE_BYTES = 32 * 1024 * 1024
-API_TTL_MS, PAGE_TTL_MS = 60_000, 10_000
-"""Cache lifetimes, needed because some data changes with time alone, such as who was online in the last day.
-
-Pages contain text such as "4 min ago", so they expire sooner.
-"""
+API_TTL_MS = 60_000
+"""Some data changes with time alone, such as who was online in the last day."""
+PAGE_TTL_MS = 10_000
+"""Pages contain text such as "4 min ago", so they expire sooner."""
 _AGE_PATTERN = re.compile(rb'"age_s":(?<=[{,]"age_s":)(\d+)')  # Cannot match in a string, where quotes are escaped.
 _CACHED_HEADERS = (hdrs.CONTENT_TYPE, hdrs.LINK, *responses.NOT_MODIFIED_HEADERS)
 

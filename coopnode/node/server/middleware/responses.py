@@ -185,7 +185,8 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
         # until a collection, which after a flood stops the event loop for half a second.
         error.__traceback__ = None
         default_problem = (error.reason.lower().replace(" ", "_"), Message("{reason}.", reason=error.reason))
-        status, (code, detail) = error.status, HTTP_PROBLEMS.get(error.status, default_problem)
+        status = error.status
+        code, detail = HTTP_PROBLEMS.get(error.status, default_problem)
         if "Allow" in error.headers:
             headers["Allow"] = error.headers["Allow"]
     except Exception as error:

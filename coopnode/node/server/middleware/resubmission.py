@@ -22,8 +22,9 @@ from coopnode.node.server.request_bodies import FORM_CHECK_KEY, PostedForm
 ID_FIELD = "page_id"
 MAX_SUBMISSIONS = 200
 MAX_PAGE_BYTES = 64_000
-REDIRECT_TTL_MS, PAGE_TTL_MS = 3_600_000, 10_000
-"""The shorter time applies to a response with a body or a cookie, which may be secret or go out of date."""
+REDIRECT_TTL_MS = 3_600_000
+PAGE_TTL_MS = 10_000
+"""For a response with a body or a cookie, which may be secret or go out of date."""
 _LOCAL_FORM = re.compile(r'<form(?=[^>]* method="post")(?![^>]* action="[^/])[^>]*>')
 
 

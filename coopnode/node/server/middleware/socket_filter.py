@@ -16,12 +16,18 @@ from typing import NamedTuple
 
 MAX_BLOCKED_CLIENTS = 200
 """Older kernels limit a filter to 20 kB."""
-_SO_ATTACH_FILTER, _SO_DETACH_FILTER = 26, 27
-"""Socket options that Python's socket module does not define."""
+
+# Socket options that Python's socket module does not define.
+_SO_ATTACH_FILTER = 26
+_SO_DETACH_FILTER = 27
+
 _SKF_NET_OFF = 0xFFF00000
 """Offset of the network-layer header."""
-_IPV4_SOURCE, _IPV6_SOURCE = _SKF_NET_OFF + 12, _SKF_NET_OFF + 8
-"""Offsets of the source address."""
+
+# Offsets of the source address.
+_IPV4_SOURCE = _SKF_NET_OFF + 12
+_IPV6_SOURCE = _SKF_NET_OFF + 8
+
 _LOAD = 0x20
 _LOAD_BYTE = 0x30
 _SHIFT_RIGHT = 0x74

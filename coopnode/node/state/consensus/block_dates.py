@@ -24,8 +24,10 @@ from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_BLOCK_AGE_MS, MAX_CLOCK_SKEW_MS
 from coopnode.protocol.p2p.items import ItemKind
 
-_POSTPONED_KEY, _DISTRUSTED_KEY, _ACCEPTED_KEY = "postponed_block", "distrusted_reconvening", "accepted_reconvening"
-"""Keys in `meta`. The last two hold the ID of the final block to which they apply."""
+# Keys in `meta`. The last two hold the ID of the final block to which they apply.
+_POSTPONED_KEY = "postponed_block"
+_DISTRUSTED_KEY = "distrusted_reconvening"
+_ACCEPTED_KEY = "accepted_reconvening"
 
 
 class PostponedBlock(Struct, frozen=True):

@@ -110,7 +110,8 @@ class TrusteeBoard:
 
     def _update(self, tx: Transaction) -> None:
         for item in tx.gossip_items.list_by_topic(TRUSTEE_TOPIC, after=self._seq):
-            self._seq, message = item.seq, statements.decode_statement(item.data)
+            message = statements.decode_statement(item.data)
+            self._seq = item.seq
             self._by_id[message.statement_id] = message
             by_author = self._by_step.setdefault(_get_subject(message), {})
             if message.statement_id <= by_author.get(message.member_id, message).statement_id:

@@ -42,12 +42,17 @@ STOCK_CONDITIONS = {
     "sold_out": "quantity_milli = 0",
 }
 """Low stock includes what is sold out."""
-_UNKNOWN_MILLI, _UNCOUNTED_MILLI = -1, 2**62
-"""Stand-ins for a product without stock information, and for one that is in stock without a quantity."""
+_UNKNOWN_MILLI = -1
+"""Stand-in for a product without stock information."""
+_UNCOUNTED_MILLI = 2**62
+"""Stand-in for a product that is in stock without a quantity."""
 _IN_EVERY_PART = f"part IN {tuple(range(256))}"
 """Always true, but lets SQLite seek in each part of an index, and leave it once its rows are too late for the page."""
-_SEEK, _SCAN = f"has_listing = 1 AND {_IN_EVERY_PART}", "has_listing + 0 = 1"
-"""Text and categories are not in the indexes of the sort orders. The sum keeps the planner off the indexes."""
+
+# Text and categories are not in the indexes of the sort orders. The sum keeps the planner off the indexes.
+_SEEK = f"has_listing = 1 AND {_IN_EVERY_PART}"
+_SCAN = "has_listing + 0 = 1"
+
 _SORT_CHARS = 60
 _MAX_SORTED_TEXT_MATCHES = 8_000
 _MAX_SORTED_CATEGORY_MATCHES = 12_000

@@ -224,7 +224,8 @@ def apply_evidence(action: Action, state: CoopState, block_context: BlockContext
         raise ProtocolError(RejectionReason.BAD_ACTION, "the two statements do not conflict")
     entry = state.require_member(first.member_id)
     # Confirmations name no slot, so to prevent replay they count only as a first offense.
-    slot = (0 if entry.fault_slot else state.slot) if first.kind == statements.RECONVENE else first.fields["slot"]
+    confirmation_slot = 0 if entry.fault_slot else state.slot
+    slot = confirmation_slot if first.kind == statements.RECONVENE else first.fields["slot"]
     # Evidence for a future slot would block all other evidence until that slot.
     if not entry.fault_slot < slot <= state.slot:
         raise ProtocolError(

@@ -11,6 +11,7 @@ from fractions import Fraction
 
 from coopnode.protocol.governance.tally.shared_types import (
     BallotChoice,
+    CountRound,
     MethodResult,
     PollQuestion,
     invalid_choice_error,
@@ -33,4 +34,4 @@ def count_yes_no(question: PollQuestion, ballots: Mapping[str, int]) -> MethodRe
     no = ballots.get(NO, 0)
     share = Fraction(yes, yes + no)
     passed = share > HALF and share >= question.threshold and yes >= question.min_yes
-    return passed, (), (("votes", (), (), (yes, no)),)
+    return passed, (), (CountRound("votes", figures=(yes, no)),)

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 
 from coopnode.protocol.governance.tally.shared_types import (
     BallotChoice,
+    CountRound,
     MethodResult,
     PollQuestion,
     invalid_choice_error,
@@ -31,4 +32,5 @@ def count_median(question: PollQuestion, ballots: Mapping[int, int]) -> MethodRe
     median = values[(len(values) - 1) // 2]
     below = sum(number < median for number in values)
     equal = ballots[median]
-    return True, (median,), (("median", (), (median,), (below, equal, len(values) - below - equal)),)
+    above = len(values) - below - equal
+    return True, (median,), (CountRound("median", chosen=(median,), figures=(below, equal, above)),)

@@ -115,9 +115,10 @@ class _StvCount:
             elected = order
         self.elected += elected
         self.continuing.difference_update(elected)
-        self.rounds.append((kind, transferred, tuple(elected), (*self.votes, self.total - sum(self.votes))))
+        figures = (*self.votes, self.total - sum(self.votes))
+        self.rounds.append(CountRound(kind, affected=transferred, chosen=tuple(elected), figures=figures))
 
     def _rank_key(self, option: int) -> tuple[int, ...]:
         """Return a sort key: current votes, votes at each earlier stage (latest first), then tie-break order."""
-        history = (votes[option] for _, _, _, votes in reversed(self.rounds))
+        history = (stage.figures[option] for stage in reversed(self.rounds))
         return (self.votes[option], *history, -self.tie_break_order.index(option))

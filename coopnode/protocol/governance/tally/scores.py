@@ -10,6 +10,7 @@ from collections.abc import Mapping
 
 from coopnode.protocol.governance.tally.shared_types import (
     BallotChoice,
+    CountRound,
     MethodResult,
     PollQuestion,
     invalid_choice_error,
@@ -51,21 +52,21 @@ def count_approval(question: PollQuestion, ballot_counts: BallotCounts) -> Metho
     # The stable sort preserves the tie-break order.
     order = sorted(question.tie_break_order, key=lambda option: -approvals[option])
     chosen = tuple(option for option in order[: question.seats] if approvals[option])
-    return bool(chosen), chosen, (("approvals", (), chosen, approvals),)
+    return bool(chosen), chosen, (CountRound("approvals", chosen=chosen, figures=approvals),)
 
 
 def count_score(question: PollQuestion, ballot_counts: BallotCounts) -> MethodResult:
     """Choose the options with the highest total scores."""
     scores = _sum_scores(question, ballot_counts)
     chosen = _select_top_options(question, ballot_counts, scores, question.seats)
-    return bool(chosen), chosen, (("scores", (), chosen, scores),)
+    return bool(chosen), chosen, (CountRound("scores", chosen=chosen, figures=scores),)
 
 
 def count_star(question: PollQuestion, ballot_counts: BallotCounts) -> MethodResult:
     """Choose whichever of the two highest-scoring options is preferred on more ballots."""
     scores = _sum_scores(question, ballot_counts)
     finalists = _select_top_options(question, ballot_counts, scores, 2)
-    scoring = ("scores", (), finalists, scores)
+    scoring = CountRound("scores", chosen=finalists, figures=scores)
     if len(finalists) < 2:
         return bool(finalists), finalists, (scoring,)
     first, second = finalists
@@ -80,7 +81,7 @@ def count_star(question: PollQuestion, ballot_counts: BallotCounts) -> MethodRes
         )
 
     winner = max(finalists, key=rank_key)
-    return True, (winner,), (scoring, ("runoff", finalists, (winner,), votes))
+    return True, (winner,), (scoring, CountRound("runoff", affected=finalists, chosen=(winner,), figures=votes))
 
 
 def _sum_scores(question: PollQuestion, ballot_counts: BallotCounts) -> tuple[int, ...]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from fractions import Fraction
+from typing import NamedTuple
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 
@@ -16,11 +17,17 @@ ABSTAIN = "abstain"
 BallotChoice = str | int | list[int] | tuple[int, ...]
 """Decoded content of a ballot: a string, an integer or a list of integers."""
 
-CountRound = tuple[str, tuple[int, ...], tuple[int, ...], tuple[int, ...]]
-"""One round of a count: (kind, options affected, options chosen, figures).
 
-The contents for each method are defined in protocol/spec/voting.md.
-"""
+class CountRound(NamedTuple):
+    """One round of a count. protocol/spec/voting.md defines the contents for each method."""
+
+    kind: str
+    affected: tuple[int, ...] = ()
+    """The options that the round is about, such as one whose votes are transferred."""
+    chosen: tuple[int, ...] = ()
+    figures: tuple[int, ...] = ()
+    """The numbers counted, such as the votes for each option."""
+
 
 MethodResult = tuple[bool, tuple[int, ...], tuple[CountRound, ...]]
 """What a voting method returns: (passed, chosen options, rounds), as in `CountResult`."""

@@ -29,12 +29,12 @@ def count_support(question: PollQuestion, ballots: Mapping[tuple[int, ...], int]
 
 
 def build_support_round(question: PollQuestion, votes_for: Sequence[int], votes_against: Sequence[int]) -> CountRound:
-    """Return (label, candidates who have not accepted, candidates who can be elected, votes for and then against)."""
+    """Return the round that chooses the candidates who can be elected. It affects those who have not accepted."""
     accepted = question.accepted or frozenset()
     options = range(question.option_count)
-    return (
+    return CountRound(
         SUPPORT_ROUND,
-        tuple(option for option in options if option not in accepted),
-        tuple(option for option in options if option in accepted and votes_for[option] > votes_against[option]),
-        (*votes_for, *votes_against),
+        affected=tuple(option for option in options if option not in accepted),
+        chosen=tuple(option for option in options if option in accepted and votes_for[option] > votes_against[option]),
+        figures=(*votes_for, *votes_against),
     )

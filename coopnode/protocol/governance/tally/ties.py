@@ -56,8 +56,8 @@ def _iter_ties(
     question: PollQuestion, count: CountResult, index: int, ballots: scores.BallotCounts | None
 ) -> Iterator[CountTie]:
     kind, affected, chosen, totals = count.rounds[index]
-    last_kind, _, supported, _ = count.rounds[-1]
-    electable = supported if last_kind == support.SUPPORT_ROUND else range(question.option_count)
+    last_round = count.rounds[-1]
+    electable = last_round.chosen if last_round.kind == support.SUPPORT_ROUND else range(question.option_count)
     if kind == "votes" and totals[0] == totals[1]:
         yield CountTie("result", "no_majority")
     elif kind == "median" and totals[0] + totals[1] == totals[2]:
@@ -70,7 +70,7 @@ def _iter_ties(
             yield CountTie("finalists" if question.method == "star" else "result", rule, tied, winners)
     elif kind == "runoff" and totals[0] == totals[1]:
         (loser,) = set(affected).difference(chosen)
-        points = count.rounds[0][3]
+        points = count.rounds[0].figures
         rule = (
             _find_score_rule(chosen[0], [loser], (), ballots) if points[loser] == points[chosen[0]] else "total_score"
         )
@@ -102,9 +102,9 @@ def _iter_transfer_ties(
     count: CountResult, earlier: Sequence[CountRound], option: int, electable: Sequence[int], *, is_surplus: bool
 ) -> Iterator[CountTie]:
     """Yield the tie, if any, from which `option` was picked for a transfer after the `earlier` stages."""
-    votes = earlier[-1][3][:-1]
-    elected = {winner for _, _, chosen, _ in earlier for winner in chosen}
-    transferred = {other for _, affected, _, _ in earlier for other in affected}
+    votes = earlier[-1].figures[:-1]
+    elected = {winner for stage in earlier for winner in stage.chosen}
+    transferred = {other for stage in earlier for other in stage.affected}
     tied = tuple(
         other
         for other in electable
@@ -112,6 +112,6 @@ def _iter_transfer_ties(
     )
     # Options without votes transfer nothing, so their order matters only if one of them ends up with a seat.
     if len(tied) > 1 and (votes[option] or any(other in count.chosen for other in tied)):
-        histories = [[totals[other] for _, _, _, totals in earlier] for other in tied]
+        histories = [[stage.figures[other] for stage in earlier] for other in tied]
         rule: TieBreakRule = "lot" if histories.count(histories[tied.index(option)]) > 1 else "earlier_round"
         yield CountTie("surplus" if is_surplus else "exclusion", rule, tied, (option,))

@@ -84,7 +84,11 @@ def _format_price_tiers(listing: ListingRecord) -> str:
 
 
 def _format_bool(value: bool | None) -> str:
-    return "" if value is None else "yes" if value else "no"
+    if value is None:
+        return ""
+    if value:
+        return "yes"
+    return "no"
 
 
 def _text_formatter(name: str) -> Callable[[ListingRecord], str]:

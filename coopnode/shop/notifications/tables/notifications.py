@@ -68,7 +68,12 @@ class NotificationTable(FeatureTable):
             self._execute("DELETE FROM notifications WHERE id = ?", (number,))
         payload = msgspec.json.encode(NotificationRow(number, thread_id, side, event_kind, at_ms, sender))
         # New orders and buyers have their own workers, so that a backlog of other notifications cannot delay them.
-        destination = "new orders" if event_kind == "place_order" else "buyers" if side == "guest" else ""
+        if event_kind == "place_order":
+            destination = "new orders"
+        elif side == "guest":
+            destination = "buyers"
+        else:
+            destination = ""
         for channel in sorted(channels - {DeliveryChannel.WEB}):
             key = f"{side} {event_kind} {number}"
             self._jobs.add(JobRow(channel, key, at_ms, payload, destination, subject_id=thread_id))

@@ -46,7 +46,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def list_inventory(request: web.Request) -> web.StreamResponse:
         """List the products. Query parameters: `q`, `status`, `stock`, `category`, `sort`, `page`."""
         query = {name: request.query.get(name, "") for name in ("status", "stock", "category", "sort")}
-        query["q"], page = catalog.parse_search_text(request).strip(), lists.parse_page(request)
+        query["q"] = catalog.parse_search_text(request).strip()
+        page = lists.parse_page(request)
         filters = ListInventory(
             limit=lists.PAGE_SIZE,
             offset=(page - 1) * lists.PAGE_SIZE,

@@ -48,8 +48,11 @@ from coopnode.shop.site.rendering import render_page
 PRODUCTS_PER_PAGE = 20
 MAX_ALTERNATIVE_LOOKUPS = 5
 """Number of unavailable items for which alternative sellers are looked up."""
-HOME_CATEGORIES, HOME_FEATURED, HOME_MEMBERS = 8, 8, 6
-"""Number of items in each section of the home page."""
+
+# Number of items in each section of the home page.
+HOME_CATEGORIES = 8
+HOME_FEATURED = 8
+HOME_MEMBERS = 6
 
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:

@@ -49,7 +49,8 @@ def get_node_notices(node: NodeRuntime) -> NodeNotices:
     try:
         pending = [SETTINGS[name].label for name in node.settings.list_pending()]
     except NodeError as error:  # the file was edited by hand, and the next start would fail
-        pending, problems = [], [*problems, error.message]
+        pending = []
+        problems = [*problems, error.message]
     return NodeNotices(pending, node.settings.trial_ends_at_ms, problems)
 
 

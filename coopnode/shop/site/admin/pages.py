@@ -56,7 +56,8 @@ def create_handler(
         fields = {**form, **request.match_info}
         result = await admin.execute(request, parse(fields) if parse else parse_form(request_type, fields))
         url = to.format(**request.match_info, result=result)
-        return see_other(f"{url}{'&' if '?' in url else '?'}done={done}" if done else url)
+        separator = "&" if "?" in url else "?"
+        return see_other(f"{url}{separator}done={done}" if done else url)
 
     return submit
 

@@ -73,7 +73,12 @@ def _print_users(listed: rpc_schemas.UserList) -> None:
 
 
 def _print_changed_user(changed: rpc_schemas.UserView) -> None:
-    status = "disabled" if changed.is_disabled else "may vote" if changed.can_vote else "may not vote"
+    if changed.is_disabled:
+        status = "disabled"
+    elif changed.can_vote:
+        status = "may vote"
+    else:
+        status = "may not vote"
     output.print_line(f"{changed.username}: {changed.role}, {status}.")
 
 

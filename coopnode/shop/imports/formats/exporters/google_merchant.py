@@ -17,8 +17,11 @@ from coopnode.shop.imports.exporters.models import ExportSeller, compute_adverti
 from coopnode.shop.imports.models import ImportedListing
 from coopnode.shop.imports.price_tiers import prices_include_tax
 
-MAX_TITLE_CHARS, MAX_DESCRIPTION_CHARS, MAX_ID_BYTES = 150, 5_000, 50
-"""Google rejects products with longer values."""
+# Google rejects products with longer values.
+MAX_TITLE_CHARS = 150
+MAX_DESCRIPTION_CHARS = 5_000
+MAX_ID_BYTES = 50
+
 MAX_ADDITIONAL_IMAGES = 10
 NAMESPACE = "http://base.google.com/ns/1.0"
 _MEASURES = {"KGM": "kg", "GRM": "g", "LTR": "l", "MLT": "ml", "MTR": "m", "CMT": "cm", "MTK": "sqm", "C62": "ct"}

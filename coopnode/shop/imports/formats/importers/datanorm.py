@@ -157,7 +157,12 @@ def _parse_article(record: LineRecord, catalog: _Catalog) -> models.RowResult:
         return record.to_withdrawn_row(sku, Message("marked as deleted in the catalog"))
     is_change = record[1] == "A"
     price_unit = record[layout.price_unit]
-    base_quantity = None if is_change and not price_unit else _PRICE_UNITS.get(price_unit, "-") if is_v4 else price_unit
+    if is_change and not price_unit:
+        base_quantity = None
+    elif is_v4:
+        base_quantity = _PRICE_UNITS.get(price_unit, "-")
+    else:
+        base_quantity = price_unit
     price = _Price(record.line, record[layout.price_type], record[layout.price], base_quantity)
     if update and (update.kind == _LIST_PRICE or price.kind != _LIST_PRICE or not price.hundredths.strip("0")):
         price = _Price(update.line, update.kind, update.hundredths, update.base_quantity or base_quantity)

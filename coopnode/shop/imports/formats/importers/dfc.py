@@ -190,7 +190,11 @@ def _parse_category(product: GraphNode) -> list[str]:
 
 
 def _as_list(value: Any) -> list[Any]:
-    return value if isinstance(value, list) else [] if value is None else [value]
+    if isinstance(value, list):
+        return value
+    if value is None:
+        return []
+    return [value]
 
 
 def _get_id(value: Any) -> str:

@@ -127,7 +127,13 @@ def _set_price(row: TableRow, net_impact: Decimal, table: FieldTable) -> None:
     gross = row.get("gross_price")
     net = row.get("net_price")
     price = "" if row.get("show_price") == "0" else gross or net or row.get("price")
-    cells |= {"price": price, "tax_included": "yes" if gross else "no" if net else ""}
+    if gross:
+        tax_included = "yes"
+    elif net:
+        tax_included = "no"
+    else:
+        tax_included = ""
+    cells |= {"price": price, "tax_included": tax_included}
     if net and not gross and _parse_signed(row.get("discount_amount")):
         cells["discount_amount"] = cells["discount_percent"] = ""
         table.context.report_doubt(

@@ -73,7 +73,7 @@ class _Terms:
             self.valid_until = fields.parse_date(segment.get(0, 1)[:8])
         elif segment.tag == "DTM" and segment.get(0, 2) == "718":  # a period
             days = segment.get(0, 1).replace("-", "")
-            self.valid_from, self.valid_until = fields.parse_date(days[:8]), fields.parse_date(days[8:])
+            self.valid_from, self.valid_until = map(fields.parse_date, (days[:8], days[8:]))
         elif segment.tag == "RNG":
             self.min_quantity = _parse_decimal(segment.get(1, 1))
         elif segment.tag == "TAX" and segment.get(1) in ("VAT", "GST"):

@@ -274,7 +274,12 @@ def _infer_format(shown: str) -> str:
     match = re.fullmatch(r"(\D*)(\d(?:[\d.,'\s]*\d)?)(\D*)", shown[:100])
     if match is None or "%" in shown:
         return "0%" if match else ""
-    digits = "0" * len(match[2]) if match[2].isdigit() else "0.00" if match[2][-3:-2] in ".," else "General"
+    if match[2].isdigit():
+        digits = "0" * len(match[2])
+    elif match[2][-3:-2] in ".,":
+        digits = "0.00"
+    else:
+        digits = "General"
     return f'"{match[1]}"{digits}"{match[3]}"'
 
 
