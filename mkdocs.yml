@@ -20,6 +20,7 @@ theme:
 
 hooks:
   - tests/tools/reference_pages.py
+  - tests/tools/extension_points.py
 
 markdown_extensions:
   - admonition
@@ -117,6 +118,7 @@ nav:
       - development/tour.md
       - development/modules.md
       - development/operations.md
+      - development/extension-points.md
       - development/testing.md
       - development/design-system.md
       - development/integrations.md

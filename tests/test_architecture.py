@@ -198,7 +198,7 @@ def test_no_import_cycles() -> None:
 
 
 def test_modules_import_only_what_they_require() -> None:
-    """The layers contract in setup.cfg keeps the base from importing any of them."""
+    """The layers contract in setup.cfg keeps the node and the shop from importing any of them."""
 
     def list_required(name: str) -> set[str]:
         return {name}.union(*map(list_required, get_modules()[name].requires))
@@ -209,6 +209,19 @@ def test_modules_import_only_what_they_require() -> None:
         for importer, imported in permutations(get_modules().values(), 2)
         if imported.name not in {*list_required(importer.name), *importer.optional_imports}
         and graph.direct_import_exists(importer=importer.package, imported=imported.package, as_packages=True)
+    ] == []
+
+
+def test_shop_logic_imports_no_page_or_command() -> None:
+    front_end = re.compile(
+        r"coopnode\.(shop\.\w+\.(admin|api|cli|pages|\w+_page)|shop\.site\.(rendering|static_files)|node\.cli)\b"
+    )
+    graph = grimp.build_graph("coopnode", cache_dir=None)
+    assert [
+        (importer, imported)
+        for importer in graph.find_descendants("coopnode.shop")
+        for imported in graph.find_modules_directly_imported_by(importer)
+        if front_end.match(imported) and not front_end.match(importer)
     ] == []
 
 

@@ -25,6 +25,7 @@ T = TypeVar("T")
 NamesByFile = Mapping[str, Sequence[str]]
 """What each file defines. Files are named relative to the feature's package, as in "price_lists.operations"."""
 IndexedField = Literal["operations", "messages", "jobs", "hooks"]
+LAST_POSITION = 1_000
 _ROOT = Path(__file__).parents[1]
 _UNTITLED = Message("-")
 
@@ -41,13 +42,16 @@ class Command(NamedTuple):
 
 
 class MenuEntry(NamedTuple):
-    """A link in the admin, shown while its module is enabled."""
+    """A link in the admin. A module's is shown while the module is enabled."""
 
     section: str
     """The key of a section in `admin/navigation.html` or of a group in `admin/settings/groups.html`."""
     label: Message
     path: str
     permission: str
+    """Who sees the link. It grants nothing, and is spelled out so that drawing the menu imports no operation."""
+    position: int = LAST_POSITION
+    """Links are in ascending order within their section."""
     is_for_others_records: bool = False
     """Whether to show it as soon as the module is active, because it leads to what other members have published."""
 
@@ -69,6 +73,9 @@ class Manifest:
     """The files in `routes` with paths that other nodes request through the HTTP tunnel."""
     admin_routes: NamesByFile = field(default_factory=dict)
     """Prefixes of admin paths. The file has `create_routes(admin: AdminAuth)`."""
+    menu: Sequence[MenuEntry] = ()
+    slots: Mapping[str, str] = field(default_factory=dict)
+    """Where its templates show the panels of modules, and to whom; see `shop.site.panels`."""
     public_api: Sequence[str] = ()
     """Files with `ENDPOINTS` for the OpenAPI document."""
     admin_api: Sequence[str] = ()
@@ -142,7 +149,6 @@ class Module(Manifest):
     """What it writes in order events by itself. These are translated by exact match, and not resent after a restore."""
     is_configured: Callable[[NodeConfig, DataDirectory], bool] = lambda _config, _data_dir: False
     """Whether settings or files outside the database call for it, which enables it when the node starts."""
-    menu: Sequence[MenuEntry] = ()
     panels: Sequence[str] = ()
     """The slots of other pages that it fills while it is active; see `shop.site.panels`."""
     entry_panels: Sequence[str] = ()
@@ -177,6 +183,11 @@ class Providers(Generic[T]):
         if (provider := self.find(name)) is None:
             raise NodeError("This installation has no module for '{name}'. Reinstall coopnode.", name=name)
         return provider
+
+
+def list_shop_features() -> list[Manifest]:
+    """Return the manifests of the shop's features, in order of priority."""
+    return [manifest for manifest in list_manifests() if manifest.package.startswith("coopnode.shop.")]
 
 
 @cache

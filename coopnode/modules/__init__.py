@@ -1,1 +1,1 @@
-"""Optional features, one directory each. The base never imports them; see `coopnode.common.features`."""
+"""Optional features, one directory each. The node and the shop never import them; see `common.features`."""

@@ -1,4 +1,4 @@
-"""The base works with every module's directory deleted, and the guide's module works with nothing but its own."""
+"""The shop works with every module's directory deleted, and the guide's module works with nothing but its own."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The base's pages lead to the order modules on a node that has never used them."""
+"""The shop's pages lead to the order modules on a node that has never used them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Ask a module for its obligations, and run the base as if no module were installed."""
+"""Ask a module for its obligations, and run the shop as if no module were installed."""
 
 from __future__ import annotations
 

@@ -51,7 +51,7 @@ INSERTIONS = (
         "    log_format: str",
         '    motto: str = SettingSection.GENERAL.define("", Message("Motto"), is_live=True)',
     ),
-    # A migration of the base.
+    # A migration of the node.
     (
         "node/storage/migrations.py",
         "def build_migrations(",

@@ -9,6 +9,6 @@ MODULE = Module(
     commands={"token": Command("cli:token", "Administration", "Manage tokens for the admin API.")},
     routes={"api": ["/api/v1/admin/"]},
     admin_routes={"admin": ["/admin/tokens"]},
-    menu=[MenuEntry("api", Message("API tokens"), "/admin/tokens", "security:write")],
+    menu=[MenuEntry("integrations", Message("API tokens"), "/admin/tokens", "security:write", position=20)],
     hooks={"tokens": ["list_destinations"]},
 )

@@ -168,5 +168,5 @@ def list_attachments(mailbox: MessageBox, thread_id: bytes) -> list[tuple[str, b
 
 
 @Hook
-def sum_commissions(tx: Transaction) -> Counter[BillKey]:
+def sum_commissions(tx: Transaction) -> Counter[BillKey]:  # type: ignore[empty-body]
     """Return the commissions that are due between two members for each month, in minor units."""

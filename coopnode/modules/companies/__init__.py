@@ -34,4 +34,8 @@ MODULE = Module(
     panels=["account_orders", "checkout_status", "guest_settings"],
     entry_panels=["account_tabs", "quick_order"],
     subcommands={"guest companies": "cli:list_companies", "guest close-company": "cli:close_company"},
+    slots={
+        "company_tabs": "The tabs of a company's account, for its users.",
+        "company_admin_tabs": "The tabs of a company's account, for its administrators.",
+    },
 )

@@ -27,4 +27,8 @@ MODULE = Module(
     entry_panels=["account_tabs", "site_menu", "shopping_actions", "product_form_links"],
     hooks={"hooks": ["export_personal_data", "erase_personal_data"]},
     public_api=["endpoints"],
+    slots={
+        "missing_items": "A shopping list with unmatched items, for everyone.",
+        "shopping_list": "The form for a shopping list, for everyone.",
+    },
 )

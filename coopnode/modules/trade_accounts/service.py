@@ -1,4 +1,4 @@
-"""Trade accounts and price lists as the base's pricing, payment and accounting see them."""
+"""Trade accounts and price lists as the shop's pricing, payment and accounting see them."""
 
 from __future__ import annotations
 

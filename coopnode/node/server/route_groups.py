@@ -61,9 +61,9 @@ def add_route_groups(app: web.Application, tunnel_app: web.Application, services
 
     add_group = app.router.register_resource
     add_group(LazyRoutes(("/coop/", "/circuit/"), create_plaintext_peer_routes))
-    base = [manifest for manifest in list_manifests() if not isinstance(manifest, Module)]
+    built_in = [manifest for manifest in list_manifests() if not isinstance(manifest, Module)]
     # Modules come first, as their paths may lie below the others'.
-    for manifest in (*reversed([*get_modules().values()]), *base):
+    for manifest in (*reversed([*get_modules().values()]), *built_in):
         for file, prefixes in manifest.routes.items():
             condition = None
             if isinstance(manifest, Module) and manifest.is_opt_in and file not in manifest.entry_routes:

@@ -190,5 +190,5 @@ def _save_review(tx: Transaction, review: _Review | None) -> None:
 
 
 @Hook
-def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterable[Destination]:
+def list_destinations(tx: Transaction, shop: ShopFiles) -> Iterable[Destination]:  # type: ignore[empty-body]
     """Yield where the feature sends data or money, and which credentials it accepts, for review after a recovery."""

@@ -1,6 +1,7 @@
 """The cart over many sellers, and the checkout."""
 
-from coopnode.common.features import Manifest
+from coopnode.common.features import Manifest, MenuEntry
+from coopnode.common.i18n import Message
 
 MANIFEST = Manifest(
     __name__,
@@ -13,4 +14,13 @@ MANIFEST = Manifest(
     # Its paths are tried first, because other features add pages below them.
     priority=-1,
     public_api=["endpoints"],
+    slots={
+        "cart_notices": "The cart, the checkout and a storefront's product page, for everyone.",
+        "shopping_actions": "The empty cart and the home page, for everyone.",
+        "cart_actions": "The filled cart, for everyone.",
+        "checkout_options": "The fields of the checkout, for everyone.",
+        "checkout_review": "The last step of the checkout, for everyone.",
+        "quick_order": "The quick order form, for everyone.",
+    },
+    menu=[MenuEntry("purchasing", Message("Quick order"), "/quick-order", "purchasing:write", position=20)],
 )

@@ -1,6 +1,7 @@
 """Discounts that a seller grants to other members."""
 
-from coopnode.common.features import Command, Manifest
+from coopnode.common.features import Command, Manifest, MenuEntry
+from coopnode.common.i18n import Message
 
 MANIFEST = Manifest(
     __name__,
@@ -9,4 +10,9 @@ MANIFEST = Manifest(
     admin_routes={"admin": ["/admin/discounts"]},
     admin_api=["rpc_schemas"],
     hooks={"destinations": ["list_destinations"]},
+    slots={"discount_links": "The member discounts, for staff with `marketing:read`."},
+    menu=[
+        MenuEntry("products", Message("Discount codes"), "/admin/discounts/codes", "customer_prices:read", position=40),
+        MenuEntry("products", Message("Member discounts"), "/admin/discounts", "marketing:read", position=50),
+    ],
 )

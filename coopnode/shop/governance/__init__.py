@@ -1,6 +1,7 @@
 """The pages for proposals, votes, minutes and membership."""
 
-from coopnode.common.features import Manifest
+from coopnode.common.features import Manifest, MenuEntry
+from coopnode.common.i18n import Message
 
 MANIFEST = Manifest(
     __name__,
@@ -12,4 +13,17 @@ MANIFEST = Manifest(
         "admin.membership": ["/admin/invitations", "/admin/membership"],
         "admin.joining": ["/admin/coop"],
     },
+    slots={
+        "continuation": "The ways to continue a stalled co-op, for staff with `governance:read`.",
+        "coop_tabs": "The tabs of the co-op's pages, for everyone.",
+        "invitation": "The page that an invitation link opens, for everyone.",
+    },
+    menu=[
+        MenuEntry("coop", Message("Invitations"), "/admin/invitations", "governance:vote", position=20),
+        MenuEntry("coop", Message("Membership"), "/admin/membership", "governance:read", position=40),
+        MenuEntry("coop", Message("Votes"), "/votes", "admin:access", position=50),
+        MenuEntry("coop", Message("New proposal"), "/admin/propose", "governance:vote", position=60),
+        MenuEntry("coop", Message("Your proxy and offices"), "/admin/proxy", "governance:vote", position=70),
+        MenuEntry("coop", Message("Logo and colors"), "/admin/branding", "governance:read", position=90),
+    ],
 )

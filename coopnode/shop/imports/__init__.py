@@ -1,6 +1,7 @@
 """Import and export product files."""
 
-from coopnode.common.features import Manifest
+from coopnode.common.features import Manifest, MenuEntry
+from coopnode.common.i18n import Message
 
 MANIFEST = Manifest(
     __name__,
@@ -12,4 +13,5 @@ MANIFEST = Manifest(
         "stock import": "cli:import_inventory",
         "stock undo": "cli:undo_import",
     },
+    menu=[MenuEntry("products", Message("Import"), "/admin/stock/import", "products:write", position=30)],
 )

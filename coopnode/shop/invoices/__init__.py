@@ -5,7 +5,8 @@ credit notes are checked (`requirements`), written once (`issuing`) and from the
 other documents are built on demand.
 """
 
-from coopnode.common.features import Command, Manifest
+from coopnode.common.features import Command, Manifest, MenuEntry
+from coopnode.common.i18n import Message
 
 MANIFEST = Manifest(
     __name__,
@@ -13,4 +14,5 @@ MANIFEST = Manifest(
     commands={"invoice": Command("cli:invoice", "Selling", "Manage your invoice settings and payment details.")},
     admin_routes={"admin": ["/admin/invoice-settings", "/admin/orders"]},
     hooks={"recovery": ["adopt_private_state"]},
+    menu=[MenuEntry("payments", Message("Invoice settings"), "/admin/invoice-settings", "invoices:read", position=30)],
 )

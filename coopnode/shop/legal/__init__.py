@@ -1,6 +1,7 @@
 """Legal texts of sellers and site operators, and consumers' withdrawal from an order."""
 
-from coopnode.common.features import Command, Manifest
+from coopnode.common.features import Command, Manifest, MenuEntry
+from coopnode.common.i18n import Message
 
 MANIFEST = Manifest(
     __name__,
@@ -15,4 +16,5 @@ MANIFEST = Manifest(
     },
     admin_routes={"admin": ["/admin/legal"]},
     public_api=["endpoints"],
+    menu=[MenuEntry("shop", Message("Legal pages"), "/admin/legal", "settings:read", position=30)],
 )

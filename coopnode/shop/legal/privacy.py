@@ -125,5 +125,5 @@ def _describe_backups(config: NodeConfig) -> list[PrivacyFact]:
 
 
 @Hook
-def build_privacy_fact(tx: Transaction, config: NodeConfig) -> PrivacyFact:
+def build_privacy_fact(tx: Transaction, config: NodeConfig) -> PrivacyFact:  # type: ignore[empty-body]
     """Tell visitors what the module stores about them, who sees it and for how long."""

@@ -3,7 +3,8 @@
 `catalog.visibility` applies the decisions.
 """
 
-from coopnode.common.features import Command, Manifest
+from coopnode.common.features import Command, Manifest, MenuEntry
+from coopnode.common.i18n import Message
 
 MANIFEST = Manifest(
     __name__,
@@ -14,4 +15,5 @@ MANIFEST = Manifest(
     routes={"pages": ["/report"]},
     admin_routes={"admin": ["/admin/moderation"]},
     tasks={"report expiry": "tasks:expire_reports"},
+    menu=[MenuEntry("coop", Message("Moderation"), "/admin/moderation", "moderation:read", position=80)],
 )

@@ -1,4 +1,4 @@
-"""How a queued notification gets its text, in the base and in modules."""
+"""How a queued notification gets its text, in the shop and in modules."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """Orders on the seller's and the buyer's side: quotes, stock reservations and fulfillment."""
 
-from coopnode.common.features import Command, Manifest
+from coopnode.common.features import Command, Manifest, MenuEntry
+from coopnode.common.i18n import Message
 
 MANIFEST = Manifest(
     __name__,
@@ -41,4 +42,21 @@ MANIFEST = Manifest(
     },
     # Its paths are tried first, because other features add pages below them.
     priority=-1,
+    slots={
+        "card_refund": "A sale with a refundable card payment, for staff with `orders:read`.",
+        "order_stops": "An order with pickup stops, for staff with `orders:read`.",
+        "quote_request": "A sale that awaits a quote, for staff with `customer_prices:write`.",
+        "order_referral": "An order's details, for staff with `orders:read`.",
+        "order_exports": "The list of orders, for staff with `invoices:read`.",
+        "repeat_links": "A past purchase, for its signed-in buyer or for staff with `purchasing:write`.",
+        "checkout_status": "The order status page, for its buyer.",
+        "checkout_actions": "The buttons of the order status page, for its buyer.",
+    },
+    menu=[
+        MenuEntry("orders", Message("All orders"), "/admin/orders", "orders:read", position=10),
+        MenuEntry("orders", Message("Customers"), "/admin/orders/customers", "orders:read", position=20),
+        MenuEntry("orders", Message("Pick list"), "/admin/orders/pick-list", "orders:read", position=30),
+        MenuEntry("orders", Message("Saved replies"), "/admin/orders/replies", "orders:read", position=40),
+        MenuEntry("purchasing", Message("Purchases"), "/admin/orders?side=buyer", "purchasing:read", position=10),
+    ],
 )

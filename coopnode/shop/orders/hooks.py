@@ -41,7 +41,7 @@ def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: O
 
 @Hook
 def take_over_sale(tx: Transaction, local: LocalOrder) -> bool:
-    """Quote or accept a sale in place of the base, and return True if nothing else may act on it now."""
+    """Quote or accept a sale in place of the shop, and return True if nothing else may act on it now."""
 
 
 @Hook

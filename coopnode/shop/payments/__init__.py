@@ -3,7 +3,8 @@
 Money always moves directly from the buyer to the seller. The node only records it, as signed order events.
 """
 
-from coopnode.common.features import Command, Manifest
+from coopnode.common.features import Command, Manifest, MenuEntry
+from coopnode.common.i18n import Message
 
 MANIFEST = Manifest(
     __name__,
@@ -11,4 +12,6 @@ MANIFEST = Manifest(
     commands={"payment": Command("cli:payment", "Selling", "Manage payment methods and refund card payments.")},
     admin_routes={"admin": ["/admin/payments"]},
     hooks={"recovery": ["adopt_private_state", "check_recovery"], "destinations": ["list_destinations"]},
+    slots={"payment_provider_fields": "The form for a payment method, for staff with `bank_details:write`."},
+    menu=[MenuEntry("payments", Message("Payments"), "/admin/payments", "payments:read", position=10)],
 )

@@ -1,6 +1,7 @@
 """Product pages and search for buyers, and the seller's product editor."""
 
-from coopnode.common.features import Manifest
+from coopnode.common.features import Manifest, MenuEntry
+from coopnode.common.i18n import Message
 
 MANIFEST = Manifest(
     __name__,
@@ -18,4 +19,16 @@ MANIFEST = Manifest(
     },
     # Its paths are tried first, because other features add pages below them.
     priority=-1,
+    slots={
+        "product_form_links": "The product editor, for staff with `products:read`.",
+        "member_details": "A seller's page, for everyone.",
+        "offer_badges": "An offer on a product page, for everyone.",
+        "offer_actions": "An offer on a product page, only for staff with `products:write`.",
+        "member_offer_actions": "Another member's offer with a price, only for staff with `products:write`.",
+        "search_results": "The search results, for everyone.",
+    },
+    menu=[
+        MenuEntry("products", Message("All products"), "/admin/stock", "products:read", position=10),
+        MenuEntry("products", Message("Categories"), "/admin/categories", "products:read", position=20),
+    ],
 )

@@ -1,6 +1,7 @@
 """Shipping methods and delivery days."""
 
-from coopnode.common.features import Command, Manifest
+from coopnode.common.features import Command, Manifest, MenuEntry
+from coopnode.common.i18n import Message
 
 MANIFEST = Manifest(
     __name__,
@@ -14,4 +15,8 @@ MANIFEST = Manifest(
         ),
     },
     admin_routes={"admin": ["/admin/delivery-days", "/admin/shipping"]},
+    menu=[
+        MenuEntry("delivery", Message("Shipping"), "/admin/shipping", "settings:read", position=10),
+        MenuEntry("delivery", Message("Delivery days"), "/admin/delivery-days", "settings:read", position=20),
+    ],
 )

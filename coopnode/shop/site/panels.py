@@ -3,6 +3,7 @@
 `{{ panels("order") }}` renders `templates/panels/<module>/order.html` of each module that lists the slot. The template
 sees the page's values, any keyword arguments, and what the function `order(page: PanelPage)` in the module's
 `panels.py` returns, if there is one. A panel in `entry_panels` alone imports no code; `is_active` tells it which it is.
+The feature that owns the page describes the slot in its manifest's `slots`.
 """
 
 from __future__ import annotations

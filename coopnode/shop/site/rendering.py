@@ -9,7 +9,6 @@ import hashlib
 from collections.abc import Callable, Mapping, MutableMapping, Sequence
 from functools import cache, lru_cache, partial
 from importlib import resources
-from pathlib import Path
 from typing import Any
 from urllib.parse import quote, urlsplit
 
@@ -21,7 +20,7 @@ from msgspec import Struct
 import coopnode
 from coopnode.common import i18n, regions
 from coopnode.common.branding import BRANDING_PARAMETER, CoopBranding, read_branding
-from coopnode.common.features import Module, get_modules
+from coopnode.common.features import Module, get_modules, list_shop_features
 from coopnode.common.i18n import get_weekday_names
 from coopnode.common.money import format_money
 from coopnode.common.permissions import Permission
@@ -40,18 +39,16 @@ from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.buyers import sign_in
 from coopnode.shop.discounts.pricing import open_catalog
-from coopnode.shop.governance import filters as governance_filters
-from coopnode.shop.orders import filters as order_filters
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
 from coopnode.shop.products import result_lists
 from coopnode.shop.site import audit_descriptions, colors, filters
 from coopnode.shop.site.flash import get_flash_message
 from coopnode.shop.site.frames import get_referral
 from coopnode.shop.site.hooks import page_frame
+from coopnode.shop.site.menu import list_menu_links
 from coopnode.shop.site.panels import PanelPage, render_panels
 from coopnode.shop.site.redirects import see_other
 from coopnode.shop.site.template_whitespace import WhitespaceExtension
-from coopnode.shop.treasury import filters as treasury_filters
 from coopnode.shop.treasury import reports
 from coopnode.shop.users import admin_sessions, users
 
@@ -136,27 +133,13 @@ class _ModuleLoader(jinja2.FileSystemLoader):
 
     def get_source(self, environment: jinja2.Environment, template: str) -> tuple[str, str, Callable[[], bool]]:
         source = super().get_source(environment, template)
-        if template not in self._entry_panels and (self._module.directory / "filters.py").exists():
+        if template not in self._entry_panels and self._module.has_file("filters"):
             environment.filters.update(self._module.load("filters:FILTERS"))
         return source
 
 
-def _list_module_pages(tx: Transaction, section: str) -> list[tuple[str, str, str]]:
-    """Return the enabled modules' (label, path, permission) for a section of the admin menu."""
-    return [
-        (i18n.translate_message(entry.label), entry.path, entry.permission)
-        for module in get_modules().values()
-        for entry in module.menu
-        if entry.section == section
-        and (
-            not module.has_switch
-            or (tx.modules.is_active if entry.is_for_others_records else tx.modules.is_enabled)(module)
-        )
-    ]
-
-
 def _create_jinja_environment() -> jinja2.Environment:
-    shop_loader = jinja2.FileSystemLoader(sorted(Path(__file__).parents[1].glob("*/templates")))
+    shop_loader = jinja2.FileSystemLoader([feature.directory / "templates" for feature in list_shop_features()])
     jinja_env = _TemplateEnvironment(
         loader=jinja2.ChoiceLoader([shop_loader, *map(_ModuleLoader, get_modules().values())]),
         autoescape=True,
@@ -167,8 +150,9 @@ def _create_jinja_environment() -> jinja2.Environment:
         lstrip_blocks=True,
         extensions=[WhitespaceExtension],
     )
-    for module in (filters, governance_filters, order_filters, treasury_filters):
-        jinja_env.filters.update(module.FILTERS)
+    for feature in list_shop_features():
+        if feature.has_file("filters"):
+            jinja_env.filters.update(feature.load("filters:FILTERS"))
     jinja_env.tests["quota"] = lambda name: name.startswith("quota_")
     jinja_env.tests["has_image"] = filters.get_image_path
     jinja_env.tests["technical_entry"] = TECHNICAL_ENTRY_KINDS.__contains__
@@ -285,7 +269,7 @@ async def render_page(
             "business": sign_in.find_business(tx, node.context, visitor.buyer_token),
             "can": can,
             "panel_page": panel_page,
-            "module_pages": partial(_list_module_pages, tx),
+            "menu_links": partial(list_menu_links, tx),
             "current_user": None if current is None else users.build_user_view(tx, current.user),
             "list_security_changes": lambda: audit.list_recent_changes(
                 tx, node.context.env.now_ms(), MAX_DASHBOARD_CHANGES
@@ -339,7 +323,7 @@ def _render_html(visitor: PageVisitor, status: int, template: str, **values: Any
         "branding": CoopBranding(),
         "frame": None,
         "panel_page": None,
-        "module_pages": lambda _section: [],
+        "menu_links": lambda _section: [],
         "errors": {},
         "is_logged_in": False,
         "can": lambda _name: False,

@@ -5,7 +5,8 @@ co-op. A patronage refund is a member's share of the yearly surplus. This is boo
 moves money.
 """
 
-from coopnode.common.features import Command, Manifest
+from coopnode.common.features import Command, Manifest, MenuEntry
+from coopnode.common.i18n import Message
 
 MANIFEST = Manifest(
     __name__,
@@ -15,4 +16,9 @@ MANIFEST = Manifest(
     messages={"audits": ["audit"]},
     tasks={"treasury totals": "tasks:update_treasury_totals", "former members": "tasks:preserve_former_accounts"},
     hooks={"payouts": ["get_spending_cover"]},
+    slots={
+        "treasury": "The treasury, for staff with `treasury:read`.",
+        "statement_links": "A monthly statement, for staff with `treasury:read`.",
+    },
+    menu=[MenuEntry("finance", Message("Treasury"), "/admin/treasury", "treasury:read", position=10)],
 )

@@ -1,6 +1,7 @@
 """The admin's users: roles, credentials and sessions."""
 
-from coopnode.common.features import Command, Manifest
+from coopnode.common.features import Command, Manifest, MenuEntry
+from coopnode.common.i18n import Message
 
 MANIFEST = Manifest(
     __name__,
@@ -15,4 +16,9 @@ MANIFEST = Manifest(
         "admin.users": ["/admin/audit-log", "/admin/users"],
     },
     hooks={"node_hooks": ["end_sessions"], "destinations": ["list_destinations"]},
+    menu=[
+        MenuEntry("account", Message("Your account"), "/admin/account", "admin:access", position=10),
+        MenuEntry("security", Message("Users"), "/admin/users", "users:read", position=10),
+        MenuEntry("security", Message("Audit log"), "/admin/audit-log", "audit:read", position=30),
+    ],
 )

@@ -1,6 +1,7 @@
 """Webhooks and API tokens for other systems."""
 
-from coopnode.common.features import Command, Manifest
+from coopnode.common.features import Command, Manifest, MenuEntry
+from coopnode.common.i18n import Message
 
 MANIFEST = Manifest(
     __name__,
@@ -10,4 +11,5 @@ MANIFEST = Manifest(
     jobs={"http_jobs": ["webhook"]},
     tasks={"integration expiry": "tasks:expire_idempotency_keys"},
     hooks={"webhooks": ["list_destinations"]},
+    menu=[MenuEntry("integrations", Message("Webhooks"), "/admin/webhooks", "security:write", position=30)],
 )

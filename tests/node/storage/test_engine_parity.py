@@ -71,7 +71,7 @@ SORT_ORDERS = {"orders.search": orders.SORT_ORDERS, "inventory.search": inventor
 
 
 def list_tables(tx: Transaction) -> dict[str, object]:
-    """Return the base's table accessors by attribute name, and those of the modules by class name."""
+    """Return the node's table accessors by attribute name, and those of the modules by class name."""
     tables = {name: table for name, table in vars(tx).items() if type(table).__name__.endswith("Table")}
     return tables | {kind.__name__: tx.table(kind) for kind in sorted(FeatureTable.__subclasses__(), key=str)}
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.common.features import get_modules
+from coopnode.common.features import LAST_POSITION, Module, get_modules, list_shop_features
 from coopnode.modules.feeds.rpc_schemas import AddFeed, RemoveFeed
 from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOrderTable
 from coopnode.node.p2p.messaging.delivery import run_message_maintenance
@@ -36,7 +36,10 @@ async def list_enabled(node: RunningNode) -> list[str]:
 
 async def test_menu_follows_the_features(node: RunningNode, member: AdminSession) -> None:
     base = await list_destinations(member)
-    assert 20 < len(base) <= 25
+    appended = {
+        entry.path for feature in list_shop_features() for entry in feature.menu if entry.position == LAST_POSITION
+    }
+    assert 20 < len(base - appended) <= 25
     for path in base:
         await member.get(path)
     assert await list_enabled(node) == ["assistants"]
@@ -140,3 +143,10 @@ async def test_error_marks_its_field(
     (control,) = re.findall(r"<[^>]*aria-invalid[^>]*>", response.text)
     assert response.status == 400
     assert f'name="{field}"' in control
+
+
+async def test_state_of_a_former_module_is_ignored(node: RunningNode, member: AdminSession) -> None:
+    await node.node.write(lambda tx: tx.modules.enable(Module("coopnode.modules.formats")))
+    assert await list_enabled(node) == ["assistants"]
+    assert (await member.get("/admin/features")).status == 200
+    assert "There is no feature named" in (await member.post_form("/admin/features/enable", name="formats")).text

@@ -10,20 +10,15 @@ from jinja2 import nodes
 from jinja2.nodes import Filter
 
 import coopnode
-from coopnode.common.features import get_modules
-from coopnode.modules.goal_rooms import filters as goal_room_filters
-from coopnode.node.server.manifest import MANIFEST
-from coopnode.shop.governance import filters as governance_filters
-from coopnode.shop.orders import filters as order_filters
-from coopnode.shop.site import filters, rendering
+from coopnode.common.features import Manifest, get_modules, list_manifests, list_shop_features
+from coopnode.shop.site import rendering
 from coopnode.shop.site.rendering import _create_jinja_environment
-from coopnode.shop.treasury import filters as treasury_filters
 
 
 def test_filter_names_are_unique() -> None:
     """The filter tables are merged, so a duplicate name would replace another module's filter on every page."""
-    modules = filters, goal_room_filters, governance_filters, order_filters, treasury_filters
-    names = Counter(name for module in modules for name in module.FILTERS)
+    features = (feature for feature in list_manifests() if feature.has_file("filters"))
+    names = Counter(name for feature in features for name in feature.load("filters:FILTERS"))
     assert [name for name, count in names.items() if count > 1] == []
 
 
@@ -36,9 +31,9 @@ def test_templates_use_only_existing_filters() -> None:
             assert name in jinja_env.filters, f"{template}:{node.lineno}"
 
 
-@pytest.mark.parametrize("module", [None, *get_modules()])
-def test_templates_use_only_filters_that_load_with_them(module: str | None) -> None:
-    root = (MANIFEST if module is None else get_modules()[module]).directory / "templates"
+@pytest.mark.parametrize("feature", [*list_shop_features(), *get_modules().values()], ids=lambda feature: feature.name)
+def test_templates_use_only_filters_that_load_with_them(feature: Manifest) -> None:
+    root = feature.directory / "templates"
     for path in root.rglob("*.html"):
         environment = _create_jinja_environment()
         assert environment.loader is not None

@@ -130,7 +130,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 
 def list_tasks(tx: Transaction, context: NodeContext) -> list[MemberTask]:
-    """Return the tasks of the base and the active modules. A source that fails is replaced by a notice."""
+    """Return the tasks of the shop and the active modules. A source that fails is replaced by a notice."""
     tasks: list[MemberTask] = []
     for source in (_iter_base_tasks, _iter_treasury_tasks, *hooks.list_tasks.load(tx.modules.is_active)):
         try:
