@@ -12,7 +12,7 @@ from typing import Any
 from benchmarks.chain_builder import DAY_MS, ChainBuilder, batched
 from benchmarks.microbenchmarks import measure_bare_signature_rate
 from benchmarks.results import BenchmarkResult
-from coopnode.node.state import local_coop_state as core_membership
+from coopnode.node.state import local_coop_state
 from coopnode.node.storage import Transaction, open_database
 from coopnode.protocol.governance import blocks, statements
 from coopnode.protocol.governance.actions import Action
@@ -108,7 +108,7 @@ def benchmark_chain_verification(members: int, years: int) -> Iterator[Benchmark
     params = {"members": members, "years": years, "blocks": len(certificates)}
 
     started = time.process_time()
-    coop = core_membership.coop_from_genesis(blocks.verify_genesis(builder.bundle, builder.coop_id))
+    coop = local_coop_state.coop_from_genesis(blocks.verify_genesis(builder.bundle, builder.coop_id))
     for certificate in certificates:
         coop = coop.apply_certificate(blocks.decode_certificate(certificate))
     seconds = time.process_time() - started
@@ -120,7 +120,7 @@ def benchmark_chain_verification(members: int, years: int) -> Iterator[Benchmark
         tx.blocks.append(0, builder.coop_id, builder.bundle)
         for slot, certificate in enumerate(certificates, 1):
             tx.blocks.append(slot, certificate[:32], certificate)
-        core_membership.save_snapshot_if_due(tx, coop)  # A node saves this checkpoint every 32 blocks.
+        local_coop_state.save_snapshot_if_due(tx, coop)  # A node saves this checkpoint every 32 blocks.
         for identity in builder.identities:
             for statement in identity.log:
                 key = statement.statement_id
@@ -132,7 +132,7 @@ def benchmark_chain_verification(members: int, years: int) -> Iterator[Benchmark
         store = open_database(Path(base) / "node.db")
         store.write(store_chain)
         started = time.process_time()
-        loaded = store.write(core_membership.load_coop)
+        loaded = store.write(local_coop_state.load_coop)
         start_seconds = time.process_time() - started
         store.close()
     assert loaded is not None

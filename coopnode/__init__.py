@@ -1,6 +1,6 @@
 """The node run by each member of a sales co-operative: database, network, HTTP API, web UI and CLI.
 
-The pure protocol rules are in the `protocol` package; this package does the I/O.
+Each part imports only the earlier ones: `protocol` (the pure rules) with `common`, then `node`, `shop` and `modules`.
 """
 
 __version__ = "0.4.0.dev0"

@@ -161,9 +161,8 @@ MAX_MESSAGES_PER_THREAD = 10_000  # Per author.
 MAX_BATCH_PACKETS = 256  # Packets per request.
 MAX_PACKET_BATCH_BYTES = 2 * MIB
 MAX_FETCH_ACKS = 1_000  # Packets that one fetch request can acknowledge.
-RELAY_RETENTION_MS = (
-    30 * 24 * 3600 * 1000
-)  # How long a relay keeps a message and the recipient keeps its decryption key.
+# How long a relay keeps a message and the recipient keeps its decryption key.
+RELAY_RETENTION_MS = 30 * 24 * 3600 * 1000
 ENCRYPTION_KEY_ROTATION_MS = 30 * 24 * 3600 * 1000
 
 # Orders

@@ -7,8 +7,8 @@ from dataclasses import replace
 from coopnode.common.errors import NodeError
 from coopnode.modules.companies.tables import CompanyRow
 from coopnode.modules.trade_accounts.accounts import CompanyCredentials
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.protocol.crypto import keys
 
 _LABEL = "company key"
@@ -16,7 +16,7 @@ _LABEL = "company key"
 
 def encrypt_company_seed(context: NodeContext, seed: bytes) -> bytes:
     """Return a company's private key in the form in which it is stored."""
-    return keystore.encrypt_secret(context.keys, seed, _LABEL, context.env.random_bytes)
+    return encrypt_secret(context.keys, seed, _LABEL, context.env.random_bytes)
 
 
 def load_company_seed(context: NodeContext, company: CompanyRow) -> bytes:
@@ -39,8 +39,8 @@ def set_transfer_key(context: NodeContext, company: CompanyRow, seed: bytes | No
 
 def _decrypt_seed(context: NodeContext, encrypted: bytes) -> bytes:
     try:
-        return keystore.decrypt_secret(context.keys, encrypted, _LABEL)
-    except keystore.SecretDecryptionError:
+        return decrypt_secret(context.keys, encrypted, _LABEL)
+    except SecretDecryptionError:
         raise NodeError(
             "This site can no longer read your company's key. Import your last export of the company account.",
             status=503,

@@ -9,15 +9,15 @@ from coopnode.modules.companies import notifications, users
 from coopnode.modules.companies.service import CompanyCheckout
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state import hooks as state_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.shop.buyers import hooks as account_hooks
+from coopnode.shop.buyers import hooks as buyer_hooks
 from coopnode.shop.buyers.guests import hooks as guest_hooks
 from coopnode.shop.buyers.guests.hooks import BuyerRecords, Erasure
 from coopnode.shop.buyers.hooks import BusinessBuyer
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow, BuyerUserTable
-from coopnode.shop.orders import hooks as sales_hooks
+from coopnode.shop.orders import hooks as order_hooks
 from coopnode.shop.orders.hooks import LocalOrder
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow
 
@@ -34,7 +34,7 @@ class CompanyMembershipExport(Struct):
     decided: list[str]
 
 
-@account_hooks.find_business.implement
+@buyer_hooks.find_business.implement
 def find_business(tx: Transaction, context: NodeContext, token: str, user: BuyerUserRow | None) -> BusinessBuyer | None:
     """Return a signed-in user's company."""
     if user is None or (access := users.find_access(tx, user.user_id)) is None:
@@ -58,7 +58,7 @@ def find_company_vat_id(tx: Transaction, customer_id: bytes) -> str | None:
     return None if company is None else company.vat_id
 
 
-@account_hooks.export_personal_data.implement
+@buyer_hooks.export_personal_data.implement
 def export_personal_data(tx: Transaction, context: NodeContext, user: BuyerUserRow) -> dict[str, object]:
     """Return the user's place in their company."""
     company = None
@@ -93,14 +93,14 @@ def list_retained_records(tx: Transaction) -> BuyerRecords:
     return BuyerRecords([user.account_id for user in rows if user])
 
 
-@core_hooks.list_obligations.implement
+@state_hooks.list_obligations.implement
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the companies, whose limits and approvals depend on these hooks."""
     count = len(tx.table(CompanyTable).list_all())
     return [Message("Company accounts: {number}", number=count)] if count else []
 
 
-@sales_hooks.order_changed.implement
+@order_hooks.order_changed.implement
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
     """Pass on documents, and tell the approvers of a change that needs them."""
     if row.side == GUEST_SIDE and row.cart_id is not None:

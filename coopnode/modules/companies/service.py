@@ -22,8 +22,8 @@ from coopnode.modules.companies import company_keys, notifications, registration
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.modules.companies.users import CompanyAccess
 from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.models import compute_quote_total
 from coopnode.protocol.orders.transitions import OrderStatus
@@ -155,7 +155,7 @@ def submit_purchase(
         decided_at_ms=0,
         comment="",
         content=msgspec.json.encode(request),
-        encrypted_token=keystore.encrypt_secret(
+        encrypted_token=encrypt_secret(
             context.keys, access_token.encode(), _ENCRYPTION_LABEL, context.env.random_bytes
         ),
     )
@@ -268,8 +268,8 @@ def load_request(purchase: PurchaseRow) -> PurchaseRequest:
 def get_access_token(context: NodeContext, purchase: PurchaseRow) -> str:
     """Return the access token of a purchase's checkout, or "" if it was made on another node."""
     try:
-        return keystore.decrypt_secret(context.keys, purchase.encrypted_token, _ENCRYPTION_LABEL).decode()
-    except keystore.SecretDecryptionError:
+        return decrypt_secret(context.keys, purchase.encrypted_token, _ENCRYPTION_LABEL).decode()
+    except SecretDecryptionError:
         return ""
 
 

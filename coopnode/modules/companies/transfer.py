@@ -31,8 +31,8 @@ from coopnode.modules.companies.users import MAX_USERS
 from coopnode.modules.trade_accounts.accounts import announce_import
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import SecretDecryptionError, decrypt_with_passphrase, encrypt_with_passphrase
 from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto import keys
 from coopnode.protocol.encoding import check_value_count
@@ -206,15 +206,15 @@ def encrypt_archive(env: Environment, data: bytes, passphrase: str) -> bytes:
     """Return the file to download. Slow, so run it in a thread. Raises InvalidInputError if it is weak."""
     passwords.check_strength(passphrase)
     # Unlike `+`, `join` lets other threads run while it copies.
-    return b"".join((MAGIC, keystore.encrypt_with_passphrase(passphrase, data, MAGIC, env.random_bytes)))
+    return b"".join((MAGIC, encrypt_with_passphrase(passphrase, data, MAGIC, env.random_bytes)))
 
 
 def decrypt_archive(file: bytes, passphrase: str) -> CompanyArchive:
     """Read an uploaded file. Slow, so run it in a thread. Raises InvalidInputError."""
     if file.startswith(MAGIC):
         try:
-            data = keystore.decrypt_with_passphrase(passphrase, memoryview(file)[len(MAGIC) :], MAGIC)
-        except keystore.SecretDecryptionError:
+            data = decrypt_with_passphrase(passphrase, memoryview(file)[len(MAGIC) :], MAGIC)
+        except SecretDecryptionError:
             raise InvalidInputError("The passphrase is wrong, or the file is damaged. Nothing was imported.") from None
         if (archive := _decode_archive(data)) is not None:
             return archive

@@ -14,8 +14,8 @@ from coopnode.common.config import is_private_host
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.feeds.connector_protocol import FeedSourceError
 from coopnode.modules.feeds.models import FeedConfig
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 
 MAX_BYTES = 4_096
 
@@ -41,7 +41,7 @@ def encrypt_secrets(context: NodeContext, feed: FeedConfig, secrets: FeedSecrets
     text = f"{secrets.credentials}\n{secrets.query}"
     if not (secrets.credentials + secrets.query).isprintable() or len(text.encode()) > MAX_BYTES:
         raise InvalidInputError("The credentials are invalid. Copy them again without line breaks.")
-    return keystore.encrypt_secret(context.keys, text.encode(), _associated_data(feed), context.env.random_bytes)
+    return encrypt_secret(context.keys, text.encode(), _associated_data(feed), context.env.random_bytes)
 
 
 def decrypt_secrets(context: NodeContext, feed: FeedConfig, ciphertext: bytes | None) -> FeedSecrets:
@@ -49,10 +49,10 @@ def decrypt_secrets(context: NodeContext, feed: FeedConfig, ciphertext: bytes | 
     if ciphertext is None:
         return FeedSecrets()
     try:
-        text = keystore.decrypt_secret(context.keys, ciphertext, _associated_data(feed)).decode()
+        text = decrypt_secret(context.keys, ciphertext, _associated_data(feed)).decode()
         credentials, _, query = text.partition("\n")
         return FeedSecrets(credentials, query)
-    except keystore.SecretDecryptionError as error:
+    except SecretDecryptionError as error:
         raise FeedSourceError(
             "The credentials were encrypted with keys that this node no longer has. Enter them again."
         ) from error

@@ -11,7 +11,7 @@ from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.feeds.writeback.deductions import SalesDeduction
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.node.inventory import hooks as inventory_hooks
-from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state import hooks as state_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 
@@ -19,7 +19,7 @@ MAX_SILENT_SALE_ATTEMPTS = 3
 """Failed attempts to report a sale to a connected shop before the operator is warned."""
 
 
-@core_hooks.list_warnings.implement
+@state_hooks.list_warnings.implement
 def list_warnings(tx: Transaction) -> list[str]:
     """Return warnings about inventory feeds that need the operator's attention."""
     warnings = []
@@ -60,15 +60,15 @@ def find_stock_source(tx: Transaction, sku: str) -> inventory_hooks.ReportSale |
     return None if tx.table(FeedTable).get_origin(sku) is None else tx.table(FeedSaleTable).add
 
 
-@core_hooks.list_obligations.implement
+@state_hooks.list_obligations.implement
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Name the feeds, whose source systems would otherwise not hear of sales."""
     return [Message("Feed: {name}", name=feed.name) for feed in tx.table(FeedTable).list_all()]
 
 
-@core_hooks.list_tasks.implement
-def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[core_hooks.MemberTask]:
+@state_hooks.list_tasks.implement
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[state_hooks.MemberTask]:
     """Count the problems of the feeds."""
-    yield core_hooks.MemberTask(
+    yield state_hooks.MemberTask(
         _("Feeds that need attention"), len(list_warnings(tx)), "/admin/feeds", "products:write"
     )

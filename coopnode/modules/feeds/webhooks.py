@@ -11,8 +11,8 @@ from base64 import b64encode
 from collections.abc import Mapping
 
 from coopnode.modules.feeds.models import FeedConfig, FeedKind
-from coopnode.node.state import keystore
 from coopnode.node.state.keystore import MemberKeys
+from coopnode.node.state.vault import derive_secret
 
 SIGNATURE_HEADERS = {FeedKind.WOOCOMMERCE: "X-WC-Webhook-Signature", FeedKind.SHOPIFY: "X-Shopify-Hmac-Sha256"}
 """The header that carries the base64 HMAC-SHA256 of the body."""
@@ -22,13 +22,13 @@ PING_PREFIX = b"webhook_id="
 
 def get_webhook_token(keys: MemberKeys, feed: FeedConfig) -> str:
     """Return the token in a feed's webhook URL, derived from the member's keys and the feed's name."""
-    return keystore.derive_secret(keys, f"webhook token {feed.name}")[:32]
+    return derive_secret(keys, f"webhook token {feed.name}")[:32]
 
 
 def get_webhook_secret(keys: MemberKeys, feed: FeedConfig, credentials: str) -> str:
     """Return the secret that signs a feed's webhooks, or "" if they are unsigned or it is unknown."""
     if feed.kind is FeedKind.WOOCOMMERCE:
-        return keystore.derive_secret(keys, f"webhook secret {feed.name}")[:48]
+        return derive_secret(keys, f"webhook secret {feed.name}")[:48]
     # Shopify signs an app's webhooks with its client secret.
     return credentials.partition(":")[2] if feed.kind is FeedKind.SHOPIFY else ""
 

@@ -6,7 +6,7 @@ from coopnode.common.i18n import Message
 from coopnode.modules.goal_rooms.erasure import erase_guest
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state import hooks as state_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.guests import hooks as guest_hooks
@@ -23,7 +23,7 @@ def erase_personal_data(tx: Transaction, mailbox: MessageBox, erasure: Erasure) 
     return {"rooms": len(guests)}
 
 
-@core_hooks.list_obligations.implement
+@state_hooks.list_obligations.implement
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the open rooms in which this member or one of its guests takes part."""
     rooms = tx.table(GoalRoomTable)

@@ -21,8 +21,8 @@ from coopnode.modules.goal_rooms.parsing import ActionInput, get_line, get_text,
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.durations import DAY_MS
@@ -196,7 +196,7 @@ def is_taken(item: RoomItem) -> bool:
 def find_checkout(tx: Transaction, context: NodeContext, room_id: bytes, item: RoomItem) -> checkout.RepeatableCheckout:
     """Return the checkout with which this node orders an offer. It has an order only if there is a valid one."""
     for attempt in count():
-        key = keystore.derive_secret(context.keys, f"order {attempt} of offer {item.key.hex()} in {room_id.hex()}")[:28]
+        key = derive_secret(context.keys, f"order {attempt} of offer {item.key.hex()} in {room_id.hex()}")[:28]
         repeatable = checkout.find_repeatable_checkout(tx, context, get_party_member_id(item.author), key)
         if repeatable.order is None or repeatable.order.status not in VOID_STATUSES:
             break

@@ -16,8 +16,8 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.permissions import ROLE_PERMISSIONS, Permission, Role
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.goal_rooms.models import FIRST_STAFF_SEAT, GoalRoom
 from coopnode.protocol.messaging import messages
@@ -62,14 +62,14 @@ def load_guest_token(tx: Transaction, context: NodeContext, room_id: bytes, seat
 def create_token(context: NodeContext, purpose: str) -> tuple[str, bytes]:
     """Return a new token for a private link, and its ciphertext."""
     token = urlsafe_b64encode(context.env.random_bytes(TOKEN_BYTES))
-    return token.decode(), keystore.encrypt_secret(context.keys, token, purpose, context.env.random_bytes)
+    return token.decode(), encrypt_secret(context.keys, token, purpose, context.env.random_bytes)
 
 
 def decrypt_token(context: NodeContext, ciphertext: bytes | None, purpose: str) -> str:
     """Return a token, or "" if there is none or it cannot be decrypted."""
     try:
-        return "" if ciphertext is None else keystore.decrypt_secret(context.keys, ciphertext, purpose).decode()
-    except keystore.SecretDecryptionError:
+        return "" if ciphertext is None else decrypt_secret(context.keys, ciphertext, purpose).decode()
+    except SecretDecryptionError:
         return ""
 
 

@@ -150,9 +150,8 @@ def _resolve_subject(loaded: LoadedRoom, text: str) -> RoomParticipant:
         raise InvalidInputError(
             "{name} is a guest and has no profile on which to publish a testimonial.", name=subject.name
         )
-    return (
-        room.participants[subject.side] if is_guest_party(subject.party) else subject
-    )  # Staff earn it for their business.
+    # Staff earn it for their business.
+    return room.participants[subject.side] if is_guest_party(subject.party) else subject
 
 
 def _summarize_goal(room: GoalRoom, outcome: GoalOutcome) -> str:

@@ -6,19 +6,19 @@ from msgspec.structs import replace
 
 from coopnode.common.i18n import Message
 from coopnode.modules.group_buys import participation, queries, service
-from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state import hooks as state_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GroupBuyStatus, is_group_buy_share
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.shop.orders import hooks as sales_hooks
+from coopnode.shop.orders import hooks as order_hooks
 from coopnode.shop.orders.hooks import LocalOrder
 from coopnode.shop.orders.operations import STATUS_FILTERS
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 
 
-@sales_hooks.order_changed.implement
+@order_hooks.order_changed.implement
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
     """Link a share or a bulk order to its group buy, and report what this member has bought."""
     checkout_id = queries.get_group_buy_checkout_id(local.order, local.side)
@@ -28,13 +28,13 @@ def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: O
         participation.report_purchase(local.mailbox.tx, local.mailbox.context, local.thread_id, local.order)
 
 
-@sales_hooks.take_over_sale.implement
+@order_hooks.take_over_sale.implement
 def take_over_sale(tx: Transaction, local: LocalOrder) -> bool:
     """Count, quote and accept the participants' shares."""
     return is_group_buy_share(local.order) and service.handle_share(local.mailbox, local.thread_id, local.order)
 
 
-@sales_hooks.advance_order.implement
+@order_hooks.advance_order.implement
 def advance_order(tx: Transaction, local: LocalOrder) -> bool:
     """Advance the group buy that a purchase from a supplier belongs to, if any."""
     key = queries.get_initial_request(local.order).get(FOR_GROUP_BUY, "")
@@ -45,14 +45,14 @@ def advance_order(tx: Transaction, local: LocalOrder) -> bool:
     return group_buy is not None
 
 
-@sales_hooks.check_order_event.implement
+@order_hooks.check_order_event.implement
 def check_order_event(tx: Transaction, local: LocalOrder, kind: OrderEventKind) -> None:
     """Hold participants to their shares."""
     if local.side is OrderSide.BUYER and kind is OrderEventKind.CANCEL:
         participation.check_can_withdraw(local.mailbox.tx, local.mailbox.context, local.order)
 
 
-@core_hooks.list_obligations.implement
+@state_hooks.list_obligations.implement
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the group buys that this member is organizing, or in which it has an unfinished order."""
     count = 0

@@ -5,12 +5,12 @@ from __future__ import annotations
 from coopnode.common.i18n import Message
 from coopnode.modules.pickup_routes import operations, route_tracking, service
 from coopnode.modules.pickup_routes.rpc_schemas import ListPickupRoutes
-from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state import hooks as state_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.shop.orders import hooks as sales_hooks
+from coopnode.shop.orders import hooks as order_hooks
 from coopnode.shop.orders import sending
 from coopnode.shop.orders.hooks import LocalOrder
 from coopnode.shop.orders.quotes import QuoteDraft
@@ -19,7 +19,7 @@ from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderFilter, OrderRow
 _OPEN_STATUSES = (OrderStatus.ORDERED.value, OrderStatus.ACCEPTED.value, OrderStatus.SHIPPED.value)
 
 
-@sales_hooks.order_changed.implement
+@order_hooks.order_changed.implement
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
     """Wake a consolidated delivery, which waits for the orders at its stops and then follows them."""
     if local.side is OrderSide.SELLER or previous is None or row.cart_id is None:
@@ -30,14 +30,14 @@ def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: O
                 local.mailbox.dispatch(ORDER_MESSAGE_KIND, sibling.thread_id)
 
 
-@sales_hooks.quote_sale.implement
+@order_hooks.quote_sale.implement
 def quote_sale(tx: Transaction, local: LocalOrder) -> QuoteDraft | None:
     """Price a route through the requested stops."""
     request = local.order.request
     return service.quote_pickup_route(tx, local.mailbox.context, request) if request and "stops" in request else None
 
 
-@sales_hooks.advance_order.implement
+@order_hooks.advance_order.implement
 def advance_order(tx: Transaction, local: LocalOrder) -> bool:
     """As the buyer, order a route and report on its stops. As the carrier, follow those reports."""
     mailbox = local.mailbox
@@ -54,7 +54,7 @@ def advance_order(tx: Transaction, local: LocalOrder) -> bool:
     return body is not None
 
 
-@core_hooks.list_obligations.implement
+@state_hooks.list_obligations.implement
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Name the routes on offer, and the open deliveries that this node carries or has asked for."""
     routes = operations.list_pickup_routes(tx, context, ListPickupRoutes()).pickup_routes

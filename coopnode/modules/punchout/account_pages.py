@@ -10,8 +10,8 @@ from coopnode.common.schemas import Json
 from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
-from coopnode.modules.punchout import pages as shop
 from coopnode.modules.punchout import service
+from coopnode.modules.punchout.pages import CXML_PATH, OCI_PATH, get_site_url
 from coopnode.modules.punchout.service import ConnectionSettings
 from coopnode.modules.punchout.tables import PUNCHOUT_JOB, PunchOutTable
 from coopnode.node.catalog.queries import CatalogReader
@@ -33,7 +33,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
         account_id = access.company.account_id
-        site = shop.get_site_url(node, request)
+        site = get_site_url(node, request)
         connection = tx.table(PunchOutTable).get_connection(account_id)
         form = {"identity": access.company.customer_id.hex()[:16], "secret": service.generate_token(node.context)}
         if connection is not None:
@@ -47,8 +47,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             "is_connected": connection is not None,
             "has_secret": connection is not None and bool(connection.secret),
             "form": form,
-            "cxml_url": site + shop.CXML_PATH,
-            "oci_url": site + shop.OCI_PATH,
+            "cxml_url": site + CXML_PATH,
+            "oci_url": site + OCI_PATH,
             "documents": documents,
         }
 

@@ -8,20 +8,20 @@ from coopnode.modules.punchout import notices, service
 from coopnode.modules.punchout.tables import PunchOutTable
 from coopnode.node.p2p import hooks as p2p_hooks
 from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state import hooks as state_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.shop.buyers import hooks as account_hooks
+from coopnode.shop.buyers import hooks as buyer_hooks
 from coopnode.shop.buyers.guests import hooks as guest_hooks
 from coopnode.shop.buyers.guests.hooks import Erasure
 from coopnode.shop.buyers.hooks import BusinessBuyer
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow
-from coopnode.shop.orders import hooks as sales_hooks
+from coopnode.shop.orders import hooks as order_hooks
 from coopnode.shop.orders.hooks import LocalOrder
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow
 
 
-@account_hooks.find_business.implement
+@buyer_hooks.find_business.implement
 def find_business(tx: Transaction, context: NodeContext, token: str, user: BuyerUserRow | None) -> BusinessBuyer | None:
     """Return the company from whose procurement system the visitor has come."""
     session = service.find_session(tx, context, token)
@@ -44,7 +44,7 @@ def run_maintenance(tx: Transaction, mailbox: MessageBox) -> None:
     tx.table(PunchOutTable).delete_sessions(mailbox.context.env.now_ms())
 
 
-@core_hooks.list_obligations.implement
+@state_hooks.list_obligations.implement
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the connected procurement systems, and the orders for which one still expects a notice."""
     obligations = []
@@ -55,7 +55,7 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     return obligations
 
 
-@sales_hooks.order_changed.implement
+@order_hooks.order_changed.implement
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
     """Keep the procurement system informed."""
     if row.side == GUEST_SIDE and row.cart_id is not None:

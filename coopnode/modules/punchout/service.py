@@ -23,7 +23,7 @@ from coopnode.modules.companies.tables import CompanyRole, CompanyTable, Company
 from coopnode.modules.punchout.models import PunchOutError, PunchOutSession
 from coopnode.modules.punchout.tables import PunchOutConnectionRow, PunchOutTable
 from coopnode.node.p2p.address_policy import AddressKind, AddressPolicy, classify_ip, parse_ip
-from coopnode.node.state import keystore
+from coopnode.node.state import vault
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 
@@ -120,13 +120,13 @@ def revoke_company_secrets(tx: Transaction, context: NodeContext, user: CompanyU
 
 def encrypt_secret(context: NodeContext, secret: str) -> bytes:
     """Return a secret in the form in which it is stored."""
-    return keystore.encrypt_secret(context.keys, secret.encode(), _LABEL, context.env.random_bytes)
+    return vault.encrypt_secret(context.keys, secret.encode(), _LABEL, context.env.random_bytes)
 
 
 def decrypt_secret(context: NodeContext, encrypted: bytes) -> str:
     """Return a stored secret, or "" if this node's keys have been replaced since."""
-    with suppress(keystore.SecretDecryptionError):
-        return keystore.decrypt_secret(context.keys, encrypted, _LABEL).decode()
+    with suppress(vault.SecretDecryptionError):
+        return vault.decrypt_secret(context.keys, encrypted, _LABEL).decode()
     return ""
 
 

@@ -11,13 +11,13 @@ from coopnode.modules.rfqs.rpc_schemas import ListRfqQuotes, ListRfqResponses
 from coopnode.modules.rfqs.tables import SentRfqTable
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state import hooks as state_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.buyers.guests import hooks as guest_hooks
 from coopnode.shop.buyers.guests.hooks import BuyerRecords, Erasure
-from coopnode.shop.orders import hooks as sales_hooks
+from coopnode.shop.orders import hooks as order_hooks
 from coopnode.shop.orders.hooks import LocalOrder
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
 
@@ -41,7 +41,7 @@ def list_retained_records(tx: Transaction) -> BuyerRecords:
     return BuyerRecords(order_ids=tx.table(SentRfqTable).list_threads(OrderStatus.QUOTED.value))
 
 
-@core_hooks.list_obligations.implement
+@state_hooks.list_obligations.implement
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the open requests that were posted or sent from here, and those that await this member's quote."""
     if context.coop is None:
@@ -52,7 +52,7 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     return [Message("Open requests: {number}", number=count)] if count else []
 
 
-@sales_hooks.order_changed.implement
+@order_hooks.order_changed.implement
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
     """Tell a company's user of a quote."""
     if row.side == GUEST_SIDE and row.cart_id is not None:
@@ -61,9 +61,9 @@ def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: O
         )
 
 
-@core_hooks.list_tasks.implement
-def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[core_hooks.MemberTask]:
+@state_hooks.list_tasks.implement
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[state_hooks.MemberTask]:
     """Count the responses that the member has yet to take up. Requests to quote are among the orders."""
     received = responses.list_rfq_responses(tx, context, ListRfqResponses()).received
     count = sum(response.room is None and response.is_rfq_open for response in received)
-    yield core_hooks.MemberTask(_("Responses to your requests"), count, "/admin/rfqs", "purchasing:read")
+    yield state_hooks.MemberTask(_("Responses to your requests"), count, "/admin/rfqs", "purchasing:read")

@@ -309,9 +309,8 @@ class SetupWizard:
         user_agent = request.headers.get(hdrs.USER_AGENT, "")
 
         def start_session(tx: Transaction, context: NodeContext) -> tuple[bytes, str, bool]:
-            if (
-                owner is not None and not tx.table(UserTable).list_all()
-            ):  # an interrupted attempt may have created the owner
+            # An interrupted attempt may have created the owner.
+            if owner is not None and not tx.table(UserTable).list_all():
                 users.create_first_owner(tx, owner.username, owner.password_hash)
             token = admin_sessions.create_session(tx, context.env, user_agent, is_fresh=True)
             return context.member_id, token, bool(destinations.list_unconfirmed(tx, context))

@@ -8,13 +8,13 @@ from coopnode.modules.shopping.tables import AccountListTable, ShoppingTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.shop.buyers import hooks as account_hooks
+from coopnode.shop.buyers import hooks as buyer_hooks
 from coopnode.shop.buyers.guests import hooks as guest_hooks
 from coopnode.shop.buyers.guests.hooks import Erasure
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow
 
 
-@account_hooks.export_personal_data.implement
+@buyer_hooks.export_personal_data.implement
 def export_personal_data(tx: Transaction, context: NodeContext, user: BuyerUserRow) -> dict[str, object]:
     """Return the text of each list, by name, and the remembered choices."""
     lists = load_lists(tx, user.account_id)

@@ -10,16 +10,16 @@ from coopnode.modules.standing_orders.models import decode_standing_order
 from coopnode.modules.standing_orders.rpc_schemas import ListStandingOrders
 from coopnode.modules.standing_orders.tables import StandingOrderTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state import hooks as state_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.shop.buyers import hooks as account_hooks
+from coopnode.shop.buyers import hooks as buyer_hooks
 from coopnode.shop.buyers.guests import hooks as guest_hooks
 from coopnode.shop.buyers.guests.hooks import BuyerRecords, Erasure
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserRow
 
 
-@account_hooks.export_personal_data.implement
+@buyer_hooks.export_personal_data.implement
 def export_personal_data(tx: Transaction, context: NodeContext, user: BuyerUserRow) -> dict[str, object]:
     """Return the standing orders that the user manages."""
     listed = operations.list_standing_orders(tx, context, ListStandingOrders(), user.user_id)
@@ -42,16 +42,16 @@ def list_retained_records(tx: Transaction) -> BuyerRecords:
     return BuyerRecords(tx.table(StandingOrderTable).list_active_owners())
 
 
-@core_hooks.list_obligations.implement
+@state_hooks.list_obligations.implement
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the standing orders that are not paused. Resuming one enables the module again."""
     count = len(tx.table(StandingOrderTable).list_active_owners())
     return [Message("Active standing orders: {number}", number=count)] if count else []
 
 
-@core_hooks.list_tasks.implement
-def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[core_hooks.MemberTask]:
+@state_hooks.list_tasks.implement
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[state_hooks.MemberTask]:
     """Count the member's standing orders that the node has had to pause."""
     orders = map(decode_standing_order, tx.table(StandingOrderTable).list_by_account(0))
     count = sum(order.is_paused and order.problem is not None for order in orders)
-    yield core_hooks.MemberTask(_("Interrupted standing orders"), count, "/admin/standing-orders", "purchasing:read")
+    yield state_hooks.MemberTask(_("Interrupted standing orders"), count, "/admin/standing-orders", "purchasing:read")

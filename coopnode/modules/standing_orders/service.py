@@ -25,13 +25,13 @@ from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOr
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.runtime.module_services import ModuleService
 from coopnode.node.runtime.periodic_tasks import IDLE_INTERVAL_S
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.host import NodeHost
 from coopnode.node.state.isolation import set_aside
 from coopnode.node.state.jobs import JobKind, in_transaction
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.state.supervision import repeat, report_progress
+from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import StorageError, Transaction
 from coopnode.node.storage.tables.jobs import JobRow
 from coopnode.protocol.messaging.messages import make_thread_id
@@ -181,7 +181,7 @@ def _get_thread_subject(context: NodeContext, standing: StandingOrder, draft: Se
     ].index(draft)
     occasion = f"standing order {standing.standing_id.hex()} {standing.next_date}"
     label = f"{occasion} {draft.seller.hex()} {bool(draft.stops)} {rank}"
-    return bytes.fromhex(keystore.derive_secret(context.keys, label))
+    return bytes.fromhex(derive_secret(context.keys, label))
 
 
 def _was_sent(tx: Transaction, context: NodeContext, standing: StandingOrder) -> bool:

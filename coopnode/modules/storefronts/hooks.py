@@ -8,24 +8,24 @@ from coopnode.common.i18n import Message, _
 from coopnode.modules.storefronts import commissions, licenses
 from coopnode.modules.storefronts.rpc_schemas import ListLicenses
 from coopnode.modules.storefronts.tables import StorefrontTable
-from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state import hooks as state_hooks
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import STOREFRONT
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.shop.orders import hooks as sales_hooks
+from coopnode.shop.orders import hooks as order_hooks
 from coopnode.shop.orders.hooks import LocalOrder
 from coopnode.shop.orders.tables.orders import OrderRow
 
 
-@sales_hooks.order_changed.implement
+@order_hooks.order_changed.implement
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
     """Record the order's commission."""
     commissions.record_commission(local.mailbox.tx, local.mailbox.context, local.thread_id, local.order)
 
 
-@sales_hooks.advance_order.implement
+@order_hooks.advance_order.implement
 def advance_order(tx: Transaction, local: LocalOrder) -> bool:
     """Report a sale's commission. The report has its own thread, so the order stays as it is."""
     if local.side is OrderSide.SELLER:
@@ -33,7 +33,7 @@ def advance_order(tx: Transaction, local: LocalOrder) -> bool:
     return False
 
 
-@core_hooks.list_obligations.implement
+@state_hooks.list_obligations.implement
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Name the storefronts and licenses through which commissions can arise, and the unsettled commissions."""
     obligations = []
@@ -51,13 +51,13 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     return obligations
 
 
-@core_hooks.list_tasks.implement
-def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[core_hooks.MemberTask]:
+@state_hooks.list_tasks.implement
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[state_hooks.MemberTask]:
     """Count the license requests and disputes that await an answer."""
     count = len(licenses.list_licenses(tx, context, ListLicenses()).incoming_requests)
-    yield core_hooks.MemberTask(_("Requests to list your products"), count, "/admin/storefronts", "products:write")
+    yield state_hooks.MemberTask(_("Requests to list your products"), count, "/admin/storefronts", "products:write")
     if (table := tx.table(StorefrontTable)).get_disputes():
         from coopnode.modules.storefronts.earnings import iter_unconfirmed
 
         count = sum(row.is_owed for row in iter_unconfirmed(tx, context, table.list_commissions()))
-        yield core_hooks.MemberTask(_("Disputed commissions"), count, "/admin/storefronts", "payments:write")
+        yield state_hooks.MemberTask(_("Disputed commissions"), count, "/admin/storefronts", "payments:write")

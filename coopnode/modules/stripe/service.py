@@ -21,6 +21,7 @@ from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.jobs import JobRow
 from coopnode.protocol.orders.events import PaymentKind
@@ -80,8 +81,8 @@ def decrypt_credentials(tx: Transaction, keys: keystore.MemberKeys) -> StripeCre
     if ciphertext is None:
         return None
     try:
-        return StripeCredentials(*keystore.decrypt_secret(keys, ciphertext, CREDENTIALS_KEY).decode().split("\n"))
-    except keystore.SecretDecryptionError:
+        return StripeCredentials(*decrypt_secret(keys, ciphertext, CREDENTIALS_KEY).decode().split("\n"))
+    except SecretDecryptionError:
         return None
 
 
@@ -110,9 +111,7 @@ def save_credentials(mailbox: MessageBox, api_key: str, webhook_secret: str) -> 
             "Real payments are still checked with your live key, and a test key would miss them. Enter a live key."
         ).for_field("api_key")
     secret = f"{api_key}\n{webhook_secret}".encode()
-    tx.meta.set(
-        CREDENTIALS_KEY, keystore.encrypt_secret(context.keys, secret, CREDENTIALS_KEY, context.env.random_bytes)
-    )
+    tx.meta.set(CREDENTIALS_KEY, encrypt_secret(context.keys, secret, CREDENTIALS_KEY, context.env.random_bytes))
     tx.modules.enable(MODULE)
     is_going_live = stored.is_test and not is_test  # the open test pages must then be replaced
     for job in _list_jobs(tx):

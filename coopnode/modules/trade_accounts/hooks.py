@@ -8,24 +8,24 @@ from coopnode.common.i18n import Message, _
 from coopnode.modules.trade_accounts import balances, views
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
-from coopnode.node.state import hooks as core_hooks
+from coopnode.node.state import hooks as state_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.shop.orders import hooks as sales_hooks
+from coopnode.shop.orders import hooks as order_hooks
 from coopnode.shop.orders import sending
 from coopnode.shop.orders.hooks import LocalOrder
 from coopnode.shop.orders.tables.orders import OrderRow
 
 
-@sales_hooks.order_changed.implement
+@order_hooks.order_changed.implement
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
     """Keep the customer's balance up to date."""
     if local.side is OrderSide.SELLER:
         balances.index_order(local.mailbox.tx, local.mailbox.context, local.thread_id, local.order)
 
 
-@sales_hooks.advance_order.implement
+@order_hooks.advance_order.implement
 def advance_order(tx: Transaction, local: LocalOrder) -> bool:
     """Settle a sale with prepaid credit, and then tell the customer their balance."""
     if local.side is OrderSide.BUYER:
@@ -37,7 +37,7 @@ def advance_order(tx: Transaction, local: LocalOrder) -> bool:
     return payment is not None
 
 
-@core_hooks.list_obligations.implement
+@state_hooks.list_obligations.implement
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Name this member's price lists, and count the accounts that are in force or have money or goods outstanding."""
     lists = tx.table(PriceListTable).list_by_seller(context.member_id)
@@ -47,10 +47,10 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     return obligations
 
 
-@core_hooks.list_tasks.implement
-def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[core_hooks.MemberTask]:
+@state_hooks.list_tasks.implement
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[state_hooks.MemberTask]:
     """Count the applications and the customers with overdue invoices."""
     (pending, overdue) = views.count_tasks(tx, context)
     path = "/admin/customers?status="
-    yield core_hooks.MemberTask(_("Trade account applications"), pending, f"{path}pending", "invoices:read")
-    yield core_hooks.MemberTask(_("Customers with overdue invoices"), overdue, f"{path}overdue", "invoices:read")
+    yield state_hooks.MemberTask(_("Trade account applications"), pending, f"{path}pending", "invoices:read")
+    yield state_hooks.MemberTask(_("Customers with overdue invoices"), overdue, f"{path}overdue", "invoices:read")

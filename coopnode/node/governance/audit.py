@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from coopnode.node.governance.minutes import BATCH_SIZE, replay_certificate
 from coopnode.node.governance.rpc_schemas import AuditFault, MinutesVerification, UnverifiedTally
-from coopnode.node.state import local_coop_state as core_membership
+from coopnode.node.state import local_coop_state
 from coopnode.node.state.consensus.trustees import TrusteeBoard, verify_counted_ballots
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.local_coop_state import LocalCoopView
@@ -82,18 +82,18 @@ def audit_chain(tx: Transaction, context: NodeContext) -> AuditReport:
     bundle = tx.blocks.get_genesis()
     assert bundle is not None, "a node with a co-op has a genesis"
     try:
-        current = core_membership.coop_from_genesis(blocks.verify_genesis(bundle, coop.coop_id))
+        current = local_coop_state.coop_from_genesis(blocks.verify_genesis(bundle, coop.coop_id))
     except ProtocolError as error:
         report.faults.append(AuditFault(0, error.reason.value, error.detail))
         return report
     # Include keys that signed a block but were only recorded in a later one.
-    current = current.with_identities({**current.identities, **core_membership.load_identities(tx, current)})
+    current = current.with_identities({**current.identities, **local_coop_state.load_identities(tx, current)})
     while certificates := tx.blocks.list_after(current.state.slot, BATCH_SIZE):
         for data in certificates:
             after = _verify_certificate(tx, coop, current, data, report)
             if after is None:
                 return report
-            current = core_membership.add_later_key_changes(tx, current, after)
+            current = local_coop_state.add_later_key_changes(tx, current, after)
     if current.state.state_hash != coop.state.state_hash:
         detail = "the chain leads to a different state than the one this node uses: restart the node"
         report.faults.append(AuditFault(current.state.slot, "state_mismatch", detail))

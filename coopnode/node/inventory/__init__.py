@@ -1,1 +1,1 @@
-"""The member's own listings and stock: editing, importing, exporting and syncing with other systems."""
+"""The member's own listings and stock: editing, bulk actions, scheduled prices and unused images."""

@@ -1,1 +1,1 @@
-"""The running process: runtime, feature registry, backups, upgrades, diagnostics and hosting."""
+"""The running process: its tasks and jobs, backups, upgrades, certificates and diagnostics."""

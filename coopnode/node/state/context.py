@@ -162,9 +162,9 @@ class NodeContext:
         self.resolve_scope(tx)
         self._was_member = self.is_member
         if self.is_member:
-            ctx = ValidationContext(tx, self.require_coop(), self.env.now_ms())
-            if heartbeats.was_off(ctx, self.member_id, grace_period.MIN_SKIPPED_MS):
-                grace_period.start_grace_period(tx, ctx.now_ms)
+            validation = ValidationContext(tx, self.require_coop(), self.env.now_ms())
+            if heartbeats.was_off(validation, self.member_id, grace_period.MIN_SKIPPED_MS):
+                grace_period.start_grace_period(tx, validation.now_ms)
         self._update_publisher(tx)
 
     @property
@@ -263,12 +263,12 @@ class NodeContext:
     @property
     def is_member(self) -> bool:
         """Whether this member is on the roster with this node's key."""
-        current_membership = self.ingest.coop
+        coop = self.ingest.coop
         return (
-            current_membership is not None
-            and not current_membership.preview_slot
-            and current_membership.state.is_member(self.member_id)
-            and not self.publisher.is_awaiting_key_vote(current_membership)
+            coop is not None
+            and not coop.preview_slot
+            and coop.state.is_member(self.member_id)
+            and not self.publisher.is_awaiting_key_vote(coop)
         )
 
     def is_clock_ahead(self) -> bool:
@@ -416,9 +416,9 @@ class NodeContext:
         coop = self.require_coop()
         if versions.is_left_behind(coop.state) or not self.publisher.can_sign(tx, coop):
             return
-        ctx = ValidationContext(tx, coop, self.env.now_ms())
+        validation = ValidationContext(tx, coop, self.env.now_ms())
         with suppress(ProtocolError):  # It is tried again, and must not stop a sale. The status shows what is missing.
-            for item in sheet_replacement.pursue_request(ctx, self.keys, self.consensus.publish_statement):
+            for item in sheet_replacement.pursue_request(validation, self.keys, self.consensus.publish_statement):
                 tx.post_commit.own_items.append(item)
 
     def _update_publisher(self, tx: Transaction) -> None:
@@ -617,7 +617,7 @@ class NodeContext:
 
     def create_invitation(self, tx: Transaction, uses: int, days: int, endpoints: Sequence[str]) -> str:
         """Sign an invitation and return its text form."""
-        current_membership = self.require_coop()
+        coop = self.require_coop()
         secret = self.env.random_bytes(invitation.SECRET_BYTES)
         invitation_secrets.save_secret(tx, self.keys, secret, self.env.random_bytes)
         item = self.sign_statement(
@@ -630,7 +630,7 @@ class NodeContext:
             },
         )
         statement = statements.decode_statement(item.data)
-        code = InvitationCode(current_membership.coop_id, statement, tuple(endpoints), secret)
+        code = InvitationCode(coop.coop_id, statement, tuple(endpoints), secret)
         return invitation.format_invitation(code)
 
     def create_application(

@@ -1,6 +1,6 @@
 """Destinations: where data or money leaves this node, and the credentials with which someone gets in.
 
-Whoever had the machine or a login may have planted one, and it would survive a restore or new keys. So a recovery
+A thief with the machine or a login may have planted one, and it would survive a restore or new keys. So a recovery
 starts a *review*, during which only confirmed destinations are used. The review ends when the owner has kept or removed
 each of them. Outside a review, nothing here has any effect.
 

@@ -5,8 +5,8 @@ They are random, because a secret derived from the member's keys would give an o
 
 from __future__ import annotations
 
-from coopnode.node.state import keystore
 from coopnode.node.state.keystore import MemberKeys, RandomBytes
+from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.governance import invitation, statements
@@ -20,8 +20,8 @@ def load_secrets(tx: Transaction, keys: MemberKeys) -> dict[bytes, bytes]:
     if ciphertext is None:
         return {}
     try:
-        secrets = unpack(keystore.decrypt_secret(keys, ciphertext, META_KEY))
-    except keystore.SecretDecryptionError:
+        secrets = unpack(decrypt_secret(keys, ciphertext, META_KEY))
+    except SecretDecryptionError:
         return {}
     return {invitation.compute_nonce(secret): secret for secret in secrets}
 
@@ -30,4 +30,4 @@ def save_secret(tx: Transaction, keys: MemberKeys, secret: bytes, random_bytes: 
     """Store a new invitation's secret, and delete those of the invitations that have ended."""
     open_nonces = {entry.fields["nonce"] for entry in tx.gossip_items.list_statements(statements.INVITATION.encode())}
     kept = [stored for nonce, stored in load_secrets(tx, keys).items() if nonce in open_nonces]
-    tx.meta.set(META_KEY, keystore.encrypt_secret(keys, encode([*kept, secret]), META_KEY, random_bytes))
+    tx.meta.set(META_KEY, encrypt_secret(keys, encode([*kept, secret]), META_KEY, random_bytes))

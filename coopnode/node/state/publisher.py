@@ -629,9 +629,8 @@ class CatalogPublisher:
         self._start_store_generation(tx)
         now_ms = self._env.now_ms()
         since_ms = self._last_known_ms - RECOVERY_MARGIN_MS
-        if (
-            now_ms < tx.meta.get_int(RESTORED_AT_KEY) + RECOVERY_REQUEST_TTL_MS
-        ):  # some peers may not have seen the previous request yet
+        # Some peers may not have seen the previous request yet.
+        if now_ms < tx.meta.get_int(RESTORED_AT_KEY) + RECOVERY_REQUEST_TTL_MS:
             since_ms = min(since_ms, tx.meta.get_int(RECOVER_SINCE_KEY))
         # Randomize the time, or peers would mistake a second request for the first.
         jitter_ms = int.from_bytes(self._env.random_bytes(2), "big")

@@ -26,7 +26,7 @@ class ReplicaScopeResolver:
         self.problems: list[str] = []
         """Messages for the operator about settings that match no known member."""
         self._is_resolved = False
-        self._resolved_roster: CoopState | None = None
+        self._resolved_state: CoopState | None = None
 
     def resolve(self, coop: LocalCoopView | None, get_names: Callable[[], TradingNames]) -> bool:
         """Recompute which catalogs this node replicates; return whether that changed."""
@@ -35,10 +35,10 @@ class ReplicaScopeResolver:
         members: frozenset[bytes] | None = None
         if config.replica_members:
             state = None if coop is None else coop.state
-            if self._is_resolved and state is self._resolved_roster:
+            if self._is_resolved and state is self._resolved_state:
                 return False
             self._is_resolved = True
-            self._resolved_roster = state
+            self._resolved_state = state
             ids = () if state is None else state.members
             names = {member_id: get_names().get_name(member_id) for member_id in ids}
             members, self.problems = resolve_member_names(config.replica_members, ids, names)

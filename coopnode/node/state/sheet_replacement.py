@@ -85,14 +85,14 @@ def forget_refusal(tx: Transaction) -> None:
     tx.meta.set(_NOTICE_KEY, None)
 
 
-def pursue_request(ctx: ValidationContext, keys: MemberKeys, publish: PublishStatement) -> Iterator[GossipItem]:
+def pursue_request(validation: ValidationContext, keys: MemberKeys, publish: PublishStatement) -> Iterator[GossipItem]:
     """Sign the proposal or the ballot that a pending request still lacks. Raises ProtocolError as *publish* does."""
-    tx = ctx.tx
-    state = ctx.state
+    tx = validation.tx
+    state = validation.state
     member_id = keys.identity.member_id
     statement = keystore.sign_sheet_change(keys)
     if get_own_statement(tx) != statement:
-        yield from _withdraw_proposal(ctx, member_id, publish)
+        yield from _withdraw_proposal(validation, member_id, publish)
         tx.meta.set(_STATEMENT_KEY, statement)
         forget_refusal(tx)
         # Recording the change voids pending ballots and invitations of earlier epochs, so leave those epochs now.
@@ -102,7 +102,7 @@ def pursue_request(ctx: ValidationContext, keys: MemberKeys, publish: PublishSta
         tx.meta.set(_PROPOSED_KEY, state.coop_id + statement)
     # Under rules version 1 the member is a voter, and in a small co-op their ballot is the quorum.
     for poll in state.polls.values():
-        can_vote = member_id in poll.electorate and poll.secret is None and ctx.now_ms < poll.closes_at_ms
+        can_vote = member_id in poll.electorate and poll.secret is None and validation.now_ms < poll.closes_at_ms
         if not can_vote or not _asks_for(poll.proposal, statement):
             continue
         if poll.poll_id not in own_ballots.get_pending_ballots(tx, member_id):
@@ -110,15 +110,17 @@ def pursue_request(ctx: ValidationContext, keys: MemberKeys, publish: PublishSta
             yield publish(tx, statements.BALLOT, {"proposal": poll.poll_id, "choice": YES, **version})
 
 
-def _withdraw_proposal(ctx: ValidationContext, member_id: bytes, publish: PublishStatement) -> Iterator[GossipItem]:
+def _withdraw_proposal(
+    validation: ValidationContext, member_id: bytes, publish: PublishStatement
+) -> Iterator[GossipItem]:
     """Spare the members a proposal for a request that is obsolete, unless it is too late to withdraw it."""
-    proposal = find_proposal(ctx.tx, ctx.state)
+    proposal = find_proposal(validation.tx, validation.state)
     if proposal is None or proposal.member_id != member_id:
         return
-    poll = ctx.state.polls.get(proposal.statement_id)
-    if poll is None or ctx.now_ms < poll.opens_at_ms:
+    poll = validation.state.polls.get(proposal.statement_id)
+    if poll is None or validation.now_ms < poll.opens_at_ms:
         with suppress(ProtocolError):
-            yield publish(ctx.tx, statements.WITHDRAWAL, {"proposal": proposal.statement_id})
+            yield publish(validation.tx, statements.WITHDRAWAL, {"proposal": proposal.statement_id})
 
 
 def _build_proposal(state: CoopState, member_id: bytes, statement: bytes) -> dict[str, object]:

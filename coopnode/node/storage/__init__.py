@@ -1,4 +1,4 @@
-"""Persistence layer. All SQL lives here; networking, HTML and protocol decisions do not.
+"""Persistence layer. The node's SQL lives here; networking, HTML and protocol decisions do not.
 
 `open_database` returns a `Database` with one writer connection and one reader connection per thread. Writes are durable
 on commit (WAL, synchronous=FULL).

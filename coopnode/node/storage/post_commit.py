@@ -35,7 +35,7 @@ class PostCommit(Struct):
     published: list[PublishedHead] = msgspec.field(default_factory=list)
     roster_changed: bool = False
     chain_replaced: bool = False
-    """Whether the node now follows another branch of the chain, so that it must sync with every peer anew."""
+    """Whether the node now follows another branch of the chain, so that it must sync with every peer again."""
     has_outgoing_messages: bool = False
     """Whether direct messages are waiting for delivery."""
     needs_backup: bool = False

@@ -1,6 +1,6 @@
 """Visibility rules for a goal room's log entries, and which entries a node must forward.
 
-Authors send their entries to all current participants. Whoever invites someone also sends them the earlier history.
+Authors send their entries to all current participants. An inviter also sends the newcomer the earlier history.
 Every message is encrypted with a fresh key, so former participants cannot read later entries. See
 protocol/spec/goal-rooms.md.
 """

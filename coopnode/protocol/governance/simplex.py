@@ -430,7 +430,7 @@ class SimplexConsensus:
         This lets tellers decide although they are never online together, such as one by day and one by night.
         """
         if slot_state.accept_voters & self._own_bit:
-            # The others will accept too when they are back, unless somebody has voted differently.
+            # The others will accept too when they are back, unless a teller has voted differently.
             if len(slot_state.accepts) > 1 or slot_state.skip_voters:
                 return False
             # Nor will they if the block has become too old. Restored tellers could then not even skip without us.

@@ -341,7 +341,7 @@ class CoopState:
     @cached_property
     def tellers(self) -> tuple[bytes, ...]:
         """IDs of the tellers in leader rotation order. See protocol/spec/consensus.md §2.1 and §2.4."""
-        # Somebody has to serve, even if every candidate is on standby or has declined.
+        # One member has to serve, even if every candidate is on standby or has declined.
         first_choice = self.regular_candidates or self.standby_candidates or self.members.teller_candidates
         spares = self._rank_candidates(self.standby_candidates - first_choice)
         configured = parameters.get_int_parameter(self.policy, "teller_seats")

@@ -213,9 +213,8 @@ def _compute_amounts(checkpoint: _Checkpoint, fee_at: Callable[[int], int]) -> t
     # Shipping is the seller's claim, so the co-op does not collect while the buyer contests the order.
     is_billed = order.is_centrally_billed and checkpoint.is_delivered and not order.dispute
     billed_minor = order.balance_due_minor if is_billed else 0
-    if group_buys.is_group_buy_share(order) and not is_guest_party(
-        order.buyer
-    ):  # the supplier owes the fee on the bulk order
+    # The supplier owes the fee on the bulk order.
+    if group_buys.is_group_buy_share(order) and not is_guest_party(order.buyer):
         lowest_bp = min(fee_at(quoted_ms - day * DAY_MS) for day in range(GROUP_BUY_LOOKBACK_DAYS))
         share_minor = max(0, net_minor - ROUNDING_ALLOWANCE_MINOR) * max(quoted_bp, lowest_bp) // BP_SCALE
         return net_minor, 0, billed_minor, share_minor, 0

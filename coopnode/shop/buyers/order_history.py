@@ -46,9 +46,8 @@ def add_checkouts(
         tx.table(BuyerAccountTable).add_checkout(user.account_id, checkout_id, first.created_at_ms)
         if is_own:
             user = _complete_account(tx, user, customer)
-            if (
-                tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.PENDING
-            ):  # signing in has confirmed it
+            # Signing in has confirmed it.
+            if tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.PENDING:
                 tx.table(EmailSubscriptionTable).set_consent(checkout_id, EmailConsent.CONFIRMED)
                 order_notifications.review_confirmed_checkout(tx, checkout_id)
     return left_out

@@ -14,8 +14,8 @@ from msgspec.structs import replace
 
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import NotFoundError
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.jobs import JobRow
 from coopnode.shop.buyers import hooks
@@ -77,7 +77,7 @@ def request_link(tx: Transaction, context: NodeContext, email: str, language: st
 
 def make_link_token(context: NodeContext, link_id: bytes) -> str:
     """Return the secret in a sign-in link. It cannot be derived from the database alone."""
-    return link_id.hex() + keystore.derive_secret(context.keys, f"buyer sign-in {link_id.hex()}")[:32]
+    return link_id.hex() + derive_secret(context.keys, f"buyer sign-in {link_id.hex()}")[:32]
 
 
 def require_link(tx: Transaction, context: NodeContext, token: str) -> SignInLinkRow:

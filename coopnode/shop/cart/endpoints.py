@@ -5,7 +5,7 @@ from __future__ import annotations
 from coopnode.common import schemas
 from coopnode.node.server.api.endpoints import XML, ApiEndpoint
 from coopnode.shop.cart.schemas import CartEstimateRequest, CartEstimateResponse, CheckoutRequest, CheckoutResponse
-from coopnode.shop.orders import schemas as sales_schemas
+from coopnode.shop.orders import schemas as order_schemas
 from coopnode.shop.payments.schemas import TransferFileRequest
 
 CART_ESTIMATE = ApiEndpoint(
@@ -36,7 +36,7 @@ ORDER_EVENT = ApiEndpoint(
     "/api/v1/orders/{access_token}",
     "Submit an order event as the buyer.",
     CheckoutResponse,
-    body_type=sales_schemas.OrderEventRequest,
+    body_type=order_schemas.OrderEventRequest,
     is_mutating=True,
     can_return_404=True,
 )

@@ -10,8 +10,8 @@ import re
 from dataclasses import replace
 
 from coopnode.common.clients import current_client, get_network
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart.models import ShoppingCart, decode_cart, encode_cart
 from coopnode.shop.cart.tables import GROUP_CHARS, LargeCartTable
@@ -46,7 +46,7 @@ def save_large_cart(tx: Transaction, context: NodeContext, cart: ShoppingCart, t
     A token begins with a short hash of the visitor's network, so that a flood displaces only that network's carts.
     """
     if tx.table(LargeCartTable).get(token) is None:
-        network = keystore.derive_secret(context.keys, f"cart network {get_network(current_client.get())}")
+        network = derive_secret(context.keys, f"cart network {get_network(current_client.get())}")
         token = network[:GROUP_CHARS] + context.env.random_bytes(_TOKEN_BYTES).hex()[GROUP_CHARS:]
     items = encode_cart(
         ShoppingCart(cart.items, cart.shipping_methods, referrals=cart.referrals, discount_keys=cart.discount_keys)

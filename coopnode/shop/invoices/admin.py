@@ -14,7 +14,7 @@ from coopnode.common.rpc import parse_request
 from coopnode.common.schemas import Json
 from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.shop.invoices import pages as invoices
+from coopnode.shop.invoices.pages import render_document
 from coopnode.shop.invoices.rpc_schemas import (
     CheckInvoice,
     ExportOrderDocument,
@@ -85,9 +85,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             orders.require_read_access(admin, request, row.side)
             return row.thread_id
 
-        return await invoices.render_document(
-            admin.node, request, find_thread_id, order_path, is_seller=side != OrderSide.BUYER
-        )
+        return await render_document(admin.node, request, find_thread_id, order_path, is_seller=side != OrderSide.BUYER)
 
     yield from _create_invoice_form_routes(admin)
     page = AdminPage(admin, PATH, "admin/invoice_settings.html", load, inputs=SetInvoiceSettings)

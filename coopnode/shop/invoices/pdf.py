@@ -1,9 +1,6 @@
 """Draw an order document on A4 pages. Import this module only when it is needed: it loads ReportLab.
 
 The buyer's address sits where the window of an envelope is (DIN 5008, form B).
-
-FiraGO covers Latin, Greek, Cyrillic, Georgian, Thai, Hebrew, Arabic and Devanagari letters. Chinese, Japanese and
-Korean need a font that is installed on the system.
 """
 
 from __future__ import annotations
@@ -14,18 +11,13 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from functools import cache
 from itertools import groupby
-from pathlib import Path
 from typing import Any
-from xml.sax.saxutils import escape
 
-import pymupdf_fonts
 from reportlab.lib import colors
 from reportlab.lib.enums import TA_CENTER, TA_LEFT, TA_RIGHT
 from reportlab.lib.pagesizes import A4
 from reportlab.lib.styles import ParagraphStyle
 from reportlab.lib.units import mm
-from reportlab.pdfbase import pdfmetrics
-from reportlab.pdfbase.ttfonts import TTFont
 from reportlab.pdfgen.canvas import Canvas
 from reportlab.platypus import BaseDocTemplate, Flowable, Frame, KeepTogether, PageTemplate, Paragraph, Spacer, Table
 
@@ -34,6 +26,7 @@ from coopnode.common.i18n import _
 from coopnode.shop.invoices import bank_details, cii_invoice, pdf_archive_format
 from coopnode.shop.invoices.layout import DocumentLayout, LabeledText, PaymentBlock, build_layout
 from coopnode.shop.invoices.models import Invoice, OrderDocument
+from coopnode.shop.invoices.pdf_fonts import BOLD, REGULAR, load_font, mark_up
 
 LEFT = 25 * mm
 TOP = 18 * mm
@@ -44,15 +37,6 @@ _COLUMN_WIDTHS = {3: (32 * mm, 36 * mm), 5: (21 * mm, 31 * mm, 17 * mm, 27 * mm)
 """Of the columns after the first, by the number of columns."""
 _LOCK = threading.Lock()
 """ReportLab's fonts keep state while a document is written."""
-
-# FiraGO's names in pymupdf-fonts, a package that holds nothing but fonts.
-REGULAR = "figo"
-BOLD = "figbo"
-
-SYSTEM_FONT_DIRS = [Path("/usr/share/fonts"), Path("/usr/local/share/fonts")]
-FALLBACK_FONT_FILES = ("DroidSansFallback*.ttf", "wqy-microhei.ttc", "wqy-zenhei.ttc", "NanumGothic.ttf")
-PLACEHOLDER = "?"
-"""Stands for a character that no font has, since PDF/A forbids the missing-glyph symbol."""
 
 
 def render_pdf(document: OrderDocument) -> bytes:
@@ -216,51 +200,3 @@ class _QrCode(Flowable):
         self.canv.scale(scale, scale)
         self.canv.setFillGray(0)
         self.canv.drawPath(path, stroke=0, fill=1)
-
-
-# The fonts of PDF documents, and markup that picks a font for each character.
-
-
-@cache
-def load_font(name: str) -> TTFont:
-    """Register REGULAR or BOLD for use in documents."""
-    font = TTFont(name, io.BytesIO(pymupdf_fonts.myfont(name)))
-    pdfmetrics.registerFont(font)
-    return font
-
-
-def mark_up(text: str, font_name: str) -> str:
-    """Return plain text as paragraph markup, with fallback fonts for the characters that *font_name* lacks."""
-    primary = load_font(font_name)
-    runs = []
-
-    def choose_font(char: str) -> TTFont | None:
-        if char.isspace() or _has_glyph(primary, char):
-            return primary
-        return next((font for font in _load_fallback_fonts() if _has_glyph(font, char)), None)
-
-    for font, group in groupby(text, choose_font):
-        chars = "".join(group)
-        if font is None:
-            runs.append(PLACEHOLDER * len(chars))
-        elif font is primary:
-            spaced = (char if char == "\n" or _has_glyph(font, char) else " " for char in chars)
-            runs.append(escape("".join(spaced)).replace("\n", "<br/>"))
-        else:
-            runs.append(f'<font name="{font.fontName}">{escape(chars)}</font>')
-    return "".join(runs)
-
-
-def _has_glyph(font: TTFont, char: str) -> bool:
-    return bool(font.face.charToGlyph.get(ord(char)))
-
-
-@cache
-def _load_fallback_fonts() -> list[TTFont]:
-    paths = (
-        path for pattern in FALLBACK_FONT_FILES for root in SYSTEM_FONT_DIRS for path in sorted(root.rglob(pattern))
-    )
-    fonts = [TTFont(path.stem, str(path)) for path in paths]
-    for font in fonts:
-        pdfmetrics.registerFont(font)
-    return fonts

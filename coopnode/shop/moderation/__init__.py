@@ -1,6 +1,6 @@
 """Moderation: buyers' reports, an operator's decisions to hide listings and members, and co-op-wide holds.
 
-`catalog.visibility` applies the decisions.
+`node.catalog.visibility` applies the decisions.
 """
 
 from coopnode.common.features import Command, Manifest, MenuEntry

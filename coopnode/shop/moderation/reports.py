@@ -16,9 +16,9 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, 
 from coopnode.common.i18n import get_locale
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.visibility import load_visibility
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
+from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol import validation
 from coopnode.protocol.catalog.moderation import MAX_REASON_BYTES
@@ -118,7 +118,7 @@ def submit_report(tx: Transaction, context: NodeContext, draft: ReportDraft) -> 
 
 def make_token(context: NodeContext, report_id: bytes) -> str:
     """Return the credential in a reporter's link. The ID alone, which unsubscribe links contain, is not enough."""
-    return report_id.hex() + keystore.derive_secret(context.keys, f"report {report_id.hex()}")[: 2 * _ID_BYTES]
+    return report_id.hex() + derive_secret(context.keys, f"report {report_id.hex()}")[: 2 * _ID_BYTES]
 
 
 def require_report(tx: Transaction, context: NodeContext, token: str) -> ReportRow:

@@ -7,8 +7,8 @@ handled.
 from __future__ import annotations
 
 from coopnode.node.p2p.messaging.send_receive import load_thread
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
@@ -136,7 +136,7 @@ def purge_notifications(tx: Transaction, context: NodeContext) -> None:
 
 def save_access_token(tx: Transaction, context: NodeContext, checkout_id: bytes, access_token: str) -> None:
     """Store a checkout's access token for links to it, encrypted so that database access alone does not reveal it."""
-    encrypted = keystore.encrypt_secret(
+    encrypted = encrypt_secret(
         context.keys, access_token.encode(), _token_context(checkout_id), context.env.random_bytes
     )
     tx.table(NotificationTable).save_guest_token(checkout_id, encrypted)
@@ -184,8 +184,8 @@ def get_access_token(tx: Transaction, context: NodeContext, checkout_id: bytes |
     if checkout_id is None or encrypted is None:
         return ""
     try:
-        return keystore.decrypt_secret(context.keys, encrypted, _token_context(checkout_id)).decode()
-    except keystore.SecretDecryptionError:
+        return decrypt_secret(context.keys, encrypted, _token_context(checkout_id)).decode()
+    except SecretDecryptionError:
         return ""
 
 

@@ -33,7 +33,7 @@ from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import CheckoutOrderView
 from coopnode.shop.cart.checkout_service import AWAITING_SELLER, respond_with_transfer_file
 from coopnode.shop.cart.pages.cart import prepare_payment
-from coopnode.shop.invoices import pages as invoices
+from coopnode.shop.invoices.pages import render_document
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.orders import descriptions as order_descriptions
 from coopnode.shop.orders import order_file
@@ -222,9 +222,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         def find_thread_id(tx: Transaction) -> bytes:
             return checkout.get_checkout_order(tx, access_token, order).thread_id
 
-        return mark_private(
-            await invoices.render_document(node, request, find_thread_id, f"/order/{access_token}#{order}")
-        )
+        return mark_private(await render_document(node, request, find_thread_id, f"/order/{access_token}#{order}"))
 
     async def check_access(
         request: web.Request, access_token: str, permission: Permission = Permission.PURCHASING_READ

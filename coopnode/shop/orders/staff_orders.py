@@ -15,9 +15,9 @@ from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.p2p.messaging.send_receive import MessageBox
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
+from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.discount_codes import normalize_code
 from coopnode.protocol.orders import events
@@ -61,7 +61,7 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
     """Place and accept an order. Raises NodeError, and then orders nothing, unless it can be supplied as entered."""
     mailbox = MessageBox(tx, context)
     key = request.idempotency_key or context.env.random_bytes(16).hex()
-    secret = keystore.derive_secret(context.keys, f"staff order {key}")[:32]
+    secret = derive_secret(context.keys, f"staff order {key}")[:32]
     repeatable = checkout.find_repeatable_checkout(tx, context, context.member_id, secret)
     if repeatable.order is not None:
         return operations.load_order_view(mailbox, repeatable.order.thread_id, OrderSide.SELLER)

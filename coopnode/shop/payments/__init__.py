@@ -1,4 +1,4 @@
-"""Payment methods, payment status, and card payments through the seller's own Stripe account.
+"""Payment methods and payment status.
 
 Money always moves directly from the buyer to the seller. The node only records it, as signed order events.
 """

@@ -13,8 +13,8 @@ from urllib.parse import urlsplit
 from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import derive_secret
 from coopnode.shop.users.tables.users import PasskeyRow, PasskeyTable
 
 CHALLENGE_TTL_MS = 15 * 60_000
@@ -123,4 +123,4 @@ def _check_challenge(context: NodeContext, purpose: str, challenge: bytes) -> in
 
 
 def _compute_mac(context: NodeContext, purpose: str, body: bytes) -> bytes:
-    return hmac.digest(keystore.derive_secret(context.keys, f"passkey {purpose}").encode(), body, "sha256")
+    return hmac.digest(derive_secret(context.keys, f"passkey {purpose}").encode(), body, "sha256")

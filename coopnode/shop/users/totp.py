@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.node.storage import Transaction
 from coopnode.shop.users.tables.users import UserRow, UserTable
 
@@ -44,7 +44,7 @@ def enable_totp(tx: Transaction, context: NodeContext, user: UserRow, secret: st
     step = _find_step(secret, code, context.env.now_ms()) if is_valid_secret else None
     if step is None:
         raise InvalidInputError("This code is not correct. Check your phone's clock and enter the current code.")
-    encrypted = keystore.encrypt_secret(context.keys, secret.encode(), _SECRET_LABEL, context.env.random_bytes)
+    encrypted = encrypt_secret(context.keys, secret.encode(), _SECRET_LABEL, context.env.random_bytes)
     return replace_recovery_codes(tx, context.env, replace(user, totp_secret=encrypted, totp_step=step))
 
 
@@ -59,8 +59,8 @@ def replace_recovery_codes(tx: Transaction, env: Environment, user: UserRow) -> 
 def consume_code(tx: Transaction, context: NodeContext, user: UserRow, code: str) -> bool:
     """Return whether *code* is a valid one-time code, and if so, reject it and all earlier ones from now on."""
     try:
-        secret = keystore.decrypt_secret(context.keys, user.totp_secret, _SECRET_LABEL).decode()
-    except keystore.SecretDecryptionError:  # the member's keys were replaced; recovery codes still work
+        secret = decrypt_secret(context.keys, user.totp_secret, _SECRET_LABEL).decode()
+    except SecretDecryptionError:  # the member's keys were replaced; recovery codes still work
         return False
     step = _find_step(secret, code, context.env.now_ms())
     if step is None or step <= user.totp_step:

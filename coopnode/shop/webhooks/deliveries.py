@@ -13,8 +13,8 @@ from datetime import UTC, datetime, timedelta
 
 import msgspec
 
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret
 from coopnode.node.storage import Transaction
 from coopnode.shop.webhooks.tables.webhooks import WebhookEndpointRow, WebhookEvent
 
@@ -38,10 +38,10 @@ def build_request(
 
     now_ms = context.env.now_ms()
     body = _encode_payload(tx, context, event)
-    keys = [keystore.decrypt_secret(context.keys, endpoint.secret, webhooks.SECRET_LABEL)]
+    keys = [decrypt_secret(context.keys, endpoint.secret, webhooks.SECRET_LABEL)]
     if endpoint.previous_secret is not None and now_ms < endpoint.previous_until_ms:
-        with suppress(keystore.SecretDecryptionError):  # which may be why it was rotated
-            keys.append(keystore.decrypt_secret(context.keys, endpoint.previous_secret, webhooks.SECRET_LABEL))
+        with suppress(SecretDecryptionError):  # which may be why it was rotated
+            keys.append(decrypt_secret(context.keys, endpoint.previous_secret, webhooks.SECRET_LABEL))
     timestamp = str(now_ms // 1_000)
     content = f"{event.event_id}.{timestamp}.".encode() + body
     signatures = (base64.b64encode(hmac.digest(key, content, "sha256")).decode() for key in keys)

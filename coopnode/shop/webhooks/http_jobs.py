@@ -12,7 +12,7 @@ from coopnode.node.p2p.address_policy import AddressNotAllowedError, AddressPoli
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.host import NodeHost
 from coopnode.node.state.jobs import JobKind, JobResult
-from coopnode.node.state.keystore import SecretDecryptionError
+from coopnode.node.state.vault import SecretDecryptionError
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.jobs import JobRow
 from coopnode.shop.webhooks.deliveries import RETRY_DELAYS_S, SignedRequest, build_request

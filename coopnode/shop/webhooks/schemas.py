@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 from coopnode.common.schemas import ApiResponse, MemberId, TimestampMs, describe_field
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.shop.orders import rpc_schemas
-from coopnode.shop.orders import schemas as sales_schemas
+from coopnode.shop.orders import schemas as order_schemas
 from coopnode.shop.payments.schemas import OrderPaymentSchema
 from coopnode.shop.shipping.schemas import ShippingOptionSchema
 
@@ -16,13 +16,13 @@ from coopnode.shop.shipping.schemas import ShippingOptionSchema
 class AdminOrder(ApiResponse, frozen=True, kw_only=True):
     """One of your sales. Amounts are null until it has a quote."""
 
-    id: sales_schemas.OrderId
+    id: order_schemas.OrderId
     number: Annotated[str, describe_field("Empty until the order is accepted.")]
     purchase_order_number: Annotated[str, describe_field("The buyer's own order number.")]
     status: Literal[
         "new", "requested", "quoted", "ordered", "accepted", "shipped", "received", "completed", "rejected", "canceled"
     ]
-    display_status: sales_schemas.DisplayStatus
+    display_status: order_schemas.DisplayStatus
     version: Annotated[int, describe_field("Increases with each change other than a comment or an erasure.")]
     created_at_ms: TimestampMs
     updated_at_ms: TimestampMs
@@ -32,7 +32,7 @@ class AdminOrder(ApiResponse, frozen=True, kw_only=True):
     customer: rpc_schemas.CustomerDetails
     currency: str
     lines: list[rpc_schemas.OrderLineView]
-    discounts: list[sales_schemas.OrderDiscountSchema]
+    discounts: list[order_schemas.OrderDiscountSchema]
     shipping_method: ShippingOptionSchema | None
     delivery_date: Annotated[str, describe_field("The agreed delivery or pickup day as YYYY-MM-DD, or empty.")]
     net: PriceSchema | None
@@ -44,11 +44,11 @@ class AdminOrder(ApiResponse, frozen=True, kw_only=True):
     balance_due: Annotated[PriceSchema | None, describe_field("Negative if a refund is due.")]
     on_statement: Annotated[bool, describe_field("Whether it is paid through the co-op's monthly statement.")]
     payment: OrderPaymentSchema
-    shipments: list[sales_schemas.ShipmentSchema]
+    shipments: list[order_schemas.ShipmentSchema]
     invoices: list[rpc_schemas.InvoiceSummary]
     credit_notes: list[rpc_schemas.InvoiceSummary]
     next_action: Annotated[str, describe_field("The order event that you are expected to send next, or empty.")]
-    history: list[sales_schemas.OrderEventSchema]
+    history: list[order_schemas.OrderEventSchema]
 
 
 class OrderWebhookPayload(ApiResponse, frozen=True, kw_only=True):

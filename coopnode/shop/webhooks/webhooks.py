@@ -15,10 +15,11 @@ from coopnode.common.config import NodeConfig
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.node.p2p.address_policy import AddressKind, AddressPolicy, classify_ip, parse_ip
-from coopnode.node.state import destinations, keystore
+from coopnode.node.state import destinations
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.destinations import Destination, DestinationKey, ShopFiles
 from coopnode.node.state.rpc import mutation, query
+from coopnode.node.state.vault import encrypt_secret
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.jobs import JobRow, JobStatus
 from coopnode.protocol.durations import DAY_MS
@@ -205,7 +206,7 @@ def _require_active_endpoint(tx: Transaction, name: str) -> WebhookEndpointRow:
 def _generate_secret(context: NodeContext) -> tuple[str, bytes]:
     """Return a new secret in the notation of Standard Webhooks, and encrypted for storage."""
     key = context.env.random_bytes(32)
-    encrypted = keystore.encrypt_secret(context.keys, key, SECRET_LABEL, context.env.random_bytes)
+    encrypted = encrypt_secret(context.keys, key, SECRET_LABEL, context.env.random_bytes)
     return f"whsec_{base64.b64encode(key).decode()}", encrypted
 
 

@@ -59,6 +59,7 @@ def test_generated_documents_pass_en16931(tmp_path: Path, order_count: int, miss
         amounts = re.findall(rb"<cbc:(?:Payable|Prepaid)Amount [^>]*>([0-9.]+)<", document.ubl)
         assert sum(Decimal(amount.decode().replace(".", "")) for amount in amounts) == document.total_minor
         assert pypdf.PdfReader(io.BytesIO(document.pdf)).attachments["factur-x.xml"] == [document.cii]
+        assert document.pdf.count(b"\nendstream") == document.pdf.count(b"endstream"), "PDF/A, 6.1.7.1"
 
     sample = next(document for document in generated.documents if b"<cbc:ID>S<" in document.ubl)
     broken_ubl = re.sub(rb"(<cbc:PayableAmount [^>]*>)", rb"\g<1>9", sample.ubl)

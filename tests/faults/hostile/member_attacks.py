@@ -20,7 +20,7 @@ from coopnode.modules.rfqs.postings import derive_rfq_key
 from coopnode.node.catalog import forwarded_searches as searches
 from coopnode.node.catalog.models import ProductCode, SearchLocation, SearchQuery
 from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
-from coopnode.node.p2p.messaging.delivery import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.node.p2p.messaging.http_requests import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.node.p2p.peer_client import LISTINGS_PATH, SEARCH_PATH, PeerClient, TunnelTarget
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.state.context import NodeContext

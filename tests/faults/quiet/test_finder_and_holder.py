@@ -32,6 +32,7 @@ from coopnode.node.server.api import chain_and_joining, peer_backups
 from coopnode.node.state import fork_report, keystore
 from coopnode.node.state.consensus.state_proofs import build_roster_proof
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.change_log import ChangeLog, RowChange
 from coopnode.node.storage.engines import open_read_only
@@ -406,7 +407,7 @@ async def test_old_disk_cannot_derive_the_link_to_a_later_order(shop: BackedUpSh
     request = CreateOrder([OrderItemInput(sku="flour", quantity=1)], idempotency_key="till 17")
     order = await shop.anna.node.execute(request)
     assert (await shop.anna.node.execute(request)).id == order.id
-    derived = keystore.derive_secret(shop.anna.context.keys, "staff order till 17")[:32]
+    derived = derive_secret(shop.anna.context.keys, "staff order till 17")[:32]
     with pytest.raises(NotFoundError):
         await shop.anna.node.read(checkout.list_checkout_orders, derived)
 

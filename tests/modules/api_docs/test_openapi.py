@@ -16,7 +16,7 @@ from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS
 from coopnode.modules.api_docs import openapi
 from coopnode.node.catalog.schemas import ListingProofRequest, ListingSearchRequest
 from coopnode.node.p2p.join import APPLICATIONS_PATH
-from coopnode.node.p2p.messaging.delivery import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.node.p2p.messaging.http_requests import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.node.p2p.peer_client import BALLOTS_PATH, BLOCKS_PATH, LISTINGS_PATH, SEARCH_PATH
 from coopnode.node.server.api import routing
 from coopnode.node.server.api.endpoints import EVENT_STREAM, PATH_PARAMS, list_endpoints

@@ -1882,7 +1882,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/node/state/consensus/engine.py",
         (
-            "not self.trustee_service.can_accept(ctx, action)",
+            "not self.trustee_service.can_accept(validation, action)",
             "False",
             "node/governance/test_secret_polls.py::test_tellers_refuse_false_totals",
         ),
@@ -2175,7 +2175,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/node/state/consensus/engine.py",
         (
-            "and not self._has_invitation_proof(ctx, action)",
+            "and not self._has_invitation_proof(validation, action)",
             "and False",
             "faults/quiet/test_member.py::test_leader_cannot_put_an_unproven_admission_into_a_block",
         ),

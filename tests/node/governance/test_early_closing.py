@@ -103,8 +103,10 @@ def test_replaced_ballot_shows_no_agreement(coop: InMemoryCoop) -> None:
 def test_tellers_reject_an_early_count_of_a_replaced_ballot(
     coop: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def count_first_ballots(counter: tally.BallotCounter, ctx: Any, poll: Any) -> Any:
-        ballots = sorted(counter._load_ballot_box(ctx, poll).ballots.values(), key=lambda ballot: ballot.member_id)
+    def count_first_ballots(counter: tally.BallotCounter, validation: Any, poll: Any) -> Any:
+        ballots = sorted(
+            counter._load_ballot_box(validation, poll).ballots.values(), key=lambda ballot: ballot.member_id
+        )
         in_favor = [ballot for ballot in ballots if ballot.fields["choice"] == "yes"]
         if len(in_favor) == len(NAMES):
             forged_counts.append(tally.build_count_action(poll, [], in_favor))  # type: ignore[attr-defined]

@@ -16,7 +16,7 @@ import pytest
 from aiohttp import web
 
 from coopnode.node.p2p.join import APPLICATIONS_PATH, GENESIS_PATH
-from coopnode.node.p2p.messaging.delivery import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.node.p2p.messaging.http_requests import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.node.p2p.secure_socket import ConnectionOrigin, SecureSocket, accept_websocket, dial_channel
 from coopnode.node.p2p.tunnel_transport import CHUNK_BYTES
 from coopnode.node.server import tunnel_server

@@ -14,6 +14,15 @@ from hypothesis import strategies as st
 from coopnode.common.errors import NodeError
 from coopnode.node.state import keystore
 from coopnode.node.state.keystore import WrongPassphraseError
+from coopnode.node.state.vault import (
+    STREAM_CHUNK_BYTES,
+    SecretDecryptionError,
+    decrypt_secret,
+    decrypt_with_passphrase,
+    derive_secret,
+    encrypt_secret,
+    encrypt_with_passphrase,
+)
 from coopnode.protocol.crypto import identity, keys
 from tests.support.members import HYPOTHESIS_SETTINGS, seeded_random_bytes
 
@@ -218,29 +227,29 @@ def test_other_members_recovery_key_is_rejected() -> None:
 
 def test_secrets_need_the_same_member_and_label() -> None:
     member_keys, recovery_key = make_keys()
-    ciphertext = keystore.encrypt_secret(member_keys, b"ck:cs", "feed shop", seeded_random_bytes("nonce"))
+    ciphertext = encrypt_secret(member_keys, b"ck:cs", "feed shop", seeded_random_bytes("nonce"))
     assert b"ck" not in ciphertext
     later = keystore.rotate_keys(member_keys, 1, seeded_random_bytes("later"))
-    assert keystore.decrypt_secret(later, ciphertext, "feed shop") == b"ck:cs"
-    assert keystore.derive_secret(later, "address") == keystore.derive_secret(member_keys, "address")
+    assert decrypt_secret(later, ciphertext, "feed shop") == b"ck:cs"
+    assert derive_secret(later, "address") == derive_secret(member_keys, "address")
     after_theft = keystore.rotate_keys(member_keys, 1, seeded_random_bytes("after"), recovery_key, bytes(32))
     for keys_now, purpose in (
         (member_keys, "feed other"),
         (make_keys("berta")[0], "feed shop"),
     ):
-        with pytest.raises(keystore.SecretDecryptionError):
-            keystore.decrypt_secret(keys_now, ciphertext, purpose)
-    assert keystore.derive_secret(after_theft, "address") != keystore.derive_secret(member_keys, "address")
+        with pytest.raises(SecretDecryptionError):
+            decrypt_secret(keys_now, ciphertext, purpose)
+    assert derive_secret(after_theft, "address") != derive_secret(member_keys, "address")
 
 
 def test_passphrase_encryption_detects_dropped_and_reordered_chunks() -> None:
-    data = b"a" * keystore.STREAM_CHUNK_BYTES + b"b" * keystore.STREAM_CHUNK_BYTES
-    file = keystore.encrypt_with_passphrase("secret", data, b"label", bytes)
-    assert keystore.decrypt_with_passphrase("secret", memoryview(file), b"label") == data
+    data = b"a" * STREAM_CHUNK_BYTES + b"b" * STREAM_CHUNK_BYTES
+    file = encrypt_with_passphrase("secret", data, b"label", bytes)
+    assert decrypt_with_passphrase("secret", memoryview(file), b"label") == data
     middle = (len(file) + 16) // 2
     salt = file[:16]
     first = file[16:middle]
     last = file[middle:]
     for damaged in (salt, salt + first, salt + last, salt + last + first):
-        with pytest.raises(keystore.SecretDecryptionError):
-            keystore.decrypt_with_passphrase("secret", memoryview(damaged), b"label")
+        with pytest.raises(SecretDecryptionError):
+            decrypt_with_passphrase("secret", memoryview(damaged), b"label")

@@ -94,9 +94,8 @@ def is_alphabetic(title: str) -> bool:
 def normalize_code(text: str) -> str:
     """Reduce a product code to lowercase letters and digits. The result may be empty."""
     if text.isascii():
-        return (
-            text.lower().encode().translate(None, _NON_ALPHANUMERIC).decode()
-        )  # bytes.translate deletes characters faster than str.translate.
+        # bytes.translate deletes characters faster than str.translate.
+        return text.lower().encode().translate(None, _NON_ALPHANUMERIC).decode()
     return "".join(filter(str.isalnum, fold_text(text)))
 
 

@@ -18,8 +18,9 @@ from coopnode.node.p2p.hooks import run_module_maintenance
 from coopnode.node.p2p.host import PeerHost
 from coopnode.node.p2p.messaging import outbox, recovery, send_receive
 from coopnode.node.p2p.messaging.addresses_and_relays import build_messaging_fields, get_contact, get_member_addresses
+from coopnode.node.p2p.messaging.http_requests import MESSAGES_PATH, RELAY_FETCH_PATH, post_packets
 from coopnode.node.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
-from coopnode.node.p2p.peer_client import PeerClient, PeerRequestError, PeerTimeoutError, PeerUnreachableError
+from coopnode.node.p2p.peer_client import PeerClient, PeerRequestError
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.isolation import set_aside
@@ -27,11 +28,10 @@ from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.state.supervision import cancel_tasks, contain_errors, idle, waiting
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.database import is_storage_failure
-from coopnode.node.storage.tables.messages import DeliveryFailure
 from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.limits import MAX_FETCH_ACKS, MAX_PACKET_BATCH_BYTES
+from coopnode.protocol.limits import MAX_FETCH_ACKS
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
 
 log = logging.getLogger(__name__)
@@ -368,34 +368,3 @@ def _sign_fetch_request(tx: Transaction, context: NodeContext, relay: bytes, ack
         seed=context.keys.signing_seed,
         acknowledged=acknowledged_ids,
     ).to_bytes()
-
-
-# The HTTP requests that carry direct messages. See protocol/spec/messaging.md section 6.
-
-MESSAGES_PATH = "/coop/v1/messages"
-RELAY_FETCH_PATH = "/coop/v1/messages/fetch"
-RESPONSE_TIMEOUT_S = 30.0
-
-
-async def post_packets(
-    client: PeerClient,
-    member_id: bytes,
-    addresses: Sequence[PeerAddressRow],
-    path: str,
-    body: bytes,
-    *,
-    wait_s: float = 0,
-) -> bytes:
-    """Post to a member's node and return the response body. *wait_s* is how long the node may hold a long poll.
-
-    Raises PeerRequestError with the reason that the outbox shows.
-    """
-    try:
-        response = await client.request_member(
-            member_id, addresses, path, body, max_bytes=MAX_PACKET_BATCH_BYTES, timeout_s=RESPONSE_TIMEOUT_S + wait_s
-        )
-    except PeerTimeoutError as error:
-        raise PeerRequestError(DeliveryFailure.TIMED_OUT) from error
-    except PeerUnreachableError as error:
-        raise PeerRequestError(DeliveryFailure.UNREACHABLE if addresses else DeliveryFailure.NO_ADDRESS) from error
-    return response.body

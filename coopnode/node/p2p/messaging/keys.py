@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from itertools import pairwise
 
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.relay import MessagingKeyRow
 from coopnode.protocol.crypto import encryption, keys
@@ -37,7 +37,7 @@ def add_key(tx: Transaction, context: NodeContext) -> bytes:
     secret = context.env.random_bytes(encryption.KEY_BYTES)
     public = encryption.derive_encryption_public_key(secret)
     key_id = keys.compute_key_id(public)
-    encrypted_secret = keystore.encrypt_secret(context.keys, secret, _get_key_label(key_id), context.env.random_bytes)
+    encrypted_secret = encrypt_secret(context.keys, secret, _get_key_label(key_id), context.env.random_bytes)
     tx.relay.add_key(MessagingKeyRow(key_id, public, encrypted_secret, now_ms))
     return public
 
@@ -56,8 +56,8 @@ def get_private_key(tx: Transaction, context: NodeContext, key_id: bytes) -> byt
 
 def _decrypt_private_key(context: NodeContext, stored_key: MessagingKeyRow) -> bytes | None:
     try:
-        return keystore.decrypt_secret(context.keys, stored_key.secret, _get_key_label(stored_key.key_id))
-    except keystore.SecretDecryptionError:  # the member's rotation key has been replaced
+        return decrypt_secret(context.keys, stored_key.secret, _get_key_label(stored_key.key_id))
+    except SecretDecryptionError:  # the member's rotation key has been replaced
         return None
 
 

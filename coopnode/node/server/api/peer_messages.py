@@ -17,7 +17,7 @@ from msgspec import Meta
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import ApiRequest
 from coopnode.node.p2p.messaging import relay
-from coopnode.node.p2p.messaging.delivery import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.node.p2p.messaging.http_requests import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.api.catalog import require_coop
 from coopnode.node.server.api.endpoints import MSGPACK

@@ -45,45 +45,45 @@ def get_postponed(tx: Transaction) -> PostponedBlock | None:
     return None if data is None else msgspec.msgpack.decode(data, type=PostponedBlock)
 
 
-def postpone_if_doubtful(ctx: ValidationContext, certificate: FinalityCertificate, own_id: bytes) -> bool:
+def postpone_if_doubtful(validation: ValidationContext, certificate: FinalityCertificate, own_id: bytes) -> bool:
     """Return whether a verified certificate must not be applied now, and record that for the operator."""
-    meta = ctx.tx.meta
+    meta = validation.tx.meta
     time_ms = certificate.blocks[-1].time_ms
-    block_id = ctx.state.block_id
+    block_id = validation.state.block_id
     callers = {call.member_id for call in certificate.calls}
     needs_consent = (
         bool(callers)
-        and own_id in ctx.state.members.teller_candidates - callers
+        and own_id in validation.state.members.teller_candidates - callers
         and meta.get(_ACCEPTED_KEY) != block_id
         and (
             meta.get(_DISTRUSTED_KEY) == block_id
-            or time_ms > ctx.now_ms + MAX_BLOCK_AGE_MS
-            or any(_is_backdated(ctx, call) for call in certificate.calls)
+            or time_ms > validation.now_ms + MAX_BLOCK_AGE_MS
+            or any(_is_backdated(validation, call) for call in certificate.calls)
         )
     )
     if needs_consent:
         meta.set(_DISTRUSTED_KEY, block_id)
-    is_postponed = needs_consent or time_ms > ctx.now_ms + MAX_CLOCK_SKEW_MS
+    is_postponed = needs_consent or time_ms > validation.now_ms + MAX_CLOCK_SKEW_MS
     block = PostponedBlock(time_ms, [final.member_id for final in certificate.finals], needs_consent)
     meta.set(_POSTPONED_KEY, msgspec.msgpack.encode(block) if is_postponed else None)
     return is_postponed
 
 
-def _is_backdated(ctx: ValidationContext, call: SignedStatement) -> bool:
+def _is_backdated(validation: ValidationContext, call: SignedStatement) -> bool:
     """Return whether we heard from a caller well after the date of their call, but before the call arrived."""
 
     def find(kind: str, *subject: bytes) -> StoredItem | None:
         data = items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(kind, call.member_id, *subject))
         return None if data is None else items.get_by_id(get_object_id(data))
 
-    items = ctx.tx.gossip_items
+    items = validation.tx.gossip_items
     heartbeat = find(statements.HEARTBEAT)
     stored_call = find(statements.RECONVENE, b"")
-    waited_ms = 0 if stored_call is None else ctx.now_ms - stored_call.received_ms
+    waited_ms = 0 if stored_call is None else validation.now_ms - stored_call.received_ms
     return (
         heartbeat is not None
         and heartbeat.received_ms > call.fields["updated_at_ms"] + MAX_BLOCK_AGE_MS
-        and waited_ms < get_rule(ctx.state).wait_ms // 2
+        and waited_ms < get_rule(validation.state).wait_ms // 2
     )
 
 

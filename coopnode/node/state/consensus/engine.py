@@ -304,13 +304,13 @@ class ConsensusEngine:
         if versions.is_left_behind(coop.state):
             self._rounds = None
             return False
-        ctx = ValidationContext(tx, coop, self._env.now_ms())
+        validation = ValidationContext(tx, coop, self._env.now_ms())
         self.heartbeats.load_heartbeats(tx)
-        old_rounds = self._sync_rounds(ctx)
-        calls = self._get_calls(ctx, old_rounds).get(old_rounds.parent.block_id)
-        is_silent = partial(self.heartbeats.is_silent, old_rounds.parent, now_ms=ctx.now_ms)
-        group = None if calls is None else calls.choose_group(ctx.now_ms, is_silent)
-        rounds = self._get_active_rounds(ctx, old_rounds, () if calls is None else calls.build_proof(group))
+        old_rounds = self._sync_rounds(validation)
+        calls = self._get_calls(validation, old_rounds).get(old_rounds.parent.block_id)
+        is_silent = partial(self.heartbeats.is_silent, old_rounds.parent, now_ms=validation.now_ms)
+        group = None if calls is None else calls.choose_group(validation.now_ms, is_silent)
+        rounds = self._get_active_rounds(validation, old_rounds, () if calls is None else calls.build_proof(group))
         for candidate in (old_rounds, rounds):
             data = None if candidate is None else candidate.build_certificate()
             if data is not None:
@@ -324,124 +324,134 @@ class ConsensusEngine:
         is_stopped = self._publisher.phase in (PublisherPhase.MERGING, PublisherPhase.HALTED)
         if not self._publisher.can_sign(tx, coop) or is_stopped:
             return False
-        self.catch_up.update(tx, ctx.state)
+        self.catch_up.update(tx, validation.state)
         if calls is not None and self._member_id in calls.calls:
             self.catch_up.has_given_up = True
-        is_caught_up = self.catch_up.can_vote_in(tx, ctx.state)
+        is_caught_up = self.catch_up.can_vote_in(tx, validation.state)
         if not is_caught_up and self._awaits_lost_statements(tx):
-            output.statements.extend(self.heartbeats.publish_heartbeat(ctx, b""))
+            output.statements.extend(self.heartbeats.publish_heartbeat(validation, b""))
             return False
         if is_caught_up:
-            output.statements.extend(self._resubmit(ctx))
-        output.statements.extend(self.trustee_service.publish_messages(ctx, self._member_id))
-        if self._show_presence(ctx, calls, group, output):
+            output.statements.extend(self._resubmit(validation))
+        output.statements.extend(self.trustee_service.publish_messages(validation, self._member_id))
+        if self._show_presence(validation, calls, group, output):
             return True
-        if self._is_call_due(ctx, old_rounds.parent, calls):
-            fields = {"parent": old_rounds.parent.block_id, "updated_at_ms": ctx.now_ms, "group": b""}
+        if self._is_call_due(validation, old_rounds.parent, calls):
+            fields = {"parent": old_rounds.parent.block_id, "updated_at_ms": validation.now_ms, "group": b""}
             output.statements.append(self.publish_statement(tx, statements.RECONVENE, fields))
             return True
-        return rounds is not None and self._act_as_teller(ctx, rounds, output)
+        return rounds is not None and self._act_as_teller(validation, rounds, output)
 
-    def _resubmit(self, ctx: ValidationContext) -> Iterator[GossipItem]:
+    def _resubmit(self, validation: ValidationContext) -> Iterator[GossipItem]:
         """Sign again what a change of our key voids."""
-        yield from resubmit_after_key_change.resubmit_statements(ctx.tx, self.publish_statement)
+        yield from resubmit_after_key_change.resubmit_statements(validation.tx, self.publish_statement)
         key_epoch = self._publisher.keys.identity.current.epoch
-        if key_epoch and ctx.state.members[self._member_id].epoch < key_epoch:
-            yield from resubmit_after_key_change.recast_ballots(ctx, key_epoch, self.publish_statement)
+        if key_epoch and validation.state.members[self._member_id].epoch < key_epoch:
+            yield from resubmit_after_key_change.recast_ballots(validation, key_epoch, self.publish_statement)
 
-    def _act_as_teller(self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
+    def _act_as_teller(self, validation: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
         """Sign what is due from a teller, if this node is one. Return whether another step may be possible."""
-        if rounds.parent.time_ms > ctx.now_ms + MAX_BLOCK_AGE_MS:
+        if rounds.parent.time_ms > validation.now_ms + MAX_BLOCK_AGE_MS:
             return False  # Our clock is wrong, or the chain must be rewound.
-        tx = ctx.tx
+        tx = validation.tx
         tellers = rounds.base_state.tellers
         if self._member_id not in tellers or not self.catch_up.can_vote_in(tx, rounds.base_state):
             return False
         if self._must_abstain(tx, rounds):
-            witnesses = self._announce_return(ctx, rounds, output)
-            return witnesses is not None and self._vote_or_propose(ctx, rounds, output, witnesses)
+            witnesses = self._announce_return(validation, rounds, output)
+            return witnesses is not None and self._vote_or_propose(validation, rounds, output, witnesses)
         # Lists count by the final state, so a replacement teller first helps to finalize its own seat.
-        if self._member_id in ctx.state.tellers and (
-            items := self.ballot_counter.publish_ballot_lists(ctx, self._member_id)
+        if self._member_id in validation.state.tellers and (
+            items := self.ballot_counter.publish_ballot_lists(validation, self._member_id)
         ):
             output.statements.extend(items)
             return True
-        return self._vote_or_propose(ctx, rounds, output)
+        return self._vote_or_propose(validation, rounds, output)
 
-    def _is_call_due(self, ctx: ValidationContext, tip: CoopState, calls: ReconveneCalls | None) -> bool:
+    def _is_call_due(self, validation: ValidationContext, tip: CoopState, calls: ReconveneCalls | None) -> bool:
         """Return whether this node calls to reconvene after `tip` without being told to. `calls` are those for it."""
         own_id = self._member_id
         if own_id not in tip.members.teller_candidates or (calls is not None and own_id in calls.calls):
             return False
         for outdated in self._calls_cache[1].values():
             # A later block was notarized but has not become final, so the call has to name that one.
-            is_late = outdated.must_stop(own_id, ctx.now_ms) or (outdated.start_ms or NEVER_MS) <= ctx.now_ms
+            is_late = (
+                outdated.must_stop(own_id, validation.now_ms) or (outdated.start_ms or NEVER_MS) <= validation.now_ms
+            )
             if own_id in outdated.calls and is_late:
                 return True
-        if not self.heartbeats.is_node_running or not ctx.state.is_active(own_id):
+        if not self.heartbeats.is_node_running or not validation.state.is_active(own_id):
             return False
-        is_unanswered = calls is not None and (calls.join_ms or NEVER_MS) <= ctx.now_ms
-        is_due = is_unanswered or can_call_unprompted(tip, partial(self.heartbeats.is_silent, tip, now_ms=ctx.now_ms))
-        return is_due and self.catch_up.can_vote_in(ctx.tx, tip)
+        is_unanswered = calls is not None and (calls.join_ms or NEVER_MS) <= validation.now_ms
+        is_due = is_unanswered or can_call_unprompted(
+            tip, partial(self.heartbeats.is_silent, tip, now_ms=validation.now_ms)
+        )
+        return is_due and self.catch_up.can_vote_in(validation.tx, tip)
 
     def _show_presence(
         self,
-        ctx: ValidationContext,
+        validation: ValidationContext,
         calls: ReconveneCalls | None,
         group: frozenset[bytes] | None,
         output: ConsensusOutput,
     ) -> bool:
         """Sign a heartbeat, an offer to be a teller or a confirmation if one is due, and return whether one was."""
-        is_caught_up = self.catch_up.can_vote_in(ctx.tx, ctx.state)
+        is_caught_up = self.catch_up.can_vote_in(validation.tx, validation.state)
         is_called_absent = False
         if calls is None or self._member_id not in calls.calls:
             # A heartbeat never waits for other members: without it, their sites would say that this shop is away.
-            items = self.heartbeats.publish_heartbeat(ctx, b"")
-            is_called_absent = calls is not None and calls.start_ms is not None and self._member_id in ctx.state.tellers
+            items = self.heartbeats.publish_heartbeat(validation, b"")
+            is_called_absent = (
+                calls is not None and calls.start_ms is not None and self._member_id in validation.state.tellers
+            )
         else:  # A caller cannot wait to catch up with tellers that are gone.
-            items = self._negotiate_group(ctx, calls, group if self._member_id in (group or ()) else None)
+            items = self._negotiate_group(validation, calls, group if self._member_id in (group or ()) else None)
         if is_caught_up:
-            items += self.heartbeats.publish_version(ctx)
-            items += self.heartbeats.publish_seat(ctx, is_called_absent=is_called_absent)
-            items += self.heartbeats.publish_readiness(ctx)
+            items += self.heartbeats.publish_version(validation)
+            items += self.heartbeats.publish_seat(validation, is_called_absent=is_called_absent)
+            items += self.heartbeats.publish_readiness(validation)
         output.statements.extend(items)
         return bool(items)
 
     def _negotiate_group(
-        self, ctx: ValidationContext, calls: ReconveneCalls, group: frozenset[bytes] | None
+        self, validation: ValidationContext, calls: ReconveneCalls, group: frozenset[bytes] | None
     ) -> list[GossipItem]:
         """Announce the group with which this caller would take over, and confirm it once enough others agree."""
         confirmed_id = calls.get_confirmed_group(self._member_id)
         if confirmed_id is not None or group is None:
-            return self.heartbeats.publish_heartbeat(ctx, confirmed_id or b"")
+            return self.heartbeats.publish_heartbeat(validation, confirmed_id or b"")
         group_id = reconvene.hash_group(calls.state.block_id, group)
-        items = self.heartbeats.publish_heartbeat(ctx, group_id)
-        if self.heartbeats.is_node_running and calls.can_confirm(group, self.heartbeats.get_group, ctx.now_ms):
-            save_confirmed_calls(ctx.tx, (calls.calls[caller] for caller in sorted(group)))
+        items = self.heartbeats.publish_heartbeat(validation, group_id)
+        if self.heartbeats.is_node_running and calls.can_confirm(group, self.heartbeats.get_group, validation.now_ms):
+            save_confirmed_calls(validation.tx, (calls.calls[caller] for caller in sorted(group)))
             fields = {**calls.calls[self._member_id].fields, "group": group_id}
-            items.append(self.publish_statement(ctx.tx, statements.RECONVENE, fields))
+            items.append(self.publish_statement(validation.tx, statements.RECONVENE, fields))
         return items
 
-    def _get_calls(self, ctx: ValidationContext, rounds: ConsensusRounds) -> dict[bytes, ReconveneCalls]:
+    def _get_calls(self, validation: ValidationContext, rounds: ConsensusRounds) -> dict[bytes, ReconveneCalls]:
         """Return the calls to reconvene by block, for the latest finalized block and the notarized ones after it."""
-        key = (rounds, rounds.parent.block_id, ctx.tx.gossip_items.get_last_topic_seq(statements.RECONVENE.encode()))
+        key = (
+            rounds,
+            rounds.parent.block_id,
+            validation.tx.gossip_items.get_last_topic_seq(statements.RECONVENE.encode()),
+        )
         if self._calls_cache[0] != key:
             block_ids = [rounds.base_state.block_id, *(block.block_id for block in rounds.get_unfinalized_blocks())]
             states = {block_id: rounds.get_state_after(block_id) for block_id in block_ids}
-            self._calls_cache = key, load_calls(ctx.tx, states)
+            self._calls_cache = key, load_calls(validation.tx, states)
         return self._calls_cache[1]
 
     def _get_active_rounds(
-        self, ctx: ValidationContext, rounds: ConsensusRounds, proof: tuple[SignedStatement, ...]
+        self, validation: ValidationContext, rounds: ConsensusRounds, proof: tuple[SignedStatement, ...]
     ) -> ConsensusRounds | None:
         """Return the consensus state to vote in, or None while unresponsive tellers are being replaced."""
         if proof:
-            return self._get_recovery_rounds(ctx, rounds, proof)
+            return self._get_recovery_rounds(validation, rounds, proof)
         self._ingest.reconvened_state = None
-        return None if has_stopped(ctx, self._calls_cache[1].values(), self._member_id) else rounds
+        return None if has_stopped(validation, self._calls_cache[1].values(), self._member_id) else rounds
 
     def _get_recovery_rounds(
-        self, ctx: ValidationContext, rounds: ConsensusRounds, proof: tuple[SignedStatement, ...]
+        self, validation: ValidationContext, rounds: ConsensusRounds, proof: tuple[SignedStatement, ...]
     ) -> ConsensusRounds | None:
         """Return the consensus state of the tellers who replace unresponsive ones, or None if they cannot start yet."""
         current = self._recovery_rounds
@@ -449,21 +459,25 @@ class ConsensusEngine:
         if current is None or (current.base_state.block_id, current.callers) != (rounds.parent.block_id, callers):
             try:
                 base_state = reconvene.apply_calls(
-                    rounds.parent, proof, ctx.now_ms, self._make_block_context(ctx).get_identity, ctx.state
+                    rounds.parent,
+                    proof,
+                    validation.now_ms,
+                    self._make_block_context(validation).get_identity,
+                    validation.state,
                 )
             except ProtocolError as error:
                 log.info("Members cannot reconvene yet: %s", error)
                 return None
             self._recovery_rounds = ConsensusRounds(
                 base_state,
-                self._make_block_context(ctx),
+                self._make_block_context(validation),
                 self._member_id,
                 unfinalized=rounds.get_unfinalized_blocks(),
                 calls=proof,
             )
             self._recovery_rounds.add_statements(
-                ctx,
-                ctx.tx.gossip_items.list_statements(CONSENSUS_TOPIC),
+                validation,
+                validation.tx.gossip_items.list_statements(CONSENSUS_TOPIC),
             )
         assert self._recovery_rounds is not None
         self._ingest.reconvened_state = self._recovery_rounds.base_state
@@ -471,7 +485,7 @@ class ConsensusEngine:
 
     def _vote_or_propose(
         self,
-        ctx: ValidationContext,
+        validation: ValidationContext,
         rounds: ConsensusRounds,
         output: ConsensusOutput,
         witnesses: Collection[bytes] = (),
@@ -482,22 +496,25 @@ class ConsensusEngine:
         calls = self._calls_cache[1].get(rounds.parent.block_id)
         is_called = bool(rounds.calls) or (calls is not None and bool(calls.calls))
         is_pending = (
-            self._has_pending_actions(ctx, rounds)
+            self._has_pending_actions(validation, rounds)
             or is_called
-            or self._get_deadlines_ms(rounds.parent)[0] <= ctx.now_ms
+            or self._get_deadlines_ms(rounds.parent)[0] <= validation.now_ms
         )
         vote = rounds.simplex.next_vote(
-            steady_ms, is_pending=is_pending, can_accept=partial(self._can_accept, ctx, rounds), witnesses=witnesses
+            steady_ms,
+            is_pending=is_pending,
+            can_accept=partial(self._can_accept, validation, rounds),
+            witnesses=witnesses,
         )
         if vote is not None:
             fields: dict[str, Any] = {"teller_epoch": rounds.base_state.teller_epoch, "slot": vote.slot}
             if vote.kind is not VoteKind.SKIP:
                 fields["block"] = vote.block_id
-            output.statements.append(self.publish_statement(ctx.tx, vote.kind.value, fields))
+            output.statements.append(self.publish_statement(validation.tx, vote.kind.value, fields))
             return True
         parent = rounds.parent
         slot = rounds.simplex.slot
-        if witnesses or parent.time_ms > ctx.now_ms + MAX_CLOCK_SKEW_MS:
+        if witnesses or parent.time_ms > validation.now_ms + MAX_CLOCK_SKEW_MS:
             return False
         if slot in rounds.proposed_slots or not rounds.simplex.can_propose(steady_ms, is_pending=is_pending):
             return False
@@ -505,86 +522,90 @@ class ConsensusEngine:
             rounds.simplex.is_teller_change_pending() or len(rounds.get_unfinalized_blocks()) >= MAX_UNFINALIZED_BLOCKS
         )
         # Select again: an action that was valid a moment ago may have expired.
-        actions = [] if must_be_empty else self._select_actions(ctx, rounds)
-        block_context = ctx.coop.build_block_context(self.ballot_counter.make_ballot_lookup(ctx))
-        fields = block_validation.build_block(parent, rounds.base_state, slot, actions, ctx.now_ms, block_context)
-        output.statements.append(self.publish_statement(ctx.tx, statements.BLOCK, fields))
+        actions = [] if must_be_empty else self._select_actions(validation, rounds)
+        block_context = validation.coop.build_block_context(self.ballot_counter.make_ballot_lookup(validation))
+        fields = block_validation.build_block(
+            parent, rounds.base_state, slot, actions, validation.now_ms, block_context
+        )
+        output.statements.append(self.publish_statement(validation.tx, statements.BLOCK, fields))
         return True
 
-    def _sync_rounds(self, ctx: ValidationContext) -> ConsensusRounds:
+    def _sync_rounds(self, validation: ValidationContext) -> ConsensusRounds:
         """Return the consensus state after the latest finalized block, updated with new proposals and votes."""
-        identities = ctx.coop.identities  # A block that seemed invalid may rest on a key that has just arrived.
+        identities = validation.coop.identities  # A block that seemed invalid may rest on a key that has just arrived.
         if (
             self._rounds is None
-            or self._rounds.base_state is not ctx.state
+            or self._rounds.base_state is not validation.state
             or self._rounds_identities is not identities
         ):
-            base_state = ctx.state
+            base_state = validation.state
             self._rounds_identities = identities
-            self._rounds = ConsensusRounds(base_state, self._make_block_context(ctx), self._member_id)
+            self._rounds = ConsensusRounds(base_state, self._make_block_context(validation), self._member_id)
             self._recovery_rounds = None
             self._last_seq = 0
-        new_items = ctx.tx.gossip_items.list_by_topic(CONSENSUS_TOPIC, after=self._last_seq)
+        new_items = validation.tx.gossip_items.list_by_topic(CONSENSUS_TOPIC, after=self._last_seq)
         if new_items:
             self._last_seq = new_items[-1].seq
             new_statements = [statements.decode_statement(item.data) for item in new_items]
-            self._rounds.add_statements(ctx, new_statements)
+            self._rounds.add_statements(validation, new_statements)
             if self._recovery_rounds is not None:
-                self._recovery_rounds.add_statements(ctx, new_statements)
+                self._recovery_rounds.add_statements(validation, new_statements)
         self.tip_time_ms = self._rounds.parent.time_ms
         return self._rounds
 
-    def _make_block_context(self, ctx: ValidationContext) -> BlockContext:
+    def _make_block_context(self, validation: ValidationContext) -> BlockContext:
         """Return the functions that look up member keys and ballots while a proposed block is validated."""
         return BlockContext(
             lambda member_id: self._get_coop().get_identity(member_id),
-            self.ballot_counter.make_ballot_lookup(ctx),
+            self.ballot_counter.make_ballot_lookup(validation),
         ).for_finalized_blocks()
 
-    def _has_pending_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> bool:
+    def _has_pending_actions(self, validation: ValidationContext, rounds: ConsensusRounds) -> bool:
         """Return whether there is anything to put in a block. Cached until gossip arrives or a deadline passes."""
         parent = rounds.parent
-        now_ms = max(ctx.now_ms, parent.time_ms)
+        now_ms = max(validation.now_ms, parent.time_ms)
         is_due = [deadline_ms <= now_ms for deadline_ms in self._get_deadlines_ms(parent)]
-        silent = self._get_silent_actions(ctx, rounds)
-        early_counts = self._get_early_counts(ctx)
+        silent = self._get_silent_actions(validation, rounds)
+        early_counts = self._get_early_counts(validation)
         evidence_count = len(rounds.simplex.evidence)
-        block_ids = parent.block_id, ctx.state.block_id
+        block_ids = parent.block_id, validation.state.block_id
         cache_key = (block_ids, self._ingest.change_count, is_due, evidence_count, silent, early_counts)
         if self._mempool_cache[0] != cache_key:
-            self._mempool_cache = cache_key, bool(self._select_actions(ctx, rounds))
+            self._mempool_cache = cache_key, bool(self._select_actions(validation, rounds))
         return self._mempool_cache[1]
 
-    def _get_early_counts(self, ctx: ValidationContext) -> list[Action]:
+    def _get_early_counts(self, validation: ValidationContext) -> list[Action]:
         """Return the counts of the polls whose voters all agree. Cached until a ballot or a final block arrives."""
         state, ballot_count, counts = self._early_counts_cache
-        if state is not ctx.state or ballot_count != self._ingest.ballot_count:
-            counts = list(self.ballot_counter.iter_early_counts(ctx))
-            self._early_counts_cache = ctx.state, self._ingest.ballot_count, counts
+        if state is not validation.state or ballot_count != self._ingest.ballot_count:
+            counts = list(self.ballot_counter.iter_early_counts(validation))
+            self._early_counts_cache = validation.state, self._ingest.ballot_count, counts
         return counts
 
-    def _select_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> list[Action]:
+    def _select_actions(self, validation: ValidationContext, rounds: ConsensusRounds) -> list[Action]:
         """Return the actions (such as admissions and vote counts) to include in the next block."""
-        block_context = ctx.coop.build_block_context(self.ballot_counter.make_ballot_lookup(ctx))
-        now_ms = max(ctx.now_ms, rounds.parent.time_ms)
+        block_context = validation.coop.build_block_context(self.ballot_counter.make_ballot_lookup(validation))
+        now_ms = max(validation.now_ms, rounds.parent.time_ms)
         state = scheduled_effects.begin_block(replace(rounds.parent, slot=rounds.simplex.slot, time_ms=now_ms))
         evidence = chain(
             rounds.get_evidence(),
-            double_votes.load_pairs(ctx.tx),
+            double_votes.load_pairs(validation.tx),
             *(calls.list_double_confirmations() for calls in self._calls_cache[1].values()),
         )
         candidates = mempool.iter_candidate_actions(
-            ctx,
+            validation,
             evidence,
-            lambda: chain(self.ballot_counter.iter_count_actions(ctx), self.trustee_service.iter_step_actions(ctx)),
+            lambda: chain(
+                self.ballot_counter.iter_count_actions(validation), self.trustee_service.iter_step_actions(validation)
+            ),
         )
-        candidates = chain(candidates, self._get_early_counts(ctx), self._get_silent_actions(ctx, rounds))
-        return mempool.select_actions(state, candidates, block_context, partial(mempool.set_action_aside, ctx))
+        candidates = chain(candidates, self._get_early_counts(validation), self._get_silent_actions(validation, rounds))
+        return mempool.select_actions(state, candidates, block_context, partial(mempool.set_action_aside, validation))
 
-    def _get_silent_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> list[Action]:
+    def _get_silent_actions(self, validation: ValidationContext, rounds: ConsensusRounds) -> list[Action]:
         """Return the actions that record silent members, unless too many tellers are silent to finalize them."""
-        actions = self.heartbeats.get_silent_actions(rounds.parent, ctx.now_ms)
-        return actions if actions and self.heartbeats.has_quorum(rounds.base_state, ctx.now_ms) else []
+        actions = self.heartbeats.get_silent_actions(rounds.parent, validation.now_ms)
+        return actions if actions and self.heartbeats.has_quorum(rounds.base_state, validation.now_ms) else []
 
     def _get_deadlines_ms(self, state: CoopState) -> tuple[int, ...]:
         """Return the times of the next scheduled state change, the next ballot count and the trustees' deadlines."""
@@ -596,55 +617,55 @@ class ConsensusEngine:
             )
         return self._deadline_cache[1]
 
-    def _can_accept(self, ctx: ValidationContext, rounds: ConsensusRounds, block_id: bytes) -> bool:
+    def _can_accept(self, validation: ValidationContext, rounds: ConsensusRounds, block_id: bytes) -> bool:
         """Return whether a valid block proposal also agrees with this node's clock, ballots, heartbeats and keys."""
         block = rounds.get_block(block_id)
-        check = partial(self._agrees_with, ctx, rounds, block)
-        return bool(isolation.try_consensus_item(ctx.tx, block_id, block.leader, ctx.now_ms, check))
+        check = partial(self._agrees_with, validation, rounds, block)
+        return bool(isolation.try_consensus_item(validation.tx, block_id, block.leader, validation.now_ms, check))
 
-    def _agrees_with(self, ctx: ValidationContext, rounds: ConsensusRounds, block: blocks.Block) -> bool:
+    def _agrees_with(self, validation: ValidationContext, rounds: ConsensusRounds, block: blocks.Block) -> bool:
         parent = rounds.get_state_after(block.parent)
         try:
-            block_validation.check_block_time(block, ctx.now_ms)
-            if self._has_unrecorded_keys(ctx):  # It was validated with every key, including overridden ones.
-                block_validation.validate_block(block, parent, rounds.base_state, ctx.coop.build_block_context())
+            block_validation.check_block_time(block, validation.now_ms)
+            if self._has_unrecorded_keys(validation):  # It was validated with every key, including overridden ones.
+                block_validation.validate_block(block, parent, rounds.base_state, validation.coop.build_block_context())
         except ProtocolError:
             return False
         for action in block.actions:
-            if action["kind"] == "admit" and not self._has_invitation_proof(ctx, action):
+            if action["kind"] == "admit" and not self._has_invitation_proof(validation, action):
                 return False
-            if action["kind"] == "silent" and not self.heartbeats.can_accept(parent, action, ctx.now_ms):
+            if action["kind"] == "silent" and not self.heartbeats.can_accept(parent, action, validation.now_ms):
                 return False
-            if action["kind"] == "key" and self._is_key_change_contested(ctx, action):
+            if action["kind"] == "key" and self._is_key_change_contested(validation, action):
                 return False
-            if action["kind"] == "count" and not self.ballot_counter.is_valid_count(ctx, action):
+            if action["kind"] == "count" and not self.ballot_counter.is_valid_count(validation, action):
                 return False
-            if action["kind"] == "trustees" and not self.trustee_service.can_accept(ctx, action):
+            if action["kind"] == "trustees" and not self.trustee_service.can_accept(validation, action):
                 return False
         return not block.actions or len(rounds.get_unfinalized_blocks(block.parent)) < MAX_UNFINALIZED_BLOCKS
 
-    def _has_invitation_proof(self, ctx: ValidationContext, action: Action) -> bool:
+    def _has_invitation_proof(self, validation: ValidationContext, action: Action) -> bool:
         """Return whether an applicant was given the invitation. Under rules version 1, a valid block may lack this."""
         invitation = statements.decode_statement(action["invitation"])
         application = statements.decode_statement(action["application"])
         try:
-            admission.check_proof(invitation, application, ctx.state)
+            admission.check_proof(invitation, application, validation.state)
         except ProtocolError:
             return False
         return True
 
-    def _has_unrecorded_keys(self, ctx: ValidationContext) -> bool:
-        members = ctx.state.members
+    def _has_unrecorded_keys(self, validation: ValidationContext) -> bool:
+        members = validation.state.members
         return any(
             statement.epoch >= members[member_id].epoch and statement.statement_id != members[member_id].identity_id
-            for member_id, identity in ctx.coop.identities.items()
+            for member_id, identity in validation.coop.identities.items()
             if member_id in members
             for statement in identity.branches
         )
 
-    def _is_key_change_contested(self, ctx: ValidationContext, action: Action) -> bool:
+    def _is_key_change_contested(self, validation: ValidationContext, action: Action) -> bool:
         """Return whether the key change in `action` conflicts with another one, so that a vote must decide."""
-        identity = ctx.coop.get_identity(action["member"])
+        identity = validation.coop.get_identity(action["member"])
         last_id = get_object_id(action["log"][-1])
         return (
             identity is not None
@@ -681,34 +702,34 @@ class ConsensusEngine:
         return any(call.member_id == self._member_id and call.fields["updated_at_ms"] >= restored_ms for call in calls)
 
     def _announce_return(
-        self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput
+        self, validation: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput
     ) -> frozenset[bytes] | None:
         """Announce once that this teller was restored. Return the tellers whose votes it may repeat, or None.
 
         Skipped if every block needs all tellers' votes. The teller then fetches its lost votes from the others instead.
         """
         tellers = rounds.base_state.tellers
-        nonce = ctx.tx.meta.get(RECOVERY_NONCE_KEY)
+        nonce = validation.tx.meta.get(RECOVERY_NONCE_KEY)
         if len(tellers) <= MAX_UNANIMOUS_TELLERS:
             return None
-        announcements = ctx.iter_statements(statements.RETURN.encode(), statements.RETURN)
+        announcements = validation.iter_statements(statements.RETURN.encode(), statements.RETURN)
         nonces = {statement.member_id: statement.fields["nonce"] for statement in announcements}
         if nonces.get(self._member_id) != nonce:
-            fields = {"slot": ctx.state.slot, "nonce": nonce}
-            output.statements.append(self.publish_statement(ctx.tx, statements.RETURN, fields))
+            fields = {"slot": validation.state.slot, "nonce": nonce}
+            output.statements.append(self.publish_statement(validation.tx, statements.RETURN, fields))
         witnesses = select_witnesses(tellers, [self._member_id, *nonces])
-        return witnesses if witnesses is not None and self.catch_up.await_tellers(ctx.tx, tellers) else None
+        return witnesses if witnesses is not None and self.catch_up.await_tellers(validation.tx, tellers) else None
 
     def _finalize(self, tx: Transaction, data: bytes) -> bool:
         """Verify a certificate and apply it, unless its date is doubtful. Return whether it was applied."""
         before = self._get_coop()
         certificate = blocks.decode_certificate(data)
-        ctx = ValidationContext(tx, before, self._env.now_ms())
-        get_ballots = self.ballot_counter.make_ballot_lookup(ctx)
+        validation = ValidationContext(tx, before, self._env.now_ms())
+        get_ballots = self.ballot_counter.make_ballot_lookup(validation)
         after = before.apply_certificate(certificate, get_ballots)
-        if block_dates.postpone_if_doubtful(ctx, certificate, self._member_id):
+        if block_dates.postpone_if_doubtful(validation, certificate, self._member_id):
             return False
-        self.trustee_service.check_certificate(ctx, certificate)
+        self.trustee_service.check_certificate(validation, certificate)
         tx.blocks.append(after.state.slot, after.state.block_id, data)
         for member_id, statement in after.state.new_identity_statements:
             self._ingest.store_identity(tx, member_id, statement)
@@ -729,16 +750,16 @@ class ConsensusEngine:
         local_coop_state.save_snapshot_if_due(tx, after)
         if self._confirms_return(tx, certificate):
             tx.meta.set(RECOVERY_NONCE_KEY, None)
-        ctx = structs.replace(ctx, coop=after)
+        validation = structs.replace(validation, coop=after)
         old_entry = before.state.members.get(self._member_id)
         new_entry = after.state.members.get(self._member_id)
         if old_entry is not None and new_entry is not None and old_entry.epoch < new_entry.epoch:
             resubmit_after_key_change.queue_voided_statements(tx, new_entry.epoch)
-        statement_pruning.archive_polls(ctx, certificate, get_ballots, self._member_id)
-        self.trustee_service.on_finalized(ctx, certificate, before.state, self._member_id)
+        statement_pruning.archive_polls(validation, certificate, get_ballots, self._member_id)
+        self.trustee_service.on_finalized(validation, certificate, before.state, self._member_id)
         self.ballot_counter.prune_finished_counts(after.state)
         double_votes.update_pairs(tx, before.state, after.state)
-        statement_pruning.prune_statements(ctx, certificate, before.state, self._member_id)
+        statement_pruning.prune_statements(validation, certificate, before.state, self._member_id)
 
         return True
 

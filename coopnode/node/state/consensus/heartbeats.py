@@ -38,23 +38,26 @@ class MemberHeartbeat(Struct, frozen=True):
     """The group with which the member is prepared to reconvene; normally empty."""
 
 
-def find_silent_members(ctx: ValidationContext, member_ids: Iterable[bytes]) -> set[bytes]:
+def find_silent_members(validation: ValidationContext, member_ids: Iterable[bytes]) -> set[bytes]:
     """Return those of these members who are silent for `teller_silence_ms`. Unlike the monitor, it only reads."""
-    state = ctx.state
-    if ctx.now_ms < ctx.tx.meta.get_int(LISTENING_SINCE_KEY) + presence.get_heartbeat_interval_ms(state):
+    state = validation.state
+    if validation.now_ms < validation.tx.meta.get_int(LISTENING_SINCE_KEY) + presence.get_heartbeat_interval_ms(state):
         return set()
-    latest_ms = ctx.now_ms - presence.get_silence_ms(state, is_dormant=False)
-    return {member_id for member_id in member_ids if _load_heard_ms(ctx, member_id) <= latest_ms}
+    latest_ms = validation.now_ms - presence.get_silence_ms(state, is_dormant=False)
+    return {member_id for member_id in member_ids if _load_heard_ms(validation, member_id) <= latest_ms}
 
 
-def was_off(ctx: ValidationContext, own_id: bytes, duration_ms: int) -> bool:
+def was_off(validation: ValidationContext, own_id: bytes, duration_ms: int) -> bool:
     """Return whether this member's heartbeat shows that the node was off that long. Call before signing another."""
-    return ctx.now_ms > _load_heard_ms(ctx, own_id) + presence.get_heartbeat_interval_ms(ctx.state) + duration_ms
+    return (
+        validation.now_ms
+        > _load_heard_ms(validation, own_id) + presence.get_heartbeat_interval_ms(validation.state) + duration_ms
+    )
 
 
-def _load_heard_ms(ctx: ValidationContext, member_id: bytes) -> int:
-    heard_ms = presence.get_recorded_presence_ms(ctx.state.members[member_id])
-    data = ctx.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(HEARTBEAT, member_id))
+def _load_heard_ms(validation: ValidationContext, member_id: bytes) -> int:
+    heard_ms = presence.get_recorded_presence_ms(validation.state.members[member_id])
+    data = validation.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(HEARTBEAT, member_id))
     return heard_ms if data is None else max(heard_ms, statements.decode_statement(data).fields["updated_at_ms"])
 
 
@@ -97,71 +100,74 @@ class HeartbeatMonitor:
 
     # This node's signs of life
 
-    def publish_heartbeat(self, ctx: ValidationContext, group: bytes) -> list[GossipItem]:
+    def publish_heartbeat(self, validation: ValidationContext, group: bytes) -> list[GossipItem]:
         """Sign a heartbeat if one is due, or if the `group` with which this node would reconvene has changed."""
-        entry = ctx.state.members[self._own_id]
-        interval_ms = presence.get_heartbeat_interval_ms(ctx.state)
+        entry = validation.state.members[self._own_id]
+        interval_ms = presence.get_heartbeat_interval_ms(validation.state)
         # Commands on a stopped node keep the member's vote, but must not keep their seat.
         if not self.is_node_running and entry.ready_ms is not None:
             return []
         own = self._heartbeats.get(self._own_id)
-        was_clock_ahead = own is not None and own.time_ms > ctx.now_ms + interval_ms + MAX_CLOCK_SKEW_MS
-        age_ms = NEVER_MS if was_clock_ahead else ctx.now_ms - self._get_heard_ms(ctx.state, self._own_id)
+        was_clock_ahead = own is not None and own.time_ms > validation.now_ms + interval_ms + MAX_CLOCK_SKEW_MS
+        age_ms = NEVER_MS if was_clock_ahead else validation.now_ms - self._get_heard_ms(validation.state, self._own_id)
         if age_ms < interval_ms and group == self.get_group(self._own_id):
             return []
         if age_ms >= 2 * interval_ms:
-            ctx.tx.meta.set_int(LISTENING_SINCE_KEY, ctx.now_ms)
-        item = self._publish(ctx.tx, HEARTBEAT, {"updated_at_ms": ctx.now_ms, "group": group})
-        self.load_heartbeats(ctx.tx)
+            validation.tx.meta.set_int(LISTENING_SINCE_KEY, validation.now_ms)
+        item = self._publish(validation.tx, HEARTBEAT, {"updated_at_ms": validation.now_ms, "group": group})
+        self.load_heartbeats(validation.tx)
         return [item]
 
-    def publish_version(self, ctx: ValidationContext) -> list[GossipItem]:
+    def publish_version(self, validation: ValidationContext) -> list[GossipItem]:
         """Announce the supported rules version after an upgrade or rollback, once an earlier one is recorded."""
-        if not self.is_node_running or ctx.state.get_supported_version(self._own_id) == versions.SUPPORTED_VERSION:
+        if (
+            not self.is_node_running
+            or validation.state.get_supported_version(self._own_id) == versions.SUPPORTED_VERSION
+        ):
             return []
-        if self._get_pending(ctx.tx, VERSION) is None:
+        if self._get_pending(validation.tx, VERSION) is None:
             with suppress(ProtocolError):  # A copy of this node signed a later one. That must not stop our votes.
-                return [self._publish(ctx.tx, VERSION, {"rules": versions.SUPPORTED_VERSION})]
+                return [self._publish(validation.tx, VERSION, {"rules": versions.SUPPORTED_VERSION})]
         return []
 
-    def publish_seat(self, ctx: ValidationContext, *, is_called_absent: bool) -> list[GossipItem]:
+    def publish_seat(self, validation: ValidationContext, *, is_called_absent: bool) -> list[GossipItem]:
         """Decline a seat or take that back, as the operator has set. Also step back after holding the others up.
 
         `is_called_absent` says that a majority is about to go on without this member. A brief return would void their
         calls and make them start over, so a node that really was away goes on standby instead.
         """
-        state = ctx.state
+        state = validation.state
         if not self.is_node_running or state.rules_version < seats.SINCE_VERSION:
             return []
         recorded = state.get_seat(self._own_id)
-        pending = self._get_pending(ctx.tx, SEAT)
+        pending = self._get_pending(validation.tx, SEAT)
         current = {"declined": recorded.is_declined, "standby": False} if pending is None else pending.fields
-        has_just_returned = ctx.now_ms < self._listening_since_ms + presence.get_heartbeat_interval_ms(state)
+        has_just_returned = validation.now_ms < self._listening_since_ms + presence.get_heartbeat_interval_ms(state)
         steps_back = is_called_absent and has_just_returned and not recorded.is_standby
         wanted = {"declined": not self._wants_seat(), "standby": current["standby"] or steps_back}
         if wanted != current:
             with suppress(ProtocolError):  # A copy of this node signed a later one. That must not stop our votes.
-                return [self._publish(ctx.tx, SEAT, wanted)]
+                return [self._publish(validation.tx, SEAT, wanted)]
         return []
 
-    def publish_readiness(self, ctx: ValidationContext) -> list[GossipItem]:
+    def publish_readiness(self, validation: ValidationContext) -> list[GossipItem]:
         """Offer to serve as a teller, unless that is recorded or offered already. The node must have caught up."""
-        state = ctx.state
+        state = validation.state
         if not self.is_node_running or not presence.can_become_ready(state.members[self._own_id], state):
             return []
-        if self._must_stay_unready(ctx):
-            return self._reactivate(ctx)
-        offer = self._get_pending(ctx.tx, READY)
-        now_ms = max(ctx.now_ms, state.time_ms)
+        if self._must_stay_unready(validation):
+            return self._reactivate(validation)
+        offer = self._get_pending(validation.tx, READY)
+        now_ms = max(validation.now_ms, state.time_ms)
         if offer is not None and offer.fields["until_ms"] >= now_ms:
             return []
         # The offer expires, so that one made during a stall does not seat a node that has stopped since.
         until_ms = now_ms + presence.get_heartbeat_interval_ms(state) + MAX_CLOCK_SKEW_MS
-        return [self._publish(ctx.tx, READY, {"slot": state.slot, "until_ms": until_ms})]
+        return [self._publish(validation.tx, READY, {"slot": state.slot, "until_ms": until_ms})]
 
-    def _must_stay_unready(self, ctx: ValidationContext) -> bool:
+    def _must_stay_unready(self, validation: ValidationContext) -> bool:
         """Return whether a `ready` statement would get this member a seat that they should not have."""
-        state = ctx.state
+        state = validation.state
         if state.rules_version >= seats.SINCE_VERSION:
             return not self._wants_seat() and not state.get_seat(self._own_id).is_declined
         # These rules seat whoever is ready. A returner whom every decision would need first runs for a while.
@@ -171,18 +177,21 @@ class HeartbeatMonitor:
             return False
         if state.members[self._own_id].status == DORMANT:
             return True
-        returned_ms = ctx.tx.meta.get_int(RETURNED_KEY)
-        running_ms = ctx.now_ms - max(returned_ms, self._listening_since_ms)
+        returned_ms = validation.tx.meta.get_int(RETURNED_KEY)
+        running_ms = validation.now_ms - max(returned_ms, self._listening_since_ms)
         return returned_ms > 0 and running_ms < presence.get_silence_ms(state, is_dormant=False)
 
-    def _reactivate(self, ctx: ValidationContext) -> list[GossipItem]:
+    def _reactivate(self, validation: ValidationContext) -> list[GossipItem]:
         """Get a dormant member's vote back without making them ready."""
-        if ctx.state.members[self._own_id].status != DORMANT or self._get_pending(ctx.tx, REACTIVATE) is not None:
+        if (
+            validation.state.members[self._own_id].status != DORMANT
+            or self._get_pending(validation.tx, REACTIVATE) is not None
+        ):
             return []
-        if self._own_id in ctx.state.departures:
+        if self._own_id in validation.state.departures:
             return []  # The statement would also cancel the notice to leave.
-        ctx.tx.meta.set_int(RETURNED_KEY, ctx.now_ms)
-        return [self._publish(ctx.tx, REACTIVATE, {"slot": ctx.state.slot})]
+        validation.tx.meta.set_int(RETURNED_KEY, validation.now_ms)
+        return [self._publish(validation.tx, REACTIVATE, {"slot": validation.state.slot})]
 
     def _get_pending(self, tx: Transaction, kind: str) -> SignedStatement | None:
         """Return this member's statement of a kind if it waits for a block."""

@@ -64,93 +64,103 @@ def select_actions(
     return selected
 
 
-def set_action_aside(ctx: ValidationContext, action: Action, error: Exception) -> None:
+def set_action_aside(validation: ValidationContext, action: Action, error: Exception) -> None:
     """Report a failing action under the author of the statement that it carries, if any."""
     statement = next((action[name] for name in ("statement", "proposal", "invitation", "first") if name in action), b"")
     statement = action.get("attestations", [statement])[0]
     item_id = get_object_id(statement) if statement else action.get("poll", b"")
-    author = ctx.tx.gossip_items.get_member_id(item_id) or action.get("member", b"")
-    set_aside(ctx.tx, CONSENSUS_JOB, f"{action['kind']} {item_id.hex()}", error, ctx.now_ms, member_id=author)
+    author = validation.tx.gossip_items.get_member_id(item_id) or action.get("member", b"")
+    set_aside(
+        validation.tx, CONSENSUS_JOB, f"{action['kind']} {item_id.hex()}", error, validation.now_ms, member_id=author
+    )
 
 
 def for_each_poll(
-    ctx: ValidationContext, polls: Iterable[PollState], work: Callable[[PollState], Iterator[T]]
+    validation: ValidationContext, polls: Iterable[PollState], work: Callable[[PollState], Iterator[T]]
 ) -> Iterator[T]:
     """Run the generator *work* for each poll. A poll for which it raises is reported and delays no other."""
     for poll in polls:
         collect: Callable[[], list[T]] = partial(list, work(poll))
-        yield from try_consensus_item(ctx.tx, poll.poll_id, poll.proposal.member_id, ctx.now_ms, collect) or ()
+        yield from (
+            try_consensus_item(validation.tx, poll.poll_id, poll.proposal.member_id, validation.now_ms, collect) or ()
+        )
 
 
 def iter_candidate_actions(
-    ctx: ValidationContext,
+    validation: ValidationContext,
     evidence: Iterable[tuple[SignedStatement, SignedStatement]],
     get_count_actions: Callable[[], Iterable[Action]],
 ) -> Iterator[Action]:
     """Yield everything that the next block could include (key changes, counts, proposals, ...) in priority order."""
-    yield from _iter_key_actions(ctx)
+    yield from _iter_key_actions(validation)
     for kind in (statements.RETURN, statements.REACTIVATE, statements.LEAVE, statements.READY, statements.RENAME):
-        for statement in ctx.iter_statements(kind.encode(), kind):
+        for statement in validation.iter_statements(kind.encode(), kind):
             yield {"kind": kind, "statement": statement.signed.to_bytes()}
     for first, second in evidence:
         yield {"kind": "evidence", "first": first.signed.to_bytes(), "second": second.signed.to_bytes()}
     yield from get_count_actions()
     for kind in procedure.STATEMENT_HANDLERS:
-        for statement in ctx.iter_statements(kind.encode(), kind):
+        for statement in validation.iter_statements(kind.encode(), kind):
             yield {"kind": kind, "statement": statement.signed.to_bytes()}
-    withdrawn = list_withdrawals(ctx.tx)
-    for proposal in ctx.iter_statements(statements.PROPOSAL.encode(), statements.PROPOSAL):
+    withdrawn = list_withdrawals(validation.tx)
+    for proposal in validation.iter_statements(statements.PROPOSAL.encode(), statements.PROPOSAL):
         if (proposal.statement_id, proposal.member_id) not in withdrawn:
-            yield {"kind": "open", "proposal": proposal.signed.to_bytes(), "seconds": _get_valid_seconds(proposal, ctx)}
-    for application in ctx.iter_statements(statements.APPLICATION.encode(), statements.APPLICATION):
-        invitation = ctx.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, application.fields["invitation"])
+            yield {
+                "kind": "open",
+                "proposal": proposal.signed.to_bytes(),
+                "seconds": _get_valid_seconds(proposal, validation),
+            }
+    for application in validation.iter_statements(statements.APPLICATION.encode(), statements.APPLICATION):
+        invitation = validation.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, application.fields["invitation"])
         if invitation is not None:
             yield {"kind": "admit", "invitation": invitation, "application": application.signed.to_bytes()}
     # One action per attestation, so that an expired one does not block the others.
-    for statement in ctx.iter_statements(statements.ATTESTATION.encode(), statements.ATTESTATION):
+    for statement in validation.iter_statements(statements.ATTESTATION.encode(), statements.ATTESTATION):
         yield {"kind": "attest", "attestations": [statement.signed.to_bytes()]}
 
 
-def _iter_key_actions(ctx: ValidationContext) -> Iterator[Action]:
+def _iter_key_actions(validation: ValidationContext) -> Iterator[Action]:
     """Yield block actions for the members' key changes that no block records yet.
 
     Conflicting key changes by one member are left out, because a vote must decide between them.
     """
-    for entry in ctx.state.members.values():
-        identity = ctx.coop.get_identity(entry.member_id)
+    for entry in validation.state.members.values():
+        identity = validation.coop.get_identity(entry.member_id)
         if identity is None or identity.current.statement_id == entry.identity_id:
             continue
         log = [statement for statement in identity.log if statement.epoch > entry.epoch][:8]
-        if log and not _awaits_count(ctx, entry.member_id, log[0].statement_id):
+        if log and not _awaits_count(validation, entry.member_id, log[0].statement_id):
             yield {"kind": "key", "member": entry.member_id, "log": [statement.signed.to_bytes() for statement in log]}
 
 
-def _awaits_count(ctx: ValidationContext, member_id: bytes, key_change_id: bytes) -> bool:
+def _awaits_count(validation: ValidationContext, member_id: bytes, key_change_id: bytes) -> bool:
     """Return whether the member has a ballot in a poll that closed before their key changed, and is not counted yet.
 
     Recording the key would void a ballot that they can no longer cast again, only because the count is late. But a key
     change that voids a `rekey` never waits, or a thief could hold it back with a ballot until that poll has passed.
     """
-    open_effects = (poll.effect for poll in ctx.state.polls.values())
+    open_effects = (poll.effect for poll in validation.state.polls.values())
     if any(effect["kind"] == "rekey" and effect["member"] == member_id for effect in open_effects):
         return False
-    key_change = ctx.tx.gossip_items.get_by_id(key_change_id)
+    key_change = validation.tx.gossip_items.get_by_id(key_change_id)
     changed_ms = 0 if key_change is None else key_change.received_ms
     return any(
         ballot.member_id == member_id
-        for poll in ctx.state.polls.values()
+        for poll in validation.state.polls.values()
         if poll.due_ms is not None and poll.closes_at_ms <= changed_ms
-        for ballot in ctx.iter_statements(poll.poll_id, statements.BALLOT)
+        for ballot in validation.iter_statements(poll.poll_id, statements.BALLOT)
     )
 
 
-def _get_valid_seconds(proposal: SignedStatement, ctx: ValidationContext) -> list[bytes]:
+def _get_valid_seconds(proposal: SignedStatement, validation: ValidationContext) -> list[bytes]:
     """Return the endorsements (seconds) of a proposal that come from other active members.
 
     The rest are dropped, because a single invalid endorsement would keep the poll from opening.
     """
-    seconds = ctx.iter_statements(proposal.statement_id, statements.SECOND)
+    seconds = validation.iter_statements(proposal.statement_id, statements.SECOND)
     valid_seconds = [
-        second for second in seconds if second.member_id != proposal.member_id and ctx.state.is_active(second.member_id)
+        second
+        for second in seconds
+        if second.member_id != proposal.member_id and validation.state.is_active(second.member_id)
     ]
     return [second.signed.to_bytes() for second in valid_seconds][:20]

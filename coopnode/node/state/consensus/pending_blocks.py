@@ -75,7 +75,7 @@ class ConsensusRounds:
         """Return the co-op state that a known block proposal would produce."""
         return self._states[block_id]
 
-    def add_statements(self, ctx: ValidationContext, new_statements: list[SignedStatement]) -> None:
+    def add_statements(self, validation: ValidationContext, new_statements: list[SignedStatement]) -> None:
         """Add block proposals and votes of the current set of tellers in any order, and retry deferred ones."""
         relevant = [
             statement
@@ -84,7 +84,7 @@ class ConsensusRounds:
         ]
         pending = [*self._deferred, *relevant]
         while True:
-            self._deferred = [statement for statement in pending if not self._add_or_discard(ctx, statement)]
+            self._deferred = [statement for statement in pending if not self._add_or_discard(validation, statement)]
             if len(self._deferred) == len(pending):
                 return
             pending = self._deferred
@@ -112,9 +112,12 @@ class ConsensusRounds:
         ]
         return [tuple(sorted(pair, key=lambda statement: statement.statement_id)) for pair in pairs]  # type: ignore[misc]
 
-    def _add_or_discard(self, ctx: ValidationContext, statement: SignedStatement) -> bool:
+    def _add_or_discard(self, validation: ValidationContext, statement: SignedStatement) -> bool:
         add = partial(self._add_statement, statement)
-        return try_consensus_item(ctx.tx, statement.statement_id, statement.member_id, ctx.now_ms, add) is not False
+        return (
+            try_consensus_item(validation.tx, statement.statement_id, statement.member_id, validation.now_ms, add)
+            is not False
+        )
 
     def _add_statement(self, statement: SignedStatement) -> bool:
         """Process a block proposal or vote. Return False if it must be retried later."""

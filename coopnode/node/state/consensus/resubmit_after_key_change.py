@@ -19,7 +19,7 @@ from coopnode.protocol.governance.statements import ATTESTATION, BALLOT, PROPOSA
 from coopnode.protocol.p2p.items import GossipItem
 
 RESUBMITTED_KINDS = (PROPOSAL, SECOND, ATTESTATION, BALLOT, *procedure.STATEMENT_HANDLERS)
-"""Not invitations: whoever has copied the old key has their secrets too."""
+"""Not invitations: a thief who copied the old key has their secrets too."""
 OWN_PENDING_KEY = "own_pending_statements"
 """Key in `meta`: concatenated IDs of this node's pending statements."""
 RESUBMIT_QUEUE_KEY = "resubmit_queue"
@@ -63,14 +63,14 @@ def resubmit_statements(tx: Transaction, publish: PublishStatement) -> Iterator[
     yield from _sign_again(tx, sorted(voided, key=lambda entry: RESUBMITTED_KINDS.index(entry.kind)), publish)
 
 
-def recast_ballots(ctx: ValidationContext, epoch: int, publish: PublishStatement) -> Iterator[GossipItem]:
+def recast_ballots(validation: ValidationContext, epoch: int, publish: PublishStatement) -> Iterator[GossipItem]:
     """Sign our ballots in open polls with a new key at once: they may close before a block records that key.
 
     `epoch` is the first major version number of the new key.
     """
-    open_ids = {poll.poll_id for poll in ctx.state.polls.values() if ctx.now_ms < poll.closes_at_ms}
-    ballots = [own for own in _load_own_statements(ctx.tx) if own.kind == BALLOT and own.epoch < epoch]
-    return _sign_again(ctx.tx, [ballot for ballot in ballots if ballot.fields["proposal"] in open_ids], publish)
+    open_ids = {poll.poll_id for poll in validation.state.polls.values() if validation.now_ms < poll.closes_at_ms}
+    ballots = [own for own in _load_own_statements(validation.tx) if own.kind == BALLOT and own.epoch < epoch]
+    return _sign_again(validation.tx, [ballot for ballot in ballots if ballot.fields["proposal"] in open_ids], publish)
 
 
 def _sign_again(tx: Transaction, own: Iterable[SignedStatement], publish: PublishStatement) -> Iterator[GossipItem]:

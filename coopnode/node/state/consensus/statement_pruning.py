@@ -50,46 +50,46 @@ TRANSIENT_REASONS = frozenset(
 
 
 def archive_polls(
-    ctx: ValidationContext, certificate: FinalityCertificate, get_ballots: BallotLookup, own_id: bytes
+    validation: ValidationContext, certificate: FinalityCertificate, get_ballots: BallotLookup, own_id: bytes
 ) -> None:
     """Archive the proposals that newly finalized blocks opened or revised, and the ballots of their final counts.
 
-    `ctx` holds the co-op state after the blocks in `certificate`.
+    `validation` holds the co-op state after the blocks in `certificate`.
     """
     for block in certificate.blocks:
         for action in block.actions:
             if action["kind"] == "open":
                 proposal = statements.decode_statement(action["proposal"])
-                ctx.tx.poll_archive.add_statements(proposal.statement_id, [proposal])
+                validation.tx.poll_archive.add_statements(proposal.statement_id, [proposal])
             elif action["kind"] in (statements.AMENDMENT, statements.NOMINATION):
                 revision = statements.decode_statement(action["statement"])
-                ctx.tx.poll_archive.add_statements(revision.fields["proposal"], [revision])
+                validation.tx.poll_archive.add_statements(revision.fields["proposal"], [revision])
             elif action["kind"] == "count":
-                poll = ctx.state.polls.get(action["poll"])
+                poll = validation.state.polls.get(action["poll"])
                 if poll is None or poll.due_ms is None:
-                    _archive_count(ctx, action, get_ballots(action), own_id)
+                    _archive_count(validation, action, get_ballots(action), own_id)
 
 
 def _archive_count(
-    ctx: ValidationContext, action: Action, ballots: Sequence[SignedStatement] | None, own_id: bytes
+    validation: ValidationContext, action: Action, ballots: Sequence[SignedStatement] | None, own_id: bytes
 ) -> None:
     """Archive a count's ballots, or have them fetched. A newcomer fetches those from before their time on request."""
     if ballots is not None:
-        ctx.tx.poll_archive.add_statements(action["poll"], ballots)
-        missed_counts.forget_missed_count(ctx.tx, action["poll"])
-    elif any(action["voted"]) and ctx.state.is_member(own_id):
-        missed_counts.record_missed_count(ctx.tx, action["poll"], action["ballots"])
+        validation.tx.poll_archive.add_statements(action["poll"], ballots)
+        missed_counts.forget_missed_count(validation.tx, action["poll"])
+    elif any(action["voted"]) and validation.state.is_member(own_id):
+        missed_counts.record_missed_count(validation.tx, action["poll"], action["ballots"])
 
 
 def prune_statements(
-    ctx: ValidationContext, certificate: FinalityCertificate, before: CoopState, own_id: bytes
+    validation: ValidationContext, certificate: FinalityCertificate, before: CoopState, own_id: bytes
 ) -> None:
     """Delete the signed statements that newly finalized blocks included or voided.
 
-    `ctx` holds the new co-op state and `before` the old one.
+    `validation` holds the new co-op state and `before` the old one.
     """
-    items = ctx.tx.gossip_items
-    after = ctx.state
+    items = validation.tx.gossip_items
+    after = validation.state
     topics = [CONSENSUS_TOPIC, *(kind.encode() for kind in PENDING_KINDS)]
     if after.tellers != before.tellers:  # Only ballot lists from current tellers count.
         topics.extend(poll.poll_id for poll in after.polls.values() if poll.due_ms and poll.due_ms <= after.time_ms)
@@ -104,33 +104,33 @@ def prune_statements(
             elif action["kind"] in (statements.AMENDMENT, statements.NOMINATION, statements.WITHDRAWAL):
                 topics.append(statements.decode_statement(action["statement"]).fields["proposal"])  # Early ballots.
     for topic in topics:
-        _prune_invalid(items.list_by_topic(topic), ctx)
+        _prune_invalid(items.list_by_topic(topic), validation)
     for entry in after.members.values() if after.members is not before.members else ():
         old_entry = before.members.get(entry.member_id)
         if old_entry is None or (old_entry.is_current, old_entry.epoch) == (entry.is_current, entry.epoch):
             continue
         if not entry.is_current:
-            last_contacts.keep_contact(ctx.tx, entry.member_id)
-        _prune_invalid(items.list_by_kind(ItemKind.STATEMENT, entry.member_id), ctx)
+            last_contacts.keep_contact(validation.tx, entry.member_id)
+        _prune_invalid(items.list_by_kind(ItemKind.STATEMENT, entry.member_id), validation)
         if not entry.is_current and entry.member_id != own_id:
             for item in items.list_by_kind(ItemKind.HEAD, entry.member_id):
                 items.delete(item.item_id)
-                ctx.tx.catalogs.clear_head(head.decode_head(item.data).stream)
+                validation.tx.catalogs.clear_head(head.decode_head(item.data).stream)
     for poll_id, outcome in after.outcomes.items():
         if before.time_ms < outcome.time_ms + COMMENT_WINDOW_MS <= after.time_ms:
-            _prune_invalid(items.list_by_topic(poll_id), ctx)
+            _prune_invalid(items.list_by_topic(poll_id), validation)
 
 
-def _prune_invalid(items: Iterable[StoredItem], ctx: ValidationContext) -> None:
+def _prune_invalid(items: Iterable[StoredItem], validation: ValidationContext) -> None:
     """Delete the stored signed statements (such as ballots) that the current co-op state makes invalid for good."""
     for item in items:
         statement = statements.decode_statement(item.data)
-        if _is_obsolete(statement, ctx):
+        if _is_obsolete(statement, validation):
             if statement.kind in ARCHIVED_KINDS:
-                ctx.tx.poll_archive.add_statements(statement.fields["proposal"], [statement])
-            ctx.tx.gossip_items.delete(item.item_id)
+                validation.tx.poll_archive.add_statements(statement.fields["proposal"], [statement])
+            validation.tx.gossip_items.delete(item.item_id)
             if statement.kind == statements.PROPOSAL:  # New nodes could not accept statements about a pruned proposal.
-                _prune_invalid(ctx.tx.gossip_items.list_by_topic(item.item_id), ctx)
+                _prune_invalid(validation.tx.gossip_items.list_by_topic(item.item_id), validation)
 
 
 def iter_included_statements(action: dict[str, object]) -> Iterator[bytes]:
@@ -146,15 +146,15 @@ def iter_included_statements(action: dict[str, object]) -> Iterator[bytes]:
                 yield element
 
 
-def _is_obsolete(statement: SignedStatement, ctx: ValidationContext) -> bool:
+def _is_obsolete(statement: SignedStatement, validation: ValidationContext) -> bool:
     if statement.kind in (statements.BLOCK, statements.ACCEPT, statements.SKIP, statements.FINAL):
         return (statement.fields["teller_epoch"], statement.fields["slot"]) <= (
-            ctx.state.teller_epoch,
-            ctx.state.slot,
+            validation.state.teller_epoch,
+            validation.state.slot,
         )
     try:
-        check_author(statement, ctx.state)
-        validate_statement(statement, ctx)
+        check_author(statement, validation.state)
+        validate_statement(statement, validation)
     except ProtocolError as error:
         return error.reason not in TRANSIENT_REASONS or statement.kind in PROPOSAL_DEPENDENT_KINDS
     return False

@@ -87,15 +87,19 @@ class BallotCounter:
         due = (get_ballot_list_time_ms(poll, state) for poll in state.polls.values() if poll.due_ms is not None)
         return min(due, default=NEVER_MS)
 
-    def publish_ballot_lists(self, ctx: ValidationContext, own_id: bytes) -> list[GossipItem]:
+    def publish_ballot_lists(self, validation: ValidationContext, own_id: bytes) -> list[GossipItem]:
         """Publish the list of ballots that this teller received before each poll closed.
 
         Also republishes the ballots that are missing from other tellers' lists.
         """
-        return list(for_each_poll(ctx, list_polls_to_count(ctx), partial(self._publish_for_poll, ctx, own_id)))
+        return list(
+            for_each_poll(
+                validation, list_polls_to_count(validation), partial(self._publish_for_poll, validation, own_id)
+            )
+        )
 
-    def _publish_for_poll(self, ctx: ValidationContext, own_id: bytes, poll: PollState) -> Iterator[GossipItem]:
-        ballot_box = self._load_ballot_box(ctx, poll)
+    def _publish_for_poll(self, validation: ValidationContext, own_id: bytes, poll: PollState) -> Iterator[GossipItem]:
+        ballot_box = self._load_ballot_box(validation, poll)
         own_list = ballot_box.lists.get(own_id)
         # A restored database may lack ballots from its own list. Other tellers exhibit whatever the new list omits.
         if own_list is None or ballot_timeliness.find_missing_ballots(own_list, ballot_box.ballot_refs):
@@ -106,7 +110,7 @@ class BallotCounter:
                 if any(statement.member_id == own_id for statement in ballot_box.list_statements)
                 else ballot_box.lists.values()
             )
-            yield from self._publish_list(ctx, poll, ballot_box, bases)
+            yield from self._publish_list(validation, poll, ballot_box, bases)
             return
         others = [
             set(ballot_list.ids)
@@ -116,24 +120,24 @@ class BallotCounter:
         unlisted_ids = {
             ballot_id for ballot_id in own_list.ids for other in others if ballot_id not in other
         } - ballot_box.exhibited_ids
-        yield from self._publish_exhibits(ctx, poll, ballot_box, sorted(unlisted_ids))
+        yield from self._publish_exhibits(validation, poll, ballot_box, sorted(unlisted_ids))
 
-    def iter_count_actions(self, ctx: ValidationContext) -> Iterator[Action]:
+    def iter_count_actions(self, validation: ValidationContext) -> Iterator[Action]:
         """Yield the result to put in a block for each poll that is due to be counted.
 
         A poll is skipped until this node has the lists of on-time ballots from a quorum of tellers, and every ballot on
         them. Tellers that changed their list are ignored where possible, so that they cannot stall agreement.
         """
-        return for_each_poll(ctx, list_polls_to_count(ctx), partial(self._count_poll, ctx))
+        return for_each_poll(validation, list_polls_to_count(validation), partial(self._count_poll, validation))
 
-    def iter_early_counts(self, ctx: ValidationContext) -> Iterator[Action]:
+    def iter_early_counts(self, validation: ValidationContext) -> Iterator[Action]:
         """Yield the result to put in a block for each poll whose voters all agree."""
-        return for_each_poll(ctx, ctx.state.polls.values(), partial(self._count_early, ctx))
+        return for_each_poll(validation, validation.state.polls.values(), partial(self._count_early, validation))
 
-    def _count_early(self, ctx: ValidationContext, poll: PollState) -> Iterator[Action]:
-        if not early_closing.can_close_early(poll, ctx.state):
+    def _count_early(self, validation: ValidationContext, poll: PollState) -> Iterator[Action]:
+        if not early_closing.can_close_early(poll, validation.state):
             return
-        ballot_box = self._load_ballot_box(ctx, poll)
+        ballot_box = self._load_ballot_box(validation, poll)
         if len(ballot_box.ballots) < len(poll.voters):
             return
         ballot_counts = Counter(ballot.member_id for ballot in ballot_box.ballots.values())
@@ -143,9 +147,9 @@ class BallotCounter:
         if early_closing.has_agreement(poll, ballots):
             yield build_count_action(poll, [], ballots)
 
-    def _count_poll(self, ctx: ValidationContext, poll: PollState) -> Iterator[Action]:
-        needed = quorum_size(len(ctx.state.tellers))
-        ballot_box = self._load_ballot_box(ctx, poll)
+    def _count_poll(self, validation: ValidationContext, poll: PollState) -> Iterator[Action]:
+        needed = quorum_size(len(validation.state.tellers))
+        ballot_box = self._load_ballot_box(validation, poll)
         lists = {
             teller: ballot_list
             for teller, ballot_list in ballot_box.lists.items()
@@ -157,35 +161,35 @@ class BallotCounter:
         if len(stable_lists) >= needed:
             lists = stable_lists
         if len(lists) >= needed:
-            yield self._build_count_action(ctx, poll, ballot_box, lists)
+            yield self._build_count_action(validation, poll, ballot_box, lists)
 
-    def is_valid_count(self, ctx: ValidationContext, action: Action) -> bool:
+    def is_valid_count(self, validation: ValidationContext, action: Action) -> bool:
         """Return whether a block's poll result follows from the ballot lists of a quorum of tellers, as stored here.
 
         An early count must instead follow from the latest ballots here, so that no leader can use a replaced one.
         """
-        poll = ctx.state.polls.get(action["poll"])
+        poll = validation.state.polls.get(action["poll"])
         if poll is None or poll.count_index != action["count_index"]:
             return False
-        ballot_box = self._load_ballot_box(ctx, poll)
+        ballot_box = self._load_ballot_box(validation, poll)
         if not action["lists"]:
             return build_count_action(poll, [], _select_latest_ballots(ballot_box)) == action
         lists = self._get_named_lists(ballot_box, action)
-        if lists is None or len(lists) < quorum_size(len(ctx.state.tellers)):
+        if lists is None or len(lists) < quorum_size(len(validation.state.tellers)):
             return False
-        return self._build_count_action(ctx, poll, ballot_box, lists) == action
+        return self._build_count_action(validation, poll, ballot_box, lists) == action
 
-    def make_ballot_lookup(self, ctx: ValidationContext) -> BallotLookup:
+    def make_ballot_lookup(self, validation: ValidationContext) -> BallotLookup:
         """Return a function that finds the ballots behind a block's poll result, or None if some are missing."""
 
         def find_ballots(action: Action) -> list[SignedStatement] | None:
-            poll = ctx.state.polls.get(action["poll"])
+            poll = validation.state.polls.get(action["poll"])
             if poll is None or poll.due_ms is None:
                 return None
-            ballot_box = self._load_ballot_box(ctx, poll)
+            ballot_box = self._load_ballot_box(validation, poll)
             lists = self._get_named_lists(ballot_box, action)
             if lists:
-                ballots = _select_counted_ballots(ballot_box, lists.values(), len(ctx.state.tellers))
+                ballots = _select_counted_ballots(ballot_box, lists.values(), len(validation.state.tellers))
             else:  # An early count has no lists, and a node that missed them often still has the right ballots.
                 ballots = _select_latest_ballots(ballot_box)
             return (
@@ -196,57 +200,59 @@ class BallotCounter:
 
         return find_ballots
 
-    def _load_ballot_box(self, ctx: ValidationContext, poll: PollState) -> BallotBox:
+    def _load_ballot_box(self, validation: ValidationContext, poll: PollState) -> BallotBox:
         """Return the cached ballots and tellers' ballot lists for a poll, updated with newly stored ones."""
         key = (poll.poll_id, poll.count_index)
         ballot_box = self._ballot_boxes.setdefault(key, BallotBox())
         previous_lists = len(ballot_box.list_statements), ballot_box.tellers
-        ballot_box.tellers = ctx.state.tellers
-        if ballot_box.members is not ctx.state.members or ballot_box.poll is not poll:
-            ballot_box.members = ctx.state.members
+        ballot_box.tellers = validation.state.tellers
+        if ballot_box.members is not validation.state.members or ballot_box.poll is not poll:
+            ballot_box.members = validation.state.members
             ballot_box.poll = poll
             ballot_box.count_actions.clear()
             for ballot in ballot_box.ballots.values():
-                self._add_ballot(ctx, poll, ballot_box, ballot)
-        for item in ctx.tx.gossip_items.list_by_topic(poll.poll_id, after=ballot_box.seq):
+                self._add_ballot(validation, poll, ballot_box, ballot)
+        for item in validation.tx.gossip_items.list_by_topic(poll.poll_id, after=ballot_box.seq):
             ballot_box.seq = item.seq
             statement = statements.decode_statement(item.data)
             if statement.kind == BALLOT:
                 ballot_box.timely_ids.add(statement.statement_id)
-                self._add_ballot(ctx, poll, ballot_box, statement)
+                self._add_ballot(validation, poll, ballot_box, statement)
             elif statement.kind == BALLOT_LIST and statement.fields["count_index"] == poll.count_index:
                 ballot_box.list_statements.append(statement)
             elif statement.kind == EXHIBIT and statement.fields["count_index"] == poll.count_index:
-                self._add_exhibit(ctx, poll, ballot_box, statement)
+                self._add_exhibit(validation, poll, ballot_box, statement)
         if (len(ballot_box.list_statements), ballot_box.tellers) != previous_lists:
-            ballot_box.lists = ballot_timeliness.assemble_ballot_lists(ballot_box.list_statements, ctx.state.tellers)
+            ballot_box.lists = ballot_timeliness.assemble_ballot_lists(
+                ballot_box.list_statements, validation.state.tellers
+            )
         return ballot_box
 
     def _add_ballot(
-        self, ctx: ValidationContext, poll: PollState, ballot_box: BallotBox, ballot: SignedStatement
+        self, validation: ValidationContext, poll: PollState, ballot_box: BallotBox, ballot: SignedStatement
     ) -> None:
         ballot_box.ballots[ballot.statement_id] = ballot
         ballot_box.ballot_refs[ballot.statement_id] = (
-            ballot_timeliness.make_ballot_ref(ballot) if is_countable(ballot, poll, ctx.state) else None
+            ballot_timeliness.make_ballot_ref(ballot) if is_countable(ballot, poll, validation.state) else None
         )
 
     def _add_exhibit(
-        self, ctx: ValidationContext, poll: PollState, ballot_box: BallotBox, statement: SignedStatement
+        self, validation: ValidationContext, poll: PollState, ballot_box: BallotBox, statement: SignedStatement
     ) -> None:
         for data in statement.fields["ballots"]:
             try:
                 ballot = statements.decode_statement_as(data, BALLOT)
-                statements.verify_author(ballot, ctx.state.coop_id, ctx.coop.get_identity)
+                statements.verify_author(ballot, validation.state.coop_id, validation.coop.get_identity)
                 if ballot.statement_id not in ballot_box.ballots:
-                    elections.verify_ballot(ballot, poll, ctx.state.coop_id)
+                    elections.verify_ballot(ballot, poll, validation.state.coop_id)
             except ProtocolError:
                 continue
             if ballot.fields["proposal"] == poll.poll_id:
-                self._add_ballot(ctx, poll, ballot_box, ballot)
+                self._add_ballot(validation, poll, ballot_box, ballot)
                 ballot_box.exhibited_ids.add(ballot.statement_id)
 
     def _publish_list(
-        self, ctx: ValidationContext, poll: PollState, ballot_box: BallotBox, bases: Iterable[BallotList]
+        self, validation: ValidationContext, poll: PollState, ballot_box: BallotBox, bases: Iterable[BallotList]
     ) -> Iterator[GossipItem]:
         """Publish the IDs of the ballots that this teller received before a poll closed.
 
@@ -256,10 +262,10 @@ class BallotCounter:
             filter(None, map(ballot_box.ballot_refs.get, sorted(ballot_box.timely_ids)))
         )
         for fields in ballot_timeliness.encode_list_parts(ids, bases, poll=poll.poll_id, count_index=poll.count_index):
-            yield self._publish(ctx.tx, BALLOT_LIST, fields)
+            yield self._publish(validation.tx, BALLOT_LIST, fields)
 
     def _publish_exhibits(
-        self, ctx: ValidationContext, poll: PollState, ballot_box: BallotBox, ids: Iterable[bytes]
+        self, validation: ValidationContext, poll: PollState, ballot_box: BallotBox, ids: Iterable[bytes]
     ) -> Iterator[GossipItem]:
         parts: list[list[bytes]] = []
         remaining_bytes = 0
@@ -272,7 +278,7 @@ class BallotCounter:
             remaining_bytes -= len(data) + 8
         for part, ballots in enumerate(parts, len(ballot_box.exhibited_ids)):
             fields = {"poll": poll.poll_id, "count_index": poll.count_index, "part": part % 256, "ballots": ballots}
-            yield self._publish(ctx.tx, EXHIBIT, fields)
+            yield self._publish(validation.tx, EXHIBIT, fields)
 
     def _get_named_lists(self, ballot_box: BallotBox, action: Action) -> dict[bytes, BallotList] | None:
         """Return the tellers' ballot lists that a poll result is based on, or None if any list or ballot is missing."""
@@ -289,21 +295,21 @@ class BallotCounter:
         return lists
 
     def _build_count_action(
-        self, ctx: ValidationContext, poll: PollState, ballot_box: BallotBox, lists: dict[bytes, BallotList]
+        self, validation: ValidationContext, poll: PollState, ballot_box: BallotBox, lists: dict[bytes, BallotList]
     ) -> Action:
         cache_key = frozenset((teller, ballot_list.list_hash) for teller, ballot_list in lists.items())
         if cache_key not in ballot_box.count_actions:
             if len(ballot_box.count_actions) == MAX_CACHED_COUNTS:
                 ballot_box.count_actions.clear()
-            ballots = _select_counted_ballots(ballot_box, lists.values(), len(ctx.state.tellers))
+            ballots = _select_counted_ballots(ballot_box, lists.values(), len(validation.state.tellers))
             ballot_box.count_actions[cache_key] = build_count_action(poll, sorted(cache_key), ballots)
         return ballot_box.count_actions[cache_key]
 
 
-def list_polls_to_count(ctx: ValidationContext) -> list[PollState]:
+def list_polls_to_count(validation: ValidationContext) -> list[PollState]:
     """Return the polls whose ballots the tellers should have listed by now."""
-    polls = (poll for poll in ctx.state.polls.values() if poll.due_ms is not None)
-    return [poll for poll in polls if get_ballot_list_time_ms(poll, ctx.state) <= ctx.now_ms]
+    polls = (poll for poll in validation.state.polls.values() if poll.due_ms is not None)
+    return [poll for poll in polls if get_ballot_list_time_ms(poll, validation.state) <= validation.now_ms]
 
 
 def _select_latest_ballots(ballot_box: BallotBox) -> list[SignedStatement]:

@@ -167,16 +167,16 @@ def can_call_unprompted(state: CoopState, is_silent: Callable[[bytes], bool]) ->
     return 2 * sum(not is_silent(member_id) for member_id in rule.electorate) > len(rule.electorate)
 
 
-def has_stopped(ctx: ValidationContext, all_calls: Iterable[ReconveneCalls], own_id: bytes) -> bool:
+def has_stopped(validation: ValidationContext, all_calls: Iterable[ReconveneCalls], own_id: bytes) -> bool:
     """Return whether this node signs nothing further in the old teller epoch.
 
     That lasts until the next finalized block: members who replace their calls may already have been counted in a group.
     """
-    if ctx.tx.meta.get(STOPPED_AT_KEY) == ctx.state.block_id:
+    if validation.tx.meta.get(STOPPED_AT_KEY) == validation.state.block_id:
         return True
-    must_stop = any(calls.must_stop(own_id, ctx.now_ms) for calls in all_calls)
+    must_stop = any(calls.must_stop(own_id, validation.now_ms) for calls in all_calls)
     if must_stop:
-        ctx.tx.meta.set(STOPPED_AT_KEY, ctx.state.block_id)
+        validation.tx.meta.set(STOPPED_AT_KEY, validation.state.block_id)
     return must_stop
 
 

@@ -134,21 +134,25 @@ class TrusteeService:
         """Drop all cached state."""
         self._board = TrusteeBoard()
 
-    def publish_messages(self, ctx: ValidationContext, own_id: bytes) -> Iterator[GossipItem]:
+    def publish_messages(self, validation: ValidationContext, own_id: bytes) -> Iterator[GossipItem]:
         """Publish the message that each waiting poll needs from this member, as far as it can be made yet."""
-        return for_each_poll(ctx, list_waiting_polls(ctx.state), partial(self._publish_for_poll, ctx, own_id))
+        return for_each_poll(
+            validation, list_waiting_polls(validation.state), partial(self._publish_for_poll, validation, own_id)
+        )
 
-    def _publish_for_poll(self, ctx: ValidationContext, own_id: bytes, poll: PollState) -> Iterator[GossipItem]:
+    def _publish_for_poll(self, validation: ValidationContext, own_id: bytes, poll: PollState) -> Iterator[GossipItem]:
         secret = poll.require_secret()
-        if own_id not in list_participants(secret, ctx.state) or own_id in self._board.get_messages(ctx.tx, poll):
+        if own_id not in list_participants(secret, validation.state) or own_id in self._board.get_messages(
+            validation.tx, poll
+        ):
             return
-        if secret.step is SecretStep.DECRYPT and secret.deadline_ms <= ctx.now_ms:
+        if secret.step is SecretStep.DECRYPT and secret.deadline_ms <= validation.now_ms:
             return  # A block that this node lacks may have voided the vote, whose totals must stay secret.
-        step = self._board.load_step(ctx.tx, poll, ctx.state)
-        data = None if step is None else self.make_message(ctx.tx, step, own_id)
+        step = self._board.load_step(validation.tx, poll, validation.state)
+        data = None if step is None else self.make_message(validation.tx, step, own_id)
         if data is not None:
             fields = {"poll": poll.poll_id, "attempt": secret.attempt, "step": secret.step.value, "data": data}
-            yield self._publish(ctx.tx, TRUSTEE, fields)
+            yield self._publish(validation.tx, TRUSTEE, fields)
 
     def make_message(self, tx: Transaction, step: TrusteeStep, own_id: bytes) -> bytes | None:
         """Return this trustee's data for a step and store its secrets, or None if secrets or ballots are missing."""
@@ -166,45 +170,47 @@ class TrusteeService:
             trustee_secrets.save_secret(tx, poll_id, stored._replace(key_share=key_share))
         return data
 
-    def iter_step_actions(self, ctx: ValidationContext) -> Iterator[Action]:
+    def iter_step_actions(self, validation: ValidationContext) -> Iterator[Action]:
         """Yield an action for each step that the next block can end."""
-        return for_each_poll(ctx, list_waiting_polls(ctx.state), partial(self._end_step, ctx))
+        return for_each_poll(validation, list_waiting_polls(validation.state), partial(self._end_step, validation))
 
-    def _end_step(self, ctx: ValidationContext, poll: PollState) -> Iterator[Action]:
-        step = self._board.load_step(ctx.tx, poll, ctx.state)
+    def _end_step(self, validation: ValidationContext, poll: PollState) -> Iterator[Action]:
+        step = self._board.load_step(validation.tx, poll, validation.state)
         if step is None:
             return
-        messages = self._board.get_messages(ctx.tx, poll)
+        messages = self._board.get_messages(validation.tx, poll)
         try:
-            action = step.build_action(messages, is_overdue=step.secret.deadline_ms <= ctx.now_ms)
+            action = step.build_action(messages, is_overdue=step.secret.deadline_ms <= validation.now_ms)
         except ProtocolError as error:  # Takes a false count and a threshold of lying trustees.
             log.error("Cannot decrypt poll %s: %s", poll.poll_id.hex()[:8], error)
             return
         if action is not None:
             yield action
 
-    def can_accept(self, ctx: ValidationContext, action: Action) -> bool:
+    def can_accept(self, validation: ValidationContext, action: Action) -> bool:
         """Return whether a proposed action is right, and gives up on no trustee whose message this node holds."""
-        if not self._board.check_action(ctx.tx, ctx.state, action):
+        if not self._board.check_action(validation.tx, validation.state, action):
             return False
-        poll = ctx.state.polls[action["poll"]]
-        step = self._board.load_step(ctx.tx, poll, ctx.state)
+        poll = validation.state.polls[action["poll"]]
+        step = self._board.load_step(validation.tx, poll, validation.state)
         assert step is not None, "the action was checked against it"
-        found = (self._board.find_message(ctx.tx, poll.poll_id, message_id) for _, message_id in action["messages"])
+        found = (
+            self._board.find_message(validation.tx, poll.poll_id, message_id) for _, message_id in action["messages"]
+        )
         named = {message.member_id: message for message in filter(None, found)}
         return step.build_action(named, is_overdue=False) == action or (
-            step.build_action(self._board.get_messages(ctx.tx, poll) | named, is_overdue=True) == action
+            step.build_action(self._board.get_messages(validation.tx, poll) | named, is_overdue=True) == action
         )
 
-    def check_certificate(self, ctx: ValidationContext, certificate: FinalityCertificate) -> None:
+    def check_certificate(self, validation: ValidationContext, certificate: FinalityCertificate) -> None:
         """Raise ProtocolError (wrong_count) if a signed key or totals contradict the trustee messages held here."""
         for action in _iter_step_actions(certificate):
             has_result = "keys" in action or "totals" in action
-            if has_result and self._board.check_action(ctx.tx, ctx.state, action) is False:
+            if has_result and self._board.check_action(validation.tx, validation.state, action) is False:
                 raise ProtocolError(RejectionReason.WRONG_COUNT, "the trustees' messages produce a different result")
 
     def on_finalized(
-        self, ctx: ValidationContext, certificate: FinalityCertificate, before: CoopState, own_id: bytes
+        self, validation: ValidationContext, certificate: FinalityCertificate, before: CoopState, own_id: bytes
     ) -> None:
         """Archive the trustee messages that blocks have named, and erase unused secrets. Call before pruning."""
         secrets = [poll.secret for poll in before.polls.values() if poll.secret is not None]
@@ -212,13 +218,13 @@ class TrusteeService:
         for action in _iter_step_actions(certificate):
             named_ids.update(message_id for _, message_id in action["messages"])
             if action["step"] == SecretStep.DECRYPT and "totals" not in action:
-                ctx.tx.poll_archive.delete_statements(action["poll"], BALLOT)
-                missed_counts.forget_missed_count(ctx.tx, action["poll"])
-        for item in ctx.tx.gossip_items.list_by_topic(TRUSTEE_TOPIC) if named_ids else ():
+                validation.tx.poll_archive.delete_statements(action["poll"], BALLOT)
+                missed_counts.forget_missed_count(validation.tx, action["poll"])
+        for item in validation.tx.gossip_items.list_by_topic(TRUSTEE_TOPIC) if named_ids else ():
             if item.item_id in named_ids:
                 message = statements.decode_statement(item.data)
-                ctx.tx.poll_archive.add_statements(message.fields["poll"], [message])
-        trustee_secrets.erase_unused_secrets(ctx.tx, ctx.state, own_id)
+                validation.tx.poll_archive.add_statements(message.fields["poll"], [message])
+        trustee_secrets.erase_unused_secrets(validation.tx, validation.state, own_id)
         self.reset_cache()
 
 

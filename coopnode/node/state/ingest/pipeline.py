@@ -17,7 +17,7 @@ from enum import Enum
 
 from msgspec import Struct
 
-from coopnode.node.state import local_coop_state as core_membership
+from coopnode.node.state import local_coop_state
 from coopnode.node.state.ingest import statement_rules
 from coopnode.node.state.ingest.consensus_message_limits import ConsensusVoteLimiter
 from coopnode.node.state.ingest.stats import IngestStats
@@ -119,7 +119,7 @@ class IngestPipeline:
         self.stats = IngestStats()
         self._vote_limiter: ConsensusVoteLimiter | None = None
         self._last_retry_ms = 0
-        self._last_retry_membership: LocalCoopView | None = None
+        self._last_retry_coop: LocalCoopView | None = None
         self._has_new_dependency = False
         """Whether a proposal or invitation has arrived that deferred items may depend on."""
 
@@ -190,10 +190,10 @@ class IngestPipeline:
         now_ms = self._now_ms()
         interval_elapsed = abs(now_ms - self._last_retry_ms) >= DEFERRED_RETRY_INTERVAL_MS
         if not self._deferred or not (
-            interval_elapsed or self._has_new_dependency or self.coop is not self._last_retry_membership
+            interval_elapsed or self._has_new_dependency or self.coop is not self._last_retry_coop
         ):
             return []
-        self._last_retry_membership = self.coop
+        self._last_retry_coop = self.coop
         self._last_retry_ms = now_ms
         self._has_new_dependency = False
         deferred = list(self._deferred.items())
@@ -362,7 +362,7 @@ class IngestPipeline:
         _check_identity_quota(statement, tx.gossip_items.list_by_kind(ItemKind.IDENTITY, member_id))
         self._store_item(tx, ItemKind.IDENTITY, statement.statement_id, statement.statement_id, member_id, data)
         self.change_count += 1
-        self.coop = coop.with_identities({**coop.identities, **core_membership.load_identities(tx, coop, member_id)})
+        self.coop = coop.with_identities({**coop.identities, **local_coop_state.load_identities(tx, coop, member_id)})
         if self.coop.get_identity(member_id) != coop.get_identity(member_id):
             self.reverify_member(tx, member_id)
         item = GossipItem(ItemKind.IDENTITY, statement.statement_id, data, member_id)

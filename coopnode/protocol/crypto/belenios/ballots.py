@@ -77,7 +77,7 @@ def decode_ciphertexts(data: bytes) -> list[Ciphertext]:
 def make_ballot(election: Election, owner: BallotOwner, selected: Collection[int] | None, seed: bytes) -> bytes:
     """Encrypt a choice: the indexes of the selected answers, or None to abstain.
 
-    Whoever knows `seed` can read the ballot, so use a fresh one and forget it. Reusing it is otherwise harmless: the
+    `seed` reveals the content of the ballot, so use a fresh one and forget it. Reusing it is otherwise harmless: the
     voter's ballots then share their credential, but nothing else.
 
     Raises:

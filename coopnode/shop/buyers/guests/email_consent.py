@@ -13,8 +13,8 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from coopnode.common.errors import NotFoundError
-from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
+from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.shop.buyers.guests import email_quotas
@@ -127,5 +127,5 @@ def _has_current_tag(context: NodeContext, code: str) -> bool:
 
 def _make_code(context: NodeContext, purpose: EmailLinkPurpose, subscription: EmailSubscription) -> str:
     data = bytes.fromhex(subscription.address_key) + subscription.subscription_id
-    mac = bytes.fromhex(keystore.derive_secret(context.keys, f"email link {purpose} {data.hex()}"))[:KEY_BYTES]
+    mac = bytes.fromhex(derive_secret(context.keys, f"email link {purpose} {data.hex()}"))[:KEY_BYTES]
     return urlsafe_b64encode(data + mac).decode().rstrip("=")

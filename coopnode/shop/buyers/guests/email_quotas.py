@@ -18,9 +18,10 @@ from coopnode.common.config import DEFAULT_GUEST_CHECKOUTS_PER_HOUR
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.quotas import Quota
-from coopnode.node.state import keystore, refusals
+from coopnode.node.state import refusals
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.refusals import RefusalKind
+from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS, HOUR_MS
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
@@ -77,7 +78,7 @@ def hash_address(context: NodeContext, address: str) -> str:
     """Return the key of a normalized address. Case and a "+" suffix do not make it a different one."""
     name, _, host = address.casefold().rpartition("@")
     mailbox = name.partition("+")[0]
-    return keystore.derive_secret(context.keys, f"email address {mailbox}@{host}")[: 2 * KEY_BYTES]
+    return derive_secret(context.keys, f"email address {mailbox}@{host}")[: 2 * KEY_BYTES]
 
 
 def _hash_recipient(context: NodeContext, address: str) -> str:
@@ -89,7 +90,7 @@ def _hash_recipient(context: NodeContext, address: str) -> str:
 def identify_client(context: NodeContext) -> str:
     """Return the current HTTP client as a sender; "" for this machine, which has no quota of its own."""
     return pseudonymize(
-        current_client.get(), lambda name: keystore.derive_secret(context.keys, f"email sender {name}")[:KEY_BYTES]
+        current_client.get(), lambda name: derive_secret(context.keys, f"email sender {name}")[:KEY_BYTES]
     )
 
 
@@ -159,7 +160,7 @@ def reserve_repeat(tx: Transaction, context: NodeContext, address: str, content:
     table = tx.table(EmailSubscriptionTable)
     address_key = _hash_recipient(context, address)
     now_ms = context.env.now_ms()
-    content_key = keystore.derive_secret(context.keys, f"email content {address} {content}")[: 2 * KEY_BYTES]
+    content_key = derive_secret(context.keys, f"email content {address} {content}")[: 2 * KEY_BYTES]
     if table.count_reservations([_REPEAT], [content_key], now_ms - HOUR_MS, address_key)[1] >= MAX_REPEATS_PER_HOUR:
         return False
     table.add_reservation(_REPEAT, address_key, content_key, now_ms)

@@ -156,9 +156,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     yield web.get(rendering.CART_PATH, show_cart)
     yield web.post(rendering.CART_PATH, add_to_cart)
-    yield web.get(
-        f"{rendering.CART_PATH}/add", add_to_cart, allow_head=False
-    )  # from a storefront embedded in another site
+    # From a storefront embedded in another site.
+    yield web.get(f"{rendering.CART_PATH}/add", add_to_cart, allow_head=False)
     yield web.post(f"{rendering.CART_PATH}/update", update_cart)
 
 

@@ -1,1 +1,1 @@
-"""The public pages for legal."""
+"""The public pages for legal texts and withdrawals."""

@@ -22,14 +22,11 @@ from coopnode.protocol.decimals import Quantity
 from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument
 from coopnode.shop.orders import rpc_schemas
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
-from coopnode.shop.orders.cli.order_actions import (
+from coopnode.shop.orders.cli.order_actions import address_options, order, parse_address_options, parse_sku_quantity
+from coopnode.shop.orders.cli.order_output import (
     BUYER,
     SELLER,
     SHORT_ID_LENGTH,
-    address_options,
-    order,
-    parse_address_options,
-    parse_sku_quantity,
     print_action_result,
     print_amendment,
     print_order,

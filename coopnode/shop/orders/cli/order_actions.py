@@ -9,10 +9,8 @@ import click
 
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import format_month
 from coopnode.common.inputs import parse_date_ms
-from coopnode.common.money import format_minor, parse_price_input, parse_tax_rate_input
-from coopnode.common.units import get_unit_symbol
+from coopnode.common.money import parse_price_input, parse_tax_rate_input
 from coopnode.node.cli import output
 from coopnode.node.cli.context import CliContext, F, add_command, with_examples
 from coopnode.node.cli.operations import add_operation
@@ -28,14 +26,11 @@ from coopnode.shop.invoices.rpc_schemas import (
     VoidInvoice,
 )
 from coopnode.shop.orders import rpc_schemas
-from coopnode.shop.orders.schemas import AmendmentSchema, PostalAddress, QuoteSchema
+from coopnode.shop.orders.cli.order_output import BUYER, SELLER, print_action_result
+from coopnode.shop.orders.schemas import PostalAddress
 
-SHORT_ID_LENGTH = 8
-"""Length of the ID prefix that identifies an order without a number."""
 DEPOSIT_SUFFIX = ":deposit"
 """Appended to a SKU to name its deposit, for returning empty containers."""
-SELLER = "seller"
-BUYER = "buyer"
 _ADDRESS_OPTIONS = {
     "name": "person or company",
     "address": "street and number",
@@ -44,20 +39,6 @@ _ADDRESS_OPTIONS = {
     "region": "state or province code, such as NY",
     "country": "country name or two-letter code",
 }
-_EVENTS_WITH_AMOUNTS = frozenset(
-    {
-        "accept",
-        "amend",
-        "invoice",
-        "credit_note",
-        "place_order",
-        "confirm_payment",
-        "shipment",
-        "report_payment",
-        "refund",
-    }
-)
-"""Order events for which the node computes amounts, which the command then prints."""
 _DEFAULT_QUANTITIES: dict[str, Callable[[rpc_schemas.OrderLineView], Quantity]] = {
     "accept": lambda line: line.ordered,
     "cancel": lambda line: line.unfulfilled,
@@ -431,158 +412,6 @@ def parse_sku_quantity(text: str) -> tuple[str, Quantity | None]:
     if sku and re.fullmatch(r"[0-9]{1,12}(\.[0-9]{1,9})?", quantity):
         return sku, decode_decimal(quantity)
     return text, None
-
-
-def print_action_result(view: rpc_schemas.OrderView, action: str) -> None:
-    """Print the order event that was just recorded and the order's new status."""
-    output.exit_if_json(view)
-    from coopnode.shop.orders import descriptions
-
-    own_events = [event for event in view.history if event.action == action and event.side == view.side]
-    if own_events and action in _EVENTS_WITH_AMOUNTS:
-        output.print_line(f"{own_events[-1].description}.")
-    next_action = descriptions.get_next_action_label(view.next_action)
-    status = f"{_format_order_label(view)}: {descriptions.get_status_label(view.display_status)}."
-    output.print_line(f"{status} Next: {next_action.lower()}." if next_action else status)
-
-
-def print_order(view: rpc_schemas.OrderView) -> None:
-    """Print an order in full."""
-    from coopnode.protocol.orders.models import EXPORT
-    from coopnode.shop.orders import descriptions
-
-    output.print_line(f"{_format_order_label(view)}, {view.side}: {descriptions.get_status_label(view.display_status)}")
-    counterparty = "Buyer" if view.side == SELLER else "Seller"
-    customer = view.customer
-    output.print_line(f"{counterparty}: {view.member_name} ({view.member[:12]})")
-    for text in filter(None, (customer.name, customer.phone, customer.email)):
-        output.print_line(f"   {text}")
-    for label, address in (("Ship to", customer.shipping_address), ("Bill to", customer.billing_address)):
-        if address is not None:
-            parts = (address.name, *address.street.splitlines(), f"{address.postcode} {address.city}", address.country)
-            output.print_line(f"{label}: {', '.join(filter(None, map(str.strip, parts)))}")
-    if view.delivery_date:
-        output.print_line(f"Delivery or pickup day: {view.delivery_date} {view.delivery_hours}".rstrip())
-    for stop in view.pickups:
-        goods = ", ".join(f"{quantity} x {title}" for title, quantity in stop.goods)
-        details = (stop.member_name, stop.address, f"order {stop.number}", stop.status, stop.date, goods)
-        output.print_line(f"Stop: {'; '.join(filter(None, details))}")
-    if view.tax_exemption == EXPORT:
-        output.print_line("Tax exempt: export from the European Union. Keep proof of export.")
-    elif view.tax_exemption:
-        output.print_line(
-            f"Reverse charge to the business with VAT ID {view.vat_id}. Verify that the ID belongs to the buyer."
-        )
-    _print_amounts(view)
-    _print_payment(view)
-    output.print_lines(view.warnings)
-    if view.pending_amendment:
-        output.print_line("\nThis change is waiting for the buyer's consent:")
-        print_amendment(view.pending_amendment)
-    output.print_line()
-    for event in view.history:
-        author = "you" if event.side == view.side else counterparty.lower()
-        output.print_line(f"{output.format_time(event.sent_at_ms)[:16]}  {author}: {event.description}")
-        for text in filter(None, (*event.text.splitlines(), event.rejection_description)):
-            output.print_line(f"{'':18}{text}")
-    for message in view.pending_messages:
-        output.print_line(str(message.description))
-
-
-def print_amendment(amendment: AmendmentSchema) -> None:
-    """Print what an amendment changes."""
-    rows = [
-        (f"{line.title}: {line.previous_quantity} -> {line.quantity} at {line.unit_price.text}", line.amount)
-        for line in amendment.lines
-    ]
-    others = (("Discount", amendment.discount), ("Shipping", amendment.shipping_fee))
-    rows += [
-        *((label, amount) for label, amount in others if amount.before != amount.after),
-        ("Total", amendment.total),
-    ]
-    output.print_table(("item", ">before", ">after"), ((label, a.before.text, a.after.text) for label, a in rows))
-    if amendment.reason:
-        output.print_line(f"Reason: {amendment.reason}")
-
-
-def _print_amounts(view: rpc_schemas.OrderView) -> None:
-    """Print an order's lines, its total and how it is paid."""
-    if view.lines:
-        columns = (">quantity", "sku", "product", ">unit price", ">total", ">shipped", ">received", ">returned")
-        output.print_table(columns, map(_format_line, view.lines))
-    for discount in view.discounts:
-        output.print_line(f"{discount.reason or 'Discount'}: {discount.amount.text}")
-    if method := view.shipping_method:
-        output.print_line(f"Delivery: {method.name}, {method.fee.text if method.fee.minor else 'free of charge'}")
-    if view.total:
-        shown_minor = sum(line.amount.minor for line in view.lines) + sum(row.amount.minor for row in view.discounts)
-        if (added_minor := view.total.minor - shown_minor - (method.fee.minor if method else 0)) > 0:
-            output.print_line(f"Tax on net prices: {format_minor(added_minor, view.currency)}")
-        paid_text = f", paid {view.paid.text}" if view.paid and view.paid.minor else ""
-        paid_text += f", refunded {view.refunded.text}" if view.refunded and view.refunded.minor else ""
-        output.print_line(f"{'Total' if method else 'Goods'} {view.total.text}{paid_text}")
-    if view.purchase_order_number:
-        output.print_line(f"Purchase order: {view.purchase_order_number}")
-    if view.quote and view.status == "quoted":
-        _print_quote(view, view.quote)
-    if view.on_statement:
-        month = view.statement_month
-        period = format_month(month) if month else "the month of delivery"
-        output.print_line(f"Settled through the co-op's statement for {period}; no separate payment is needed.")
-    if fee := view.coop_fee:
-        label = f"Co-op fee paid by {fee.payer_name}" if fee.payer_name else "Your co-op fee"
-        output.print_line(f"{label}: {fee.text} ({fee.fee_bp / 100:g} %)")
-
-
-def _print_payment(view: rpc_schemas.OrderView) -> None:
-    """Print an order's payment status, and how to pay the rest."""
-    payment = view.payment
-    if not payment.status:
-        return
-    method = f" ({payment.method.name})" if payment.method else ""
-    amount = f", {payment.amount_due.text} due" if payment.amount_due else ""
-    due = f" by {output.format_time(payment.due_ms)[:10]}" if payment.due_ms else ""
-    if not due and payment.amount_due and payment.method and payment.method.due_days:
-        due = f" in {output.pluralize(payment.method.due_days, 'day')}"
-    output.print_line(f"Payment{method}: {payment.status.replace('_', ' ')}{amount}{due}")
-    details = [f"{price.text} arrived in the wrong currency and is due back." for price in payment.other_currencies]
-    if payment.is_test:
-        details.append("Test mode: no real money is paid on this order's payment page.")
-    if account := payment.account:
-        details.append(f"Pay to {account.name}, IBAN {account.iban} {account.bic}".rstrip())
-    if payment.url:
-        details.append(f"Pay at {payment.url}")
-    if payment.amount_due and payment.reference:
-        details.append(f"Reference: {payment.reference}")
-    if view.stripe and view.stripe.pending_refund:
-        details.append(f"A refund of {view.stripe.pending_refund.text} is waiting for Stripe's confirmation.")
-    if view.stripe and view.stripe.problem:
-        details.append(str(view.stripe.problem))
-    for text in details:
-        output.print_line(f"   {text}")
-
-
-def _print_quote(view: rpc_schemas.OrderView, quote: QuoteSchema) -> None:
-    """Print a quote's total for each shipping method."""
-    for method in quote.shipping_methods:
-        output.print_line(f"   {method.total.text} with shipping method '{method.name}'")
-    if quote.payment_methods:
-        output.print_line(f"Payment methods: {', '.join(option.name for option in quote.payment_methods)}")
-    if quote.reserved_until_ms:
-        output.print_line(f"Reserved until {output.format_time(quote.reserved_until_ms)[:16]}.")
-    if view.side == BUYER:
-        name = quote.shipping_methods[0].name
-        output.print_line(f"To accept: `coopnode order place {view.id[:SHORT_ID_LENGTH]} --shipping '{name}'`")
-
-
-def _format_line(line: rpc_schemas.OrderLineView) -> tuple[object, ...]:
-    progress = (quantity or "" for quantity in (line.fulfilled, line.received, line.returned))
-    quantity = f"{line.quantity} {get_unit_symbol(line.unit)}".rstrip()
-    return quantity, line.sku, line.title, line.unit_price.text, line.amount.text, *progress
-
-
-def _format_order_label(view: rpc_schemas.OrderView) -> str:
-    return f"Order {view.number or view.id[:SHORT_ID_LENGTH]}"
 
 
 add_operation(order, rpc_schemas.EraseCustomerData, _print_customer_erasure, "2027-00012")

@@ -31,7 +31,7 @@ from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.server.api import catalog as catalog_api
 from coopnode.node.server.headers import HOME_PAGE_KEY
 from coopnode.node.server.middleware.rate_limit import get_client_key
-from coopnode.node.server.services import listing_lookup as listing_service
+from coopnode.node.server.services import listing_lookup
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart.models import CartItem, ShoppingCart
@@ -113,7 +113,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "location_text": "" if is_member_id(params.near) else params.near,
                 "distances_km": WITHIN_KM if node.indexer.locations else (),
                 "coverage": catalog.get_coverage(),
-                "note": listing_service.get_outage_note(node),
+                "note": listing_lookup.get_outage_note(node),
                 "categories": ()
                 if results.products
                 else list_result_categories(catalog.categories, services.search.search(tx, SearchQuery(limit=1))),
@@ -146,7 +146,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "listing": reference,
                 "breadcrumbs": list(map(to_link, catalog.list_listing_categories(reference))),
                 "is_comparison": True,
-                "note": listing_service.get_outage_note(node),
+                "note": listing_lookup.get_outage_note(node),
             }
 
         return await render_page(node, request, "shop/product.html", build, cacheable=True)
@@ -157,7 +157,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         referral = get_referral(request, node.context)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            listing = listing_service.require_listing(catalog, member_id, sku)
+            listing = listing_lookup.require_listing(catalog, member_id, sku)
             # A storefront shows only what its owner has chosen, and so no other sellers' offers.
             comparison = None if referral else _compare_listing(services.search, tx, listing)
             selection = ShoppingCart().add_items([CartItem(member_id, sku, 1)], referrer=referral)

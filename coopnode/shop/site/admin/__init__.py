@@ -1,1 +1,1 @@
-"""The member's admin pages under `/admin`."""
+"""The dashboard and settings under `/admin`, and what all admin pages share."""

@@ -30,7 +30,8 @@ from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.headers import mark_no_store
 from coopnode.node.server.middleware.rate_limit import get_client_address
 from coopnode.node.server.request_bodies import MAX_BODY_BYTES, read_posted_form
-from coopnode.node.state import destinations, keystore
+from coopnode.node.state import destinations
+from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.node.storage import Transaction
 from coopnode.shop.site import csrf, rendering
 from coopnode.shop.site.admin.forms import FormErrors
@@ -327,17 +328,15 @@ class AdminAuth:
             return ""
         context = self.node.context
         label = self._get_form_label(request)
-        data = keystore.encrypt_secret(context.keys, msgspec.json.encode(form), label, context.env.random_bytes)
+        data = encrypt_secret(context.keys, msgspec.json.encode(form), label, context.env.random_bytes)
         return base64.urlsafe_b64encode(data).decode()
 
     def _restore_form(self, request: web.Request, saved_form: str) -> Form:
         try:
             data = base64.urlsafe_b64decode(saved_form)
             label = self._get_form_label(request)
-            return msgspec.json.decode(
-                keystore.decrypt_secret(self.node.context.keys, data, label), type=dict[str, str]
-            )
-        except (ValueError, keystore.SecretDecryptionError):
+            return msgspec.json.decode(decrypt_secret(self.node.context.keys, data, label), type=dict[str, str])
+        except (ValueError, SecretDecryptionError):
             raise admin_sessions.session_expired_error() from None
 
     def _get_form_label(self, request: web.Request) -> str:

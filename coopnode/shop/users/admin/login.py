@@ -23,7 +23,8 @@ from coopnode.node.runtime.audit_schemas import AuditChannel, AuditOutcome
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.headers import mark_no_store
 from coopnode.node.server.middleware.rate_limit import get_client_address, get_client_key
-from coopnode.node.state import destinations, keystore
+from coopnode.node.state import destinations
+from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.shop.site import csrf
 from coopnode.shop.site.admin import auth
@@ -208,7 +209,7 @@ class Authenticator:
         return f"{device_id}.{self._sign_device(user, device_id)}"
 
     def _sign_device(self, user: UserRow, device_id: str) -> str:
-        return keystore.derive_secret(self._node.context.keys, f"device {user.user_id} {device_id}")
+        return derive_secret(self._node.context.keys, f"device {user.user_id} {device_id}")
 
     def _get_client(self, request: web.Request, user: UserRow | None) -> str | None:
         cookie = request.cookies.get(admin_sessions.get_device_cookie_name(self._node.context.member_id), "")

@@ -23,6 +23,7 @@ from coopnode.node.state import keystore, suspect_threads
 from coopnode.node.state.charter_presets import CHARTER_PRESETS
 from coopnode.node.state.context import open_context
 from coopnode.node.state.publisher import NUMBER_SERIES_KEY, PublisherPhase
+from coopnode.node.state.vault import derive_secret
 from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.p2p.items import ItemKind
@@ -102,7 +103,7 @@ def test_unopposed_request_passes_while_the_shop_goes_on(
     found_coop(net, monkeypatch, size)
     context = net["anna"].context
     keys = context.keys
-    secret = keystore.derive_secret(context.keys, "order link")
+    secret = derive_secret(context.keys, "order link")
     new_key = ask_for_sheet(net)
     backup_secret = derive_backup_secret(keystore.parse_recovery_key(new_key))
     assert context.keys.backup_recipients == (derive_encryption_public_key(backup_secret), keys.backup_key)
@@ -116,7 +117,7 @@ def test_unopposed_request_passes_while_the_shop_goes_on(
     assert is_in_effect(net, new_key)
     assert get_alerts(net) == []
     assert_shop_goes_on(net)
-    assert (context.keys.signing_seed, keystore.derive_secret(context.keys, "order link")) == (
+    assert (context.keys.signing_seed, derive_secret(context.keys, "order link")) == (
         keys.signing_seed,
         secret,
     )

@@ -7,7 +7,8 @@ from collections.abc import Iterable
 from typing import Any, cast
 
 from coopnode.node.p2p.host import PeerHost
-from coopnode.node.p2p.messaging.delivery import RELAY_FETCH_PATH, MessageDeliveryService
+from coopnode.node.p2p.messaging.delivery import MessageDeliveryService
+from coopnode.node.p2p.messaging.http_requests import RELAY_FETCH_PATH
 from coopnode.node.p2p.peer_client import PeerClient, TunnelResponse
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage.tables.peers import PeerAddressRow

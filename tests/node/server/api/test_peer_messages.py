@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.node.p2p.messaging import addresses_and_relays, keys
-from coopnode.node.p2p.messaging.delivery import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.node.p2p.messaging.http_requests import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.node.p2p.peer_client import MSGPACK_CONTENT_TYPE
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import HaltReason

@@ -16,6 +16,7 @@ from coopnode.node.governance.operator_alerts import get_alerts
 from coopnode.node.governance.rpc_schemas import CreateProposal
 from coopnode.node.state import keystore
 from coopnode.node.state.local_coop_state import load_coop
+from coopnode.node.state.vault import decrypt_secret, derive_secret, encrypt_secret
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import EPOCHS_PER_KEY
@@ -133,11 +134,11 @@ def test_slow_clock_cannot_rewind_shared_minutes(net: InMemoryCoop) -> None:
 def test_stored_secrets_survive_a_recovery_but_derived_ones_change(net: InMemoryCoop) -> None:
     net.create_coop("anna")
     stolen = net["anna"].context.keys
-    ciphertext = keystore.encrypt_secret(stolen, b"password", "feed", os.urandom)
+    ciphertext = encrypt_secret(stolen, b"password", "feed", os.urandom)
     recover(net, "anna")
     current = net["anna"].context.keys
-    assert keystore.decrypt_secret(current, ciphertext, "feed") == b"password"
-    assert keystore.derive_secret(current, "webhook") != keystore.derive_secret(stolen, "webhook")
+    assert decrypt_secret(current, ciphertext, "feed") == b"password"
+    assert derive_secret(current, "webhook") != derive_secret(stolen, "webhook")
 
 
 @pytest.mark.parametrize("count", [2, 3, 4])
