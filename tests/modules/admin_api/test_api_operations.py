@@ -22,7 +22,7 @@ async def get_quantities(shop: ApiShop) -> dict[str, Any]:
 
 async def read_all_pages(shop: ApiShop, collection: str, query: str = "") -> list[Any]:
     rows = []
-    cursor = ""
+    cursor: str | None = ""
     while cursor is not None:
         page = await shop.json(f"GET /{collection}?cursor={quote(cursor)}&{query}")
         rows += page[collection]

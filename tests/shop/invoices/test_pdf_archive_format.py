@@ -13,10 +13,12 @@ from coopnode.shop.invoices.pdf_archive_format import fix_stream_endings
 
 def test_streams_end_on_a_new_line_and_keep_their_content() -> None:
     content = b"looks like PDF: /Length 1\n>>\nstream\nxendstream"
-    canvas = Canvas(io.BytesIO())
+    output = io.BytesIO()
+    canvas = Canvas(output)
     canvas.drawString(0, 0, "Invoice")
     canvas.setCatalogEntry("Metadata", PDFStream(PDFDictionary(), content, []))
-    pdf = fix_stream_endings(canvas.getpdfdata())
+    canvas.save()
+    pdf = fix_stream_endings(output.getvalue())
 
     assert pdf.count(b"\nendstream\nendobj") == pdf.count(b"endstream\nendobj") == 2
     assert b"stream\n" + content + b"\nendstream" in pdf

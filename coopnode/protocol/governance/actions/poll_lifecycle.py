@@ -37,7 +37,7 @@ from coopnode.protocol.governance.secret_ballots import elections, secrecy
 from coopnode.protocol.governance.secret_ballots.progress import SecretStep
 from coopnode.protocol.governance.state import DORMANT, CoopState
 from coopnode.protocol.governance.statements import PROPOSAL, SECOND, SignedStatement
-from coopnode.protocol.governance.tally import CountResult
+from coopnode.protocol.governance.tally import CountResult, CountRound
 from coopnode.protocol.limits import (
     MAX_COUNT_INDEX,
     MAX_OPEN_POLLS,
@@ -287,7 +287,7 @@ def decode_count_result(row: list[Any]) -> CountResult:
     """Decode the result of a ballot count from a block. Its shape must be validated first."""
     voters, abstain, passed, chosen, rounds = row
     return CountResult(
-        voters, abstain, passed, tuple(chosen), tuple((kind, *map(tuple, lists)) for kind, *lists in rounds)
+        voters, abstain, passed, tuple(chosen), tuple(CountRound(kind, *map(tuple, lists)) for kind, *lists in rounds)
     )
 
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import tally
-from coopnode.protocol.governance.tally import CountResult, PollQuestion
+from coopnode.protocol.governance.tally import CountResult, CountRound, PollQuestion
 from tests.protocol.builders import FAST_SETTINGS, raises_rejection
 from tests.protocol.tally_strategies import expand_ballots, make_question, vote_strategy
 
@@ -20,7 +20,7 @@ from tests.protocol.tally_strategies import expand_ballots, make_question, vote_
 
 def test_approval_elects_most_approved_options() -> None:
     count = tally.count_choices(make_question("approval", 4, seats=2), [[0, 1], [1], [1, 2], [2], "abstain"])
-    assert count == CountResult(5, 1, True, (1, 2), (("approvals", (), (1, 2), (1, 3, 2, 0)),))
+    assert count == CountResult(5, 1, True, (1, 2), (CountRound("approvals", (), (1, 2), (1, 3, 2, 0)),))
 
 
 def test_approval_tie_is_broken_by_lot() -> None:
@@ -44,7 +44,7 @@ def test_approval_ballot_must_be_sorted_list_of_valid_options(choice: Any) -> No
 def test_score_elects_highest_totals() -> None:
     ballots = expand_ballots([(2, [5, 3, 0]), (1, [0, 4, 3])])
     count = tally.count_choices(make_question("score", 3, seats=2), ballots)
-    assert count == CountResult(3, 0, True, (0, 1), (("scores", (), (0, 1), (10, 10, 3)),))
+    assert count == CountResult(3, 0, True, (0, 1), (CountRound("scores", (), (0, 1), (10, 10, 3)),))
 
 
 @pytest.mark.parametrize(
@@ -64,7 +64,7 @@ def test_score_tie_breaks(ballots: list[Any], lots: list[int], chosen: int, reas
 @pytest.mark.parametrize("method", ["score", "star"])
 def test_option_with_only_zero_scores_is_not_elected(method: str) -> None:
     zeros = tally.count_choices(make_question(method, 2), [[0, 0], [0, 0]])
-    assert zeros == CountResult(2, 0, False, (), (("scores", (), (), (0, 0)),))
+    assert zeros == CountResult(2, 0, False, (), (CountRound("scores", (), (), (0, 0)),))
     assert tally.count_choices(make_question(method, 2), [[0, 1], [0, 0]]).chosen == (1,)
 
 
