@@ -1,6 +1,6 @@
 """Hooks: the points at which one part of the program calls later ones without knowing them.
 
-Each hook is declared in the `hooks.py` of the lowest package that knows its types.
+Each hook is declared in the lowest package that knows its types. docs/development/extension-points.md lists them.
 """
 
 from __future__ import annotations

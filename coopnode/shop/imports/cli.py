@@ -20,7 +20,6 @@ from coopnode.node.cli.context import CliContext, define_command, is_interactive
 from coopnode.node.cli.option_types import CURRENCY
 from coopnode.shop.imports import pipeline as import_pipeline
 from coopnode.shop.imports import runner
-from coopnode.shop.imports.column_suggestions import suggest_mapping
 from coopnode.shop.imports.rpc_schemas import ExportInventory, GetLastImport, ImportPreview, ListingChange
 from coopnode.shop.imports.runner import ImportOptions, ImportOutcome
 
@@ -256,6 +255,7 @@ def choose_column_mapping(data_dir: DataDirectory, file: Path, changes: Sequence
     Raises InvalidInputError for an invalid mapping, and an error if the file is unreadable.
     """
     from coopnode.shop.imports import column_mapping
+    from coopnode.shop.imports.column_suggestions import suggest_mapping
     from coopnode.shop.imports.reader import has_vendor_format, open_table
 
     saved_mapping = import_pipeline.load_column_mappings(data_dir, file)

@@ -1251,7 +1251,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/shop/site/admin/auth.py",
         (
-            "request[_STATE_KEY].actor.require(permission)",
+            "state.actor.require(*list_required_permissions(operation))",
             "pass",
             "shop/site/test_access_control.py::test_every_admin_route_admits_only_its_roles",
         ),
