@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 
+@StoredIn("bank_transactions", key="id")
 class BankTransactionRow(NamedTuple):
     """A credit, or a debit that may concern an order."""
 
@@ -29,6 +31,7 @@ class BankTransactionRow(NamedTuple):
     review_reason: str
 
 
+@StoredIn("bank_allocations", key="transaction_id, number", renamed={"thread_id": "thread"})
 class BankAllocationRow(NamedTuple):
     """A part of a transaction that is recorded on an order. Undoing it adds another with the opposite sign."""
 
@@ -46,12 +49,11 @@ class BankTransactionTable(FeatureTable):
 
     def add(self, row: BankTransactionRow) -> None:
         """Insert a transaction."""
-        sql = "INSERT INTO bank_transactions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
-        self._execute(sql, (*row[:8], int(row.is_reversal), *row[9:]))
+        self._insert(row)
 
     def get(self, transaction_id: str) -> BankTransactionRow | None:
         """Return a transaction, or None."""
-        return self._get(_parse_row, "SELECT * FROM bank_transactions WHERE id = ?", (transaction_id,))
+        return self._select_one(BankTransactionRow, "WHERE id = ?", (transaction_id,))
 
     def set_status(self, transaction_id: str, status: str, review_reason: str = "") -> None:
         """Change a transaction's status."""
@@ -60,19 +62,19 @@ class BankTransactionTable(FeatureTable):
 
     def list_between(self, first_day: str, last_day: str) -> list[BankTransactionRow]:
         """Return the transactions booked between two ISO 8601 dates, inclusive."""
-        return self._select("booked_on BETWEEN ? AND ? ORDER BY booked_on, id", first_day, last_day)
+        return self._select_where("booked_on BETWEEN ? AND ? ORDER BY booked_on, id", first_day, last_day)
 
     def list_by_status(self, status: str, limit: int, offset: int) -> list[BankTransactionRow]:
         """Return the transactions with a status, newest first."""
-        return self._select("status = ? ORDER BY booked_on DESC, id LIMIT ? OFFSET ?", status, limit, offset)
+        return self._select_where("status = ? ORDER BY booked_on DESC, id LIMIT ? OFFSET ?", status, limit, offset)
 
     def list_by_review_reason(self, status: str, review_reason: str, limit: int) -> list[BankTransactionRow]:
         """Return transactions oldest first, with a day's credits before its debits, which may reverse them."""
         condition = "status = ? AND review_reason = ? ORDER BY booked_on, amount_minor < 0, id LIMIT ?"
-        return self._select(condition, status, review_reason, limit)
+        return self._select_where(condition, status, review_reason, limit)
 
-    def _select(self, condition: str, *values: object) -> list[BankTransactionRow]:
-        return self._list(_parse_row, f"SELECT * FROM bank_transactions WHERE {condition}", values)
+    def _select_where(self, condition: str, *values: object) -> list[BankTransactionRow]:
+        return self._select(BankTransactionRow, f"WHERE {condition}", values)
 
     def count_by_status(self) -> dict[str, int]:
         """Return the number of transactions for each status that occurs."""
@@ -80,7 +82,7 @@ class BankTransactionTable(FeatureTable):
 
     def add_allocation(self, row: BankAllocationRow) -> None:
         """Insert an allocation."""
-        self._execute("INSERT INTO bank_allocations VALUES (?, ?, ?, ?, ?)", tuple(row))
+        self._insert(row)
 
     def set_outcome(self, transaction_id: str, thread_id: bytes, outcome: str) -> None:
         """Change the outcome of a transaction's allocations to an order."""
@@ -89,10 +91,4 @@ class BankTransactionTable(FeatureTable):
 
     def list_allocations(self, transaction_id: str) -> list[BankAllocationRow]:
         """Return a transaction's allocations, oldest first."""
-        sql = "SELECT * FROM bank_allocations WHERE transaction_id = ? ORDER BY number"
-        return self._list(BankAllocationRow, sql, (transaction_id,))
-
-
-def _parse_row(*values: Any) -> BankTransactionRow:
-    row = BankTransactionRow(*values)
-    return row._replace(is_reversal=bool(row.is_reversal))
+        return self._select(BankAllocationRow, "WHERE transaction_id = ? ORDER BY number", (transaction_id,))

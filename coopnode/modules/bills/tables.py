@@ -51,7 +51,7 @@ class BillTable(FeatureTable):
     def add(self, record: BillRecord) -> bool:
         """Store a record and return whether it is new."""
         values = record.thread_id, json.encode(record)
-        return self._execute("INSERT OR IGNORE INTO bills VALUES (?, ?)", values).rowcount > 0
+        return self._execute("INSERT OR IGNORE INTO bills (thread, record) VALUES (?, ?)", values).rowcount > 0
 
     def list_all(self) -> list[BillRecord]:
         """Return all records, oldest first."""

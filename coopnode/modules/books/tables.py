@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from coopnode.modules.books.rpc_schemas import BookEntry
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import build_upsert
 
 
 class BookTable(FeatureTable):
@@ -17,8 +18,10 @@ class BookTable(FeatureTable):
     def add(self, entries: Iterable[BookEntry], event_counts: Mapping[bytes, int]) -> None:
         """Store the entries that are new, and the event counts of the sales that have no others."""
         rows = [(entry.id, str(entry.day), entry.party, json.encode(replace(entry, party=""))) for entry in entries]
-        self._execute_many("INSERT OR IGNORE INTO book_entries VALUES (?, ?, ?, ?)", rows)
-        self._execute_many("INSERT OR REPLACE INTO book_orders VALUES (?, ?)", list(event_counts.items()))
+        self._execute_many("INSERT OR IGNORE INTO book_entries (id, booked_on, party, entry) VALUES (?, ?, ?, ?)", rows)
+        self._execute_many(
+            build_upsert("book_orders", key=("thread",), columns=("event_count",)), list(event_counts.items())
+        )
 
     def list_entries(self) -> list[BookEntry]:
         """Return all entries."""

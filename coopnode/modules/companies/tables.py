@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import astuple, dataclass, replace
+from dataclasses import dataclass
 from enum import IntFlag, StrEnum
-from typing import Any
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 _COMPANY_TABLES = ("companies", "company_users", "company_cost_centers", "company_purchases", "company_past_orders")
 
@@ -29,6 +29,7 @@ class PurchaseStatus(StrEnum):
     WITHDRAWN = "withdrawn"
 
 
+@StoredIn("companies", key="account_id")
 @dataclass(frozen=True, slots=True)
 class CompanyRow:
     """A company with its billing data."""
@@ -57,6 +58,7 @@ class CompanyRow:
     """Of its spending limits and budgets."""
 
 
+@StoredIn("company_users", key="account_id, email")
 @dataclass(frozen=True, slots=True)
 class CompanyUserRow:
     """A user of a company, or an invitation to become one."""
@@ -77,6 +79,7 @@ class CompanyUserRow:
     """1 if the user may know the current PunchOut secret."""
 
 
+@StoredIn("company_purchases", key="cart_id")
 @dataclass(frozen=True, slots=True)
 class PurchaseRow:
     """One checkout by a company's user, which becomes one order per seller once it is approved."""
@@ -105,24 +108,21 @@ class PurchaseRow:
 class CompanyTable(FeatureTable):
     """Access to `companies` and the `company_*` tables."""
 
-    def _replace(self, table: str, row: tuple[Any, ...]) -> None:
-        self._execute(f"INSERT OR REPLACE INTO {table} VALUES ({', '.join('?' * len(row))})", row)
-
     def save(self, company: CompanyRow) -> None:
         """Insert or replace a company."""
-        self._replace("companies", astuple(company))
+        self._save(company)
 
     def get(self, account_id: int) -> CompanyRow | None:
         """Return the company that a buyer account is, or None for a personal account."""
-        return self._get(CompanyRow, "SELECT * FROM companies WHERE account_id = ?", (account_id,))
+        return self._select_one(CompanyRow, "WHERE account_id = ?", (account_id,))
 
     def find(self, customer_id: bytes) -> CompanyRow | None:
         """Return the company with this key, or None if this is not its home node."""
-        return self._get(CompanyRow, "SELECT * FROM companies WHERE customer_id = ? ORDER BY 1", (customer_id,))
+        return self._select_one(CompanyRow, "WHERE customer_id = ? ORDER BY account_id", (customer_id,))
 
     def list_all(self) -> list[CompanyRow]:
         """Return all companies, by name."""
-        return self._list(CompanyRow, "SELECT * FROM companies ORDER BY name, account_id")
+        return self._select(CompanyRow, "ORDER BY name, account_id")
 
     def delete(self, account_id: int) -> None:
         """Delete what this class stores for a company."""
@@ -133,7 +133,7 @@ class CompanyTable(FeatureTable):
 
     def save_user(self, user: CompanyUserRow) -> None:
         """Insert or replace a user or an invitation."""
-        self._replace("company_users", (user.account_id, user.email, int(user.roles), *astuple(user)[3:]))
+        self._save(user)
 
     def get_user(self, user_id: int) -> CompanyUserRow | None:
         """Return a buyer's place in a company, or None if they have none."""
@@ -152,8 +152,7 @@ class CompanyTable(FeatureTable):
         return self._select_users("user_id IS NULL AND email = ?", email)
 
     def _select_users(self, condition: str, value: object) -> list[CompanyUserRow]:
-        rows = self._execute(f"SELECT * FROM company_users WHERE {condition} ORDER BY email, account_id", (value,))
-        return [CompanyUserRow(row[0], row[1], CompanyRole(row[2]), *row[3:]) for row in rows]
+        return self._select(CompanyUserRow, f"WHERE {condition} ORDER BY email, account_id", (value,))
 
     def delete_user(self, account_id: int, email: str) -> None:
         """Delete a user's place in a company, or an invitation."""
@@ -163,7 +162,9 @@ class CompanyTable(FeatureTable):
 
     def save_cost_center(self, account_id: int, name: str, monthly_budget_minor: int | None) -> None:
         """Insert or replace a cost center."""
-        self._replace("company_cost_centers", (account_id, name, monthly_budget_minor))
+        self._upsert(
+            "company_cost_centers", {"account_id": account_id, "name": name}, monthly_budget_minor=monthly_budget_minor
+        )
 
     def list_cost_centers(self, account_id: int) -> dict[str, int | None]:
         """Return the monthly budget in minor units, or None, of each cost center by name."""
@@ -178,7 +179,7 @@ class CompanyTable(FeatureTable):
 
     def save_purchase(self, purchase: PurchaseRow) -> None:
         """Insert or replace a purchase."""
-        self._replace("company_purchases", tuple(v.value if isinstance(v, StrEnum) else v for v in astuple(purchase)))
+        self._save(purchase)
 
     def get_purchase(self, cart_id: bytes | None) -> PurchaseRow | None:
         """Return the purchase with this checkout ID, or None if the checkout is not a company's."""
@@ -196,8 +197,7 @@ class CompanyTable(FeatureTable):
         return self._select_purchases(condition, account_id, decided_since_ms)
 
     def _select_purchases(self, condition: str, *values: object) -> list[PurchaseRow]:
-        rows = self._execute(f"SELECT * FROM company_purchases WHERE {condition} ORDER BY number DESC, cart_id", values)
-        return [replace(PurchaseRow(*row), status=PurchaseStatus(row[3])) for row in rows]
+        return self._select(PurchaseRow, f"WHERE {condition} ORDER BY number DESC, cart_id", values)
 
     def get_last_purchase_number(self, account_id: int) -> int:
         """Return the number of a company's latest purchase, or 0."""
@@ -208,7 +208,9 @@ class CompanyTable(FeatureTable):
 
     def save_past_order(self, account_id: int, thread_id: bytes, summary: bytes, documents: bytes) -> None:
         """Insert or replace an imported order, as JSON."""
-        self._replace("company_past_orders", (account_id, thread_id, summary, documents))
+        self._upsert(
+            "company_past_orders", {"account_id": account_id, "thread": thread_id}, summary=summary, documents=documents
+        )
 
     def list_past_orders(self, account_id: int) -> list[bytes]:
         """Return the summaries of a company's imported orders."""

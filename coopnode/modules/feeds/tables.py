@@ -7,12 +7,12 @@ never overwrite each other and deletions at the source can be detected.
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
-from typing import Any
+from dataclasses import dataclass
 
 from coopnode.common.i18n import Message
 from coopnode.node.storage.feature_table import FeatureTable
 from coopnode.node.storage.import_draft import ImportDraft
+from coopnode.node.storage.rows import StoredIn
 from coopnode.node.storage.tables.jobs import decode_error, encode_error
 from coopnode.node.storage.tables.pending_edits import PendingEditRow
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -23,6 +23,7 @@ MAX_RUNS_PER_FEED = 200
 _KEYS_PER_QUERY = 250
 
 
+@StoredIn("feeds", key="name", encoders={"last_error": encode_error}, decoders={"last_error": decode_error})
 @dataclass(frozen=True, slots=True)
 class FeedRow:
     """The configuration and status of a feed, which imports listings from an external source."""
@@ -50,26 +51,15 @@ class FeedTable(FeatureTable):
 
     def save(self, row: FeedRow) -> None:
         """Insert or replace an import feed's configuration and status."""
-        values = (
-            row.name,
-            row.settings,
-            row.secret,
-            row.paused,
-            row.next_run_ms,
-            row.failures,
-            row.source_version,
-            encode_error(row.last_error),
-            row.pending_confirmation,
-        )
-        self._execute("INSERT OR REPLACE INTO feeds VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", values)
+        self._save(row)
 
     def get(self, name: str) -> FeedRow | None:
         """Return an import feed by name, or None."""
-        return self._get(_parse_row, "SELECT * FROM feeds WHERE name = ?", (name,))
+        return self._select_one(FeedRow, "WHERE name = ?", (name,))
 
     def list_all(self) -> list[FeedRow]:
         """Return all import feeds, sorted by name."""
-        return self._list(_parse_row, "SELECT * FROM feeds ORDER BY name")
+        return self._select(FeedRow, "ORDER BY name")
 
     def delete(self, name: str) -> None:
         """Delete an import feed with its run log, its record ownership and its queue of sales to report."""
@@ -167,7 +157,3 @@ class FeedTable(FeatureTable):
     def list_runs(self, name: str, limit: int) -> list[str]:
         """Return an import feed's latest run reports as JSON, newest first."""
         return self._list(str, "SELECT report FROM feed_runs WHERE feed = ? ORDER BY id DESC LIMIT ?", (name, limit))
-
-
-def _parse_row(*row: Any) -> FeedRow:
-    return replace(FeedRow(*row), paused=bool(row[3]), last_error=decode_error(row[7]))

@@ -8,10 +8,11 @@ rebuilt from the entries.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import astuple, dataclass
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 _SELECT_ENTRIES = "SELECT entry_id, data, payload FROM room_entries"
 
@@ -25,6 +26,7 @@ class StoredRoomEntry(NamedTuple):
     """The private content, or None if it is withheld from this node."""
 
 
+@StoredIn("room_seats", key="room, seat", renamed={"room_id": "room"})
 @dataclass(frozen=True, slots=True)
 class RoomSummaryRow:
     """The status of a goal room for one participant on this node."""
@@ -44,6 +46,7 @@ class RoomSummaryRow:
     changed_ms: int
 
 
+@StoredIn("room_guests", key="token_hash", renamed={"room_id": "room"})
 @dataclass(frozen=True, slots=True)
 class RoomGuestRow:
     """A guest (a buyer without an account) who takes part in a goal room through this node."""
@@ -56,6 +59,7 @@ class RoomGuestRow:
     email: str
 
 
+@StoredIn("room_testimonials", key="key")
 class ArchivedTestimonialRow(NamedTuple):
     """A buyer's testimonial that is retained after its goal room is deleted."""
 
@@ -74,8 +78,9 @@ class GoalRoomTable(FeatureTable):
         """Store a goal room event, or add the content to one stored without it. Return whether anything changed."""
         return bool(
             self._execute(
-                "INSERT INTO room_entries VALUES (?, ?, ?, ?, ?) ON CONFLICT (entry_id) DO UPDATE"
-                " SET payload = excluded.payload WHERE room_entries.payload IS NULL AND excluded.payload IS NOT NULL",
+                "INSERT INTO room_entries (entry_id, room, data, payload, received_ms) VALUES (?, ?, ?, ?, ?)"
+                " ON CONFLICT (entry_id) DO UPDATE SET payload = excluded.payload"
+                " WHERE room_entries.payload IS NULL AND excluded.payload IS NOT NULL",
                 (entry.entry_id, room_id, entry.data, entry.content, received_ms),
             ).rowcount
         )
@@ -110,13 +115,11 @@ class GoalRoomTable(FeatureTable):
 
     def save_summary(self, summary: RoomSummaryRow) -> None:
         """Insert or replace a goal room's status summary for one participant."""
-        self._execute("INSERT OR REPLACE INTO room_seats VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(summary))
+        self._save(summary)
 
     def list_summaries(self, seat: int = 0) -> list[RoomSummaryRow]:
         """Return the summaries of a participant's goal rooms, most recently changed first."""
-        return self._list(
-            RoomSummaryRow, "SELECT * FROM room_seats WHERE seat = ? ORDER BY changed_ms DESC, room", (seat,)
-        )
+        return self._select(RoomSummaryRow, "WHERE seat = ? ORDER BY changed_ms DESC, room", (seat,))
 
     def count_rooms_with_member(self, since_ms: int, member_id: bytes) -> int:
         """Count the goal rooms shared with a member's node. Only rooms first seen since *since_ms* are counted."""
@@ -140,7 +143,11 @@ class GoalRoomTable(FeatureTable):
 
     def add_room(self, room_id: bytes, received_ms: int) -> None:
         """Register a goal room, unless it is already known."""
-        self._execute("INSERT OR IGNORE INTO rooms VALUES (?, ?, 0, 0, ?, 0)", (room_id, received_ms, b""))
+        self._execute(
+            "INSERT OR IGNORE INTO rooms (room, received_ms, removed, delivery_pending, request_key, requested_ms)"
+            " VALUES (?, ?, 0, 0, ?, 0)",
+            (room_id, received_ms, b""),
+        )
 
     def is_removed(self, room_id: bytes) -> bool:
         """Return whether a goal room's owner is known to have removed all of this node's participants from the room."""
@@ -172,7 +179,7 @@ class GoalRoomTable(FeatureTable):
     def mark_delivered(self, room_id: bytes, member_id: bytes, entry_ids: Iterable[bytes]) -> None:
         """Record that these goal room events have been delivered to, or queued for, a member's node."""
         rows = ((room_id, member_id, entry_id) for entry_id in entry_ids)
-        self._execute_many("INSERT OR IGNORE INTO room_deliveries VALUES (?, ?, ?)", rows)
+        self._execute_many("INSERT OR IGNORE INTO room_deliveries (room, member_id, entry_id) VALUES (?, ?, ?)", rows)
 
     def mark_undelivered(self, room_id: bytes, member_id: bytes, entry_ids: Iterable[bytes]) -> None:
         """Record that a member's node has lost these goal room events, so that they are sent again."""
@@ -196,7 +203,7 @@ class GoalRoomTable(FeatureTable):
 
     def set_thread_cursor(self, thread_id: bytes, room_id: bytes, seq: int) -> None:
         """Record the sequence number of the last direct message in a thread that was processed for goal rooms."""
-        self._execute("INSERT OR REPLACE INTO room_threads VALUES (?, ?, ?)", (thread_id, room_id, seq))
+        self._upsert("room_threads", {"thread": thread_id}, room=room_id, last_seq=seq)
 
     def list_threads(self, room_id: bytes) -> list[bytes]:
         """Return the IDs of the direct message threads that carry a room's entries."""
@@ -207,19 +214,19 @@ class GoalRoomTable(FeatureTable):
     def save_guest(self, guest: RoomGuestRow) -> None:
         """Store a guest's access token for a goal room, replacing an earlier one for the same participant."""
         self.delete_guest(guest.room_id, guest.seat)
-        self._execute("INSERT INTO room_guests VALUES (?, ?, ?, ?, ?)", astuple(guest))
+        self._insert(guest)
 
     def get_guest(self, token_hash: bytes) -> RoomGuestRow | None:
         """Return the goal room guest whose access token has this hash, or None."""
-        return self._get(RoomGuestRow, "SELECT * FROM room_guests WHERE token_hash = ?", (token_hash,))
+        return self._select_one(RoomGuestRow, "WHERE token_hash = ?", (token_hash,))
 
     def get_guest_by_seat(self, room_id: bytes, seat: int) -> RoomGuestRow | None:
         """Return the guest with this number in a room, or None."""
-        return self._get(RoomGuestRow, "SELECT * FROM room_guests WHERE room = ? AND seat = ?", (room_id, seat))
+        return self._select_one(RoomGuestRow, "WHERE room = ? AND seat = ?", (room_id, seat))
 
     def list_guests(self, room_id: bytes) -> list[RoomGuestRow]:
         """Return the guests who take part in a goal room through this node."""
-        return self._list(RoomGuestRow, "SELECT * FROM room_guests WHERE room = ? ORDER BY seat", (room_id,))
+        return self._select(RoomGuestRow, "WHERE room = ? ORDER BY seat", (room_id,))
 
     def delete_guest(self, room_id: bytes, seat: int) -> None:
         """Delete a guest's access token and email address."""
@@ -227,29 +234,29 @@ class GoalRoomTable(FeatureTable):
 
     def list_guests_with_email(self) -> list[RoomGuestRow]:
         """Return the guests of all rooms who have given an email address."""
-        return self._list(RoomGuestRow, "SELECT * FROM room_guests WHERE email <> '' ORDER BY room, seat")
+        return self._select(RoomGuestRow, "WHERE email <> '' ORDER BY room, seat")
 
     def list_expired_guests(self, ended_before_ms: int, inactive_before_ms: int) -> list[RoomGuestRow]:
         """Return the guests whose room ended or last changed before these times, except in rooms with a reminder."""
-        return self._list(
+        return self._select(
             RoomGuestRow,
-            "SELECT room_guests.* FROM room_guests JOIN room_seats USING (room, seat)"
-            " WHERE (changed_ms < ? AND status <> 'open' OR changed_ms < ?)"
+            "WHERE (room, seat) IN"
+            " (SELECT room, seat FROM room_seats WHERE changed_ms < ? AND status <> 'open' OR changed_ms < ?)"
             " AND room NOT IN (SELECT room FROM room_reminders WHERE seat <> 0) ORDER BY room, seat",
             (ended_before_ms, inactive_before_ms),
         )
 
     def list_guest_summaries(self) -> list[RoomSummaryRow]:
         """Return the goal room summaries of all guests of this node, most recently changed first."""
-        return self._list(
-            RoomSummaryRow, "SELECT * FROM room_seats WHERE seat <> 0 ORDER BY changed_ms DESC, room, seat"
-        )
+        return self._select(RoomSummaryRow, "WHERE seat <> 0 ORDER BY changed_ms DESC, room, seat")
 
     # Offers and files
 
     def add_offer(self, room_id: bytes, key: bytes, offer_id: bytes) -> None:
         """Record that one of this member's offers appears in a room under *key*."""
-        self._execute("INSERT INTO room_offers VALUES (?, ?, ?, '')", (room_id, key, offer_id))
+        self._execute(
+            "INSERT INTO room_offers (room, key, offer, status) VALUES (?, ?, ?, '')", (room_id, key, offer_id)
+        )
 
     def list_offers(self, room_id: bytes) -> list[tuple[bytes, bytes]]:
         """Return (item key, offer ID) for this member's offers in a room."""
@@ -270,7 +277,9 @@ class GoalRoomTable(FeatureTable):
 
     def add_file_part(self, room_id: bytes, part_id: bytes, data: bytes) -> None:
         """Store a part of an encrypted file under its hash."""
-        self._execute("INSERT OR IGNORE INTO room_file_parts VALUES (?, ?, ?)", (room_id, part_id, data))
+        self._execute(
+            "INSERT OR IGNORE INTO room_file_parts (room, hash, data) VALUES (?, ?, ?)", (room_id, part_id, data)
+        )
 
     def get_file_part(self, room_id: bytes, part_id: bytes) -> bytes | None:
         """Return a part of an encrypted file, or None."""
@@ -291,7 +300,7 @@ class GoalRoomTable(FeatureTable):
         """Set when a participant is next reminded about a goal room, or clear the reminder with None."""
         self._execute("DELETE FROM room_reminders WHERE room = ? AND seat = ?", (room_id, seat))
         if at_ms is not None:
-            self._execute("INSERT INTO room_reminders VALUES (?, ?, ?)", (room_id, seat, at_ms))
+            self._execute("INSERT INTO room_reminders (room, seat, at_ms) VALUES (?, ?, ?)", (room_id, seat, at_ms))
 
     def get_reminder_ms(self, room_id: bytes, seat: int) -> int | None:
         """Return when a participant is next reminded about a goal room, or None."""
@@ -320,7 +329,7 @@ class GoalRoomTable(FeatureTable):
 
     def erase_room(self, room_id: bytes) -> None:
         """Delete a room like `delete_room`, and leave a tombstone so that it is never stored again."""
-        self._execute("INSERT OR IGNORE INTO erased_rooms VALUES (?, NULL)", (room_id,))
+        self._execute("INSERT OR IGNORE INTO erased_rooms (room, guest_opened_ms) VALUES (?, NULL)", (room_id,))
         self.delete_room(room_id)
         for table in ("room_threads", "room_erasure_requests"):
             self._execute(f"DELETE FROM {table} WHERE room = ?", (room_id,))
@@ -331,7 +340,9 @@ class GoalRoomTable(FeatureTable):
 
     def add_erasure_request(self, room_id: bytes, member_id: bytes) -> None:
         """Record that a member has asked for a room to be erased."""
-        self._execute("INSERT OR IGNORE INTO room_erasure_requests VALUES (?, ?)", (room_id, member_id))
+        self._execute(
+            "INSERT OR IGNORE INTO room_erasure_requests (room, member_id) VALUES (?, ?)", (room_id, member_id)
+        )
 
     def list_erasure_requesters(self, room_id: bytes) -> list[bytes]:
         """Return the members who have asked for a room to be erased."""
@@ -339,8 +350,8 @@ class GoalRoomTable(FeatureTable):
 
     def archive_testimonial(self, testimonial: ArchivedTestimonialRow) -> None:
         """Keep a buyer's testimonial from a goal room that is being deleted."""
-        self._execute("INSERT OR REPLACE INTO room_testimonials VALUES (?, ?, ?)", testimonial)
+        self._save(testimonial)
 
     def list_archived_testimonials(self) -> list[ArchivedTestimonialRow]:
         """Return the buyers' testimonials that were kept from deleted goal rooms."""
-        return self._list(ArchivedTestimonialRow, "SELECT * FROM room_testimonials ORDER BY key")
+        return self._select(ArchivedTestimonialRow, "ORDER BY key")

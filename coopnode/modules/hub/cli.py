@@ -83,7 +83,7 @@ def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool)
     Returns the number of rows copied and the path of the old SQLite file, if there is one.
     """
     from coopnode.common import config
-    from coopnode.modules.hub.postgres.transfer import check_not_rolled_back, clear_database, transfer_database
+    from coopnode.modules.hub.postgres.transfer import clear_database, transfer_database
     from coopnode.node.storage import open_database
 
     current_url = config.load_config(data_dir.config).database_url
@@ -94,9 +94,7 @@ def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool)
     staging_path = data_dir.database.with_name("node.db.migrating")
     with closing(open_database(data_dir.database, current_url)) as source:
         source.write(lambda _: None)  # in PostgreSQL this locks out other nodes
-        check_not_rolled_back(source)
         with closing(open_database(data_dir.database if target_url else staging_path, target_url)) as target:
-            check_not_rolled_back(target)
             if replace:
                 clear_database(target)
             with output.show_progress("Copying rows", None) as advance:

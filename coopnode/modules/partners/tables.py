@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from msgspec import Struct
-from msgspec.structs import astuple
 
 from coopnode.node.catalog import hooks
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 
+@StoredIn("partner_states", key="coop_id")
 class PartnerStateRow(Struct, frozen=True):
     """What a state proof has shown."""
 
@@ -21,6 +22,7 @@ class PartnerStateRow(Struct, frozen=True):
     checked_at_ms: int = 0
 
 
+@StoredIn("partner_sellers", key="local_id")
 class PartnerSellerRow(Struct, frozen=True):
     """A member of a partner."""
 
@@ -36,13 +38,13 @@ class PartnerTable(FeatureTable):
 
     def get_state(self, coop_id: bytes) -> PartnerStateRow:
         """Return a partner's state, which is empty until one is proved."""
-        row = self._get(PartnerStateRow, "SELECT /* cached */ * FROM partner_states WHERE coop_id = ?", (coop_id,))
+        row = self._select_one(PartnerStateRow, "WHERE coop_id = ?", (coop_id,), is_cached=True)
         return row or PartnerStateRow(coop_id)
 
     def save_state(self, row: PartnerStateRow) -> None:
         """Store a state, unless a later block has been seen."""
         if row.slot >= self.get_state(row.coop_id).slot:
-            self._execute("INSERT OR REPLACE INTO partner_states VALUES (?, ?, ?, ?, ?)", astuple(row))
+            self._save(row)
 
     def list_blocks(self) -> list[str]:
         """Return the disabled URLs and hex co-op IDs."""
@@ -52,16 +54,16 @@ class PartnerTable(FeatureTable):
         """Disable or enable a URL or hex co-op ID."""
         self._execute("DELETE FROM partner_blocks WHERE target = ?", (target,))
         if is_blocked:
-            self._execute("INSERT INTO partner_blocks VALUES (?)", (target,))
+            self._execute("INSERT INTO partner_blocks (target) VALUES (?)", (target,))
 
     def get_seller(self, local_id: bytes) -> PartnerSellerRow | None:
         """Return a seller, or None."""
-        return self._get(PartnerSellerRow, "SELECT * FROM partner_sellers WHERE local_id = ?", (local_id,))
+        return self._select_one(PartnerSellerRow, "WHERE local_id = ?", (local_id,))
 
     def add_seller(self, row: PartnerSellerRow) -> None:
         """Record or rename a seller."""
         if row != self.get_seller(row.local_id):
-            self._execute("INSERT OR REPLACE INTO partner_sellers VALUES (?, ?, ?, ?)", astuple(row))
+            self._save(row)
 
 
 @hooks.list_external_sellers.implement

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from dataclasses import astuple, dataclass
+from dataclasses import dataclass
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 from coopnode.node.storage.tables.jobs import JobRow
 
 PUNCHOUT_JOB = "punchout"
 """Sends a document. Its key is the payload ID, and its destination the account ID. It is gone once that is done."""
 
 
+@StoredIn("punchout_connections", key="account_id")
 @dataclass(frozen=True, slots=True)
 class PunchOutConnectionRow:
     """The link between a company and its procurement system."""
@@ -27,6 +29,7 @@ class PunchOutConnectionRow:
     outbound_secret: bytes
 
 
+@StoredIn("punchout_orders", key="cart_id")
 @dataclass(frozen=True, slots=True)
 class PunchOutOrderRow:
     """A purchase order that was accepted."""
@@ -37,6 +40,7 @@ class PunchOutOrderRow:
     """JSON."""
 
 
+@StoredIn("punchout_documents", key="account_id, number", renamed={"thread_id": "thread"})
 @dataclass(frozen=True, slots=True)
 class PunchOutDocumentRow:
     """A cXML request on its way to a procurement system."""
@@ -60,7 +64,7 @@ class PunchOutTable(FeatureTable):
 
     def save_connection(self, connection: PunchOutConnectionRow) -> None:
         """Insert or replace a company's connection."""
-        self._execute("INSERT OR REPLACE INTO punchout_connections VALUES (?, ?, ?, ?, ?, ?)", astuple(connection))
+        self._save(connection)
 
     def pause_connection(self, account_id: int) -> None:
         """Clear a connection's secret and outbound URL. Unlike saving it, this leaves a disabled module disabled."""
@@ -69,8 +73,7 @@ class PunchOutTable(FeatureTable):
 
     def get_connection(self, account_id: int) -> PunchOutConnectionRow | None:
         """Return a company's connection, or None."""
-        sql = "SELECT * FROM punchout_connections WHERE account_id = ?"
-        return self._get(PunchOutConnectionRow, sql, (account_id,))
+        return self._select_one(PunchOutConnectionRow, "WHERE account_id = ?", (account_id,))
 
     def count_connections(self) -> int:
         """Return how many procurement systems can log in."""
@@ -78,12 +81,11 @@ class PunchOutTable(FeatureTable):
 
     def list_connections(self, identity: str) -> list[PunchOutConnectionRow]:
         """Return the connections with this identity. Their secrets differ."""
-        sql = "SELECT * FROM punchout_connections WHERE identity = ? ORDER BY account_id"
-        return self._list(PunchOutConnectionRow, sql, (identity,))
+        return self._select(PunchOutConnectionRow, "WHERE identity = ? ORDER BY account_id", (identity,))
 
     def list_all_connections(self) -> list[PunchOutConnectionRow]:
         """Return every company's connection."""
-        return self._list(PunchOutConnectionRow, "SELECT * FROM punchout_connections ORDER BY account_id")
+        return self._select(PunchOutConnectionRow, "ORDER BY account_id")
 
     def delete_connection(self, account_id: int) -> None:
         """Delete a company's connection, sessions and documents. Its orders stay, so that none is accepted twice."""
@@ -101,7 +103,9 @@ class PunchOutTable(FeatureTable):
     def add_session(self, token_hash: bytes, account_id: int, expires_at_ms: int, content: bytes) -> None:
         """Store a session, given as JSON."""
         row = (token_hash, account_id, expires_at_ms, content)
-        self._execute("INSERT INTO punchout_sessions VALUES (?, ?, ?, ?)", row)
+        self._execute(
+            "INSERT INTO punchout_sessions (token_hash, account_id, expires_at_ms, content) VALUES (?, ?, ?, ?)", row
+        )
 
     def get_session(self, token_hash: bytes, now_ms: int) -> bytes | None:
         """Return a session that has not expired, or None."""
@@ -122,11 +126,11 @@ class PunchOutTable(FeatureTable):
 
     def add_order(self, order: PunchOutOrderRow) -> None:
         """Store a purchase order."""
-        self._execute("INSERT INTO punchout_orders VALUES (?, ?, ?)", astuple(order))
+        self._insert(order)
 
     def get_order(self, cart_id: bytes) -> PunchOutOrderRow | None:
         """Return the purchase order behind a checkout, or None."""
-        return self._get(PunchOutOrderRow, "SELECT * FROM punchout_orders WHERE cart_id = ?", (cart_id,))
+        return self._select_one(PunchOutOrderRow, "WHERE cart_id = ?", (cart_id,))
 
     def count_open_orders(self) -> int:
         """Return how many of the purchase orders' sellers have yet to ship or decline."""
@@ -140,7 +144,7 @@ class PunchOutTable(FeatureTable):
 
     def queue_document(self, document: PunchOutDocumentRow, company_name: str) -> None:
         """Store a document and queue it behind the earlier ones about the same order, which it may refer to."""
-        self._execute(f"INSERT INTO punchout_documents VALUES ({', '.join('?' * 9)})", astuple(document))
+        self._insert(document)
         self._jobs.add(
             JobRow(
                 PUNCHOUT_JOB,
@@ -159,15 +163,15 @@ class PunchOutTable(FeatureTable):
 
     def list_documents(self, account_id: int, limit: int) -> list[PunchOutDocumentRow]:
         """Return a company's latest documents, newest first."""
-        return self._select("account_id = ? ORDER BY number DESC LIMIT ?", account_id, limit)
+        return self._select_where("account_id = ? ORDER BY number DESC LIMIT ?", account_id, limit)
 
     def list_order_documents(self, thread_id: bytes) -> list[PunchOutDocumentRow]:
         """Return the documents about one seller's order, oldest first."""
-        return self._select("thread = ? ORDER BY number", thread_id)
+        return self._select_where("thread = ? ORDER BY number", thread_id)
 
     def requeue(self, account_id: int) -> None:
         """Start again with all of a company's unsent documents."""
         self._jobs.restart(kind=PUNCHOUT_JOB, destination=str(account_id))
 
-    def _select(self, condition: str, *values: object) -> list[PunchOutDocumentRow]:
-        return self._list(PunchOutDocumentRow, f"SELECT * FROM punchout_documents WHERE {condition}", values)
+    def _select_where(self, condition: str, *values: object) -> list[PunchOutDocumentRow]:
+        return self._select(PunchOutDocumentRow, f"WHERE {condition}", values)

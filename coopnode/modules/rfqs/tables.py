@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import astuple, dataclass
+from dataclasses import dataclass
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 
+@StoredIn("rfq_responses", key="thread", renamed={"thread_id": "thread", "room_id": "room"})
 @dataclass(frozen=True, slots=True)
 class RfqResponseRow:
     """One member's response to another member's request for quotation (RFQ)."""
@@ -36,19 +38,20 @@ class RfqResponseTable(FeatureTable):
 
         An update keeps the response's link to a goal room.
         """
-        self._execute(
-            "INSERT INTO rfq_responses VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (thread) DO UPDATE"
-            " SET kind = excluded.kind, text = excluded.text, skus = excluded.skus, at_ms = excluded.at_ms",
-            astuple(response),
+        self._insert(
+            response,
+            "ON CONFLICT (thread)"
+            " DO UPDATE SET kind = excluded.kind, text = excluded.text, skus = excluded.skus,"
+            " at_ms = excluded.at_ms",
         )
 
     def list_all(self) -> list[RfqResponseRow]:
         """Return all responses to requests for quotation, newest first."""
-        return self._list(RfqResponseRow, "SELECT * FROM rfq_responses ORDER BY at_ms DESC, thread")
+        return self._select(RfqResponseRow, "ORDER BY at_ms DESC, thread")
 
     def get(self, thread_id: bytes) -> RfqResponseRow | None:
         """Return the response to a request for quotation that belongs to this message thread, or None."""
-        return self._get(RfqResponseRow, "SELECT * FROM rfq_responses WHERE thread = ?", (thread_id,))
+        return self._select_one(RfqResponseRow, "WHERE thread = ?", (thread_id,))
 
     def set_room(self, thread_id: bytes, room_id: bytes | None) -> None:
         """Link a response to a request for quotation with a goal room, or unlink it with None."""
@@ -59,6 +62,7 @@ class RfqResponseTable(FeatureTable):
         self._execute("DELETE FROM rfq_responses WHERE at_ms < ?", (at_ms,))
 
 
+@StoredIn("sent_rfqs", key="thread", renamed={"thread_id": "thread"})
 @dataclass(frozen=True, slots=True)
 class SentRfqRow:
     """One seller's copy of a request for quotation."""
@@ -78,11 +82,11 @@ class SentRfqTable(FeatureTable):
 
     def save(self, rfq: SentRfqRow) -> None:
         """Insert or replace one seller's copy of a request for quotation."""
-        self._execute("INSERT OR REPLACE INTO sent_rfqs VALUES (?, ?, ?, ?, ?, ?)", astuple(rfq))
+        self._save(rfq)
 
     def get(self, thread_id: bytes) -> SentRfqRow | None:
         """Return the request for quotation in an order thread, or None."""
-        return self._get(SentRfqRow, "SELECT * FROM sent_rfqs WHERE thread = ?", (thread_id,))
+        return self._select_one(SentRfqRow, "WHERE thread = ?", (thread_id,))
 
     def list_ids(self, account_id: int, limit: int = 2**31 - 1, since_ms: int = 0) -> list[bytes]:
         """Return the IDs of a buyer's latest requests for quotation, newest first."""

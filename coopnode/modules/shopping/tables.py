@@ -5,8 +5,10 @@ from __future__ import annotations
 from msgspec import Struct
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 
+@StoredIn("shopping_lists", key="name")
 class ShoppingListRow(Struct, frozen=True):
     """A saved shopping list."""
 
@@ -21,16 +23,15 @@ class ShoppingTable(FeatureTable):
 
     def save_list(self, shopping_list: ShoppingListRow) -> None:
         """Insert or replace a shopping list by name."""
-        row = (shopping_list.name, shopping_list.encoded, shopping_list.updated_at_ms)
-        self._execute("INSERT OR REPLACE INTO shopping_lists VALUES (?, ?, ?)", row)
+        self._save(shopping_list)
 
     def get_list(self, name: str) -> ShoppingListRow | None:
         """Return a saved shopping list by name, or None."""
-        return self._get(ShoppingListRow, "SELECT * FROM shopping_lists WHERE name = ?", (name,))
+        return self._select_one(ShoppingListRow, "WHERE name = ?", (name,))
 
     def list_all(self) -> list[ShoppingListRow]:
         """Return all saved shopping lists, most recently changed first."""
-        return self._list(ShoppingListRow, "SELECT * FROM shopping_lists ORDER BY updated_at_ms DESC")
+        return self._select(ShoppingListRow, "ORDER BY updated_at_ms DESC")
 
     def delete_list(self, name: str) -> bool:
         """Delete a saved shopping list and return whether it existed."""
@@ -42,7 +43,10 @@ class ShoppingTable(FeatureTable):
         if preference:
             seq = "SELECT COALESCE(MAX(seq), 0) + 1 FROM shopping_preferences WHERE account_id = ?"
             row = account_id, key, preference, account_id
-            self._execute(f"INSERT INTO shopping_preferences VALUES (?, ?, ?, ({seq}))", row)
+            self._execute(
+                f"INSERT INTO shopping_preferences (account_id, line_key, preference, seq) VALUES (?, ?, ?, ({seq}))",
+                row,
+            )
 
     def get_preferences(self, account_id: int) -> dict[str, str]:
         """Return the saved product preferences, keyed by the shopping list line that they apply to."""
@@ -63,8 +67,12 @@ class AccountListTable(FeatureTable):
 
     def save_list(self, account_id: int, shopping_list: ShoppingListRow) -> None:
         """Insert or replace an account's shopping list by name."""
-        row = (account_id, shopping_list.name, shopping_list.encoded, shopping_list.updated_at_ms)
-        self._execute("INSERT OR REPLACE INTO buyer_lists VALUES (?, ?, ?, ?)", row)
+        self._upsert(
+            "buyer_lists",
+            {"account_id": account_id, "name": shopping_list.name},
+            encoded=shopping_list.encoded,
+            updated_at_ms=shopping_list.updated_at_ms,
+        )
 
     def list_lists(self, account_id: int) -> list[ShoppingListRow]:
         """Return an account's shopping lists, most recently changed first."""

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import astuple, dataclass
+from dataclasses import dataclass
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 
+@StoredIn("standing_orders", key="id", renamed={"standing_id": "id"})
 @dataclass(frozen=True, slots=True)
 class StandingOrderRow:
     """A standing order, with the fields that decide when it needs attention."""
@@ -28,16 +30,15 @@ class StandingOrderTable(FeatureTable):
 
     def save(self, row: StandingOrderRow) -> None:
         """Insert or replace a standing order."""
-        self._execute("INSERT OR REPLACE INTO standing_orders VALUES (?, ?, ?, ?, ?, ?)", astuple(row))
+        self._save(row)
 
     def get(self, standing_id: bytes) -> StandingOrderRow | None:
         """Return a standing order, or None."""
-        return self._get(StandingOrderRow, "SELECT * FROM standing_orders WHERE id = ?", (standing_id,))
+        return self._select_one(StandingOrderRow, "WHERE id = ?", (standing_id,))
 
     def list_by_account(self, account_id: int) -> list[StandingOrderRow]:
         """Return an account's standing orders."""
-        sql = "SELECT * FROM standing_orders WHERE account_id = ? ORDER BY id"
-        return self._list(StandingOrderRow, sql, (account_id,))
+        return self._select(StandingOrderRow, "WHERE account_id = ? ORDER BY id", (account_id,))
 
     def list_active_owners(self) -> list[int]:
         """Return the account ID of each standing order that is not paused."""

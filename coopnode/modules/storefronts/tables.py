@@ -5,12 +5,14 @@ Commission amounts can be rebuilt from the orders' messages. Payments and licens
 
 from __future__ import annotations
 
-from dataclasses import astuple, dataclass, replace
+from dataclasses import dataclass
 from enum import StrEnum
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 
+@StoredIn("commissions", key="seller, thread", renamed={"thread_id": "thread", "order_number": "number"})
 @dataclass(frozen=True, slots=True)
 class CommissionRow:
     """A storefront's commission on one order."""
@@ -49,6 +51,7 @@ class LicenseRequestStatus(StrEnum):
     REJECTED = "rejected"
 
 
+@StoredIn("license_requests", key="seller, curator", renamed={"thread_id": "thread"})
 @dataclass(frozen=True, slots=True)
 class LicenseRequestRow:
     """A request to show a seller's products in a storefront."""
@@ -73,24 +76,22 @@ class StorefrontTable(FeatureTable):
 
         An update changes the timestamp only if `is_due` changes.
         """
-        self._execute(
-            "INSERT INTO commissions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (seller, thread) DO "
-            "UPDATE SET unconfirmed_minor = excluded.unconfirmed_minor,"
-            " number = excluded.number, amount_minor = excluded.amount_minor,"
+        self._insert(
+            commission,
+            "ON CONFLICT (seller, thread)"
+            " DO UPDATE SET unconfirmed_minor = excluded.unconfirmed_minor, number = excluded.number,"
+            " amount_minor = excluded.amount_minor,"
             " at_ms = CASE WHEN commissions.is_due = excluded.is_due THEN commissions.at_ms ELSE excluded.at_ms END,"
             " is_due = excluded.is_due, on_statement = excluded.on_statement",
-            astuple(commission),
         )
 
     def list_commissions(self) -> list[CommissionRow]:
         """Return all commissions that this member earns or owes, newest first."""
-        rows = self._execute("SELECT * FROM commissions ORDER BY at_ms DESC, seller, thread")
-        # SQLite stores booleans as integers.
-        return [replace(CommissionRow(*row), is_due=bool(row[7]), on_statement=bool(row[9])) for row in rows]
+        return self._select(CommissionRow, "ORDER BY at_ms DESC, seller, thread")
 
     def save_dispute(self, thread_id: bytes, reason: str) -> None:
         """Store the latest reason in a dispute's thread."""
-        self._execute("INSERT OR REPLACE INTO commission_disputes VALUES (?, ?)", (thread_id, reason))
+        self._upsert("commission_disputes", {"thread": thread_id}, reason=reason)
 
     def get_disputes(self) -> dict[bytes, str]:
         """Return the reasons of the disputes that are not withdrawn, by thread."""
@@ -101,8 +102,9 @@ class StorefrontTable(FeatureTable):
     def add_views(self, storefront: str, day: int, *, visits: int, embed_views: int) -> None:
         """Add to a storefront's counts for a day, which is counted from the Unix epoch."""
         self._execute(
-            "INSERT INTO storefront_views VALUES (?, ?, ?, ?) ON CONFLICT (storefront, day) DO UPDATE SET"
-            " visits = storefront_views.visits + excluded.visits,"
+            "INSERT INTO storefront_views (storefront, day, visits, embed_views) VALUES (?, ?, ?, ?)"
+            " ON CONFLICT (storefront, day)"
+            " DO UPDATE SET visits = storefront_views.visits + excluded.visits,"
             " embed_views = storefront_views.embed_views + excluded.embed_views",
             (storefront, day, visits, embed_views),
         )
@@ -114,7 +116,9 @@ class StorefrontTable(FeatureTable):
 
     def add_order(self, thread_id: bytes, storefront: str, at_ms: int) -> None:
         """Record that an order came through a storefront. Idempotent."""
-        sql = "INSERT INTO storefront_orders VALUES (?, ?, ?) ON CONFLICT (thread) DO NOTHING"
+        sql = (
+            "INSERT INTO storefront_orders (thread, storefront, at_ms) VALUES (?, ?, ?) ON CONFLICT (thread) DO NOTHING"
+        )
         self._execute(sql, (thread_id, storefront, at_ms))
 
     def list_order_times(self, storefront: str) -> dict[bytes, int]:
@@ -129,20 +133,18 @@ class StorefrontTable(FeatureTable):
 
         A request that was already granted is overwritten only by a newer request.
         """
-        cursor = self._execute(
-            "INSERT INTO license_requests VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (seller, curator) DO UPDATE SET"
-            " thread = excluded.thread, storefront = excluded.storefront, text = excluded.text,"
+        return self._insert(
+            request,
+            "ON CONFLICT (seller, curator)"
+            " DO UPDATE SET thread = excluded.thread, storefront = excluded.storefront, text = excluded.text,"
             " at_ms = excluded.at_ms, status = excluded.status, rejection_reason = excluded.rejection_reason"
             " WHERE excluded.at_ms > license_requests.at_ms"
             " OR (excluded.status = 'rejected' AND license_requests.status = 'open')",
-            astuple(request),
         )
-        return cursor.rowcount > 0
 
     def list_license_requests(self) -> list[LicenseRequestRow]:
         """Return all license requests, oldest first."""
-        rows = self._execute("SELECT * FROM license_requests ORDER BY at_ms, seller, curator")
-        return [replace(LicenseRequestRow(*row), status=LicenseRequestStatus(row[6])) for row in rows]
+        return self._select(LicenseRequestRow, "ORDER BY at_ms, seller, curator")
 
     def set_license_request_status(self, seller: bytes, curator: bytes, status: LicenseRequestStatus) -> None:
         """Update the status of a license request."""

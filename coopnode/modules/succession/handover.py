@@ -30,8 +30,11 @@ from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury.journal import COST_COLLECTION, JOURNAL_COLLECTION
 from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
+from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.treasury import operations as treasury
 from coopnode.shop.treasury import rpc_schemas as treasury_schemas
+from coopnode.shop.treasury.tables.sales import TreasurySaleTable
+from coopnode.shop.treasury.tables.treasury_totals import TreasuryTotalsTable
 
 COOP_META_PREFIXES = ("application", "invitation", "own_ballot/", "own_pending_", "resubmit_", "teller_", "trustee_")
 """Prefixes of the keys in `meta` that describe unfinished business in the predecessor."""
@@ -107,7 +110,7 @@ def _archive_members(tx: Transaction, context: NodeContext) -> None:
     """Keep what is needed to show and prove orders with members who do not follow."""
     coop = context.require_coop()
     catalog = CatalogReader(tx, context)
-    partners = tx.predecessors.list_trading_partners()
+    partners = tx.table(OrderTable).list_trading_partners()
     for member_id in coop.state.members:
         keys = [MEMBER_PREFIX + party_id for party_id in sorted({member_id, context.member_id})]
         proof = state_proofs.build_state_proof(tx, coop, keys) if member_id in partners else None
@@ -123,6 +126,8 @@ def _delete_predecessor(tx: Transaction, context: NodeContext) -> None:
         keys = {key for key, _ in tx.catalogs.iter_records(own_stream, collection)}
         keys.update(tx.pending_edits.get_collection_edits(collection))
         tx.pending_edits.add((collection, key, None) for key in sorted(keys))
+    tx.table(TreasurySaleTable).delete_coop_data()
+    tx.table(TreasuryTotalsTable).delete_coop_data()
     tx.predecessors.delete_coop_data(context.member_id)
     for prefix in COOP_META_PREFIXES:
         tx.meta.delete_by_prefix(prefix)

@@ -9,10 +9,12 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 _MEMBER_ID_BYTES = 20
 
 
+@StoredIn("trade_accounts", key="customer_id, seller")
 class TradeAccountRow(NamedTuple):
     """One customer's account with one seller. Flags are stored as 0 or 1."""
 
@@ -68,6 +70,7 @@ class TradeAccountRow(NamedTuple):
         return (self.home or self.seller) + bytes([self.is_company])
 
 
+@StoredIn("trade_orders", key="thread", renamed={"thread_id": "thread"})
 class TradeOrderRow(NamedTuple):
     """What one of this member's sales adds to a customer's account. Amounts are in the account's currency."""
 
@@ -85,6 +88,7 @@ class TradeOrderRow(NamedTuple):
     """The unpaid invoices, as a JSON list of [number, due time in ms, amount]."""
 
 
+@StoredIn("trade_credits", key="thread", renamed={"thread_id": "thread"})
 class CreditEntryRow(NamedTuple):
     """Money that a customer has paid to this member in advance, or that was paid back (negative)."""
 
@@ -101,23 +105,23 @@ class TradeAccountTable(FeatureTable):
 
     def save(self, account: TradeAccountRow) -> None:
         """Insert or replace an account."""
-        self._execute(f"INSERT OR REPLACE INTO trade_accounts VALUES ({', '.join('?' * len(account))})", account)
+        self._save(account)
 
     def get(self, seller: bytes, customer_id: bytes) -> TradeAccountRow | None:
         """Return a customer's account with a seller, or None."""
-        return next(iter(self._select("seller = ? AND customer_id = ?", seller, customer_id)), None)
+        return next(iter(self._select_where("seller = ? AND customer_id = ?", seller, customer_id)), None)
 
     def list_by_seller(self, seller: bytes) -> list[TradeAccountRow]:
         """Return a seller's customers, by name."""
-        return self._select("seller = ?", seller)
+        return self._select_where("seller = ?", seller)
 
     def list_by_customer(self, customer_id: bytes) -> list[TradeAccountRow]:
         """Return a customer's accounts with their suppliers."""
-        return self._select("customer_id = ?", customer_id)
+        return self._select_where("customer_id = ?", customer_id)
 
     def list_unapproved(self, before_ms: int) -> list[TradeAccountRow]:
         """Return the accounts that have been declined or pending since before *before_ms*."""
-        return self._select("status IN ('declined', 'pending') AND updated_at_ms < ?", before_ms)
+        return self._select_where("status IN ('declined', 'pending') AND updated_at_ms < ?", before_ms)
 
     def count_pending(self, seller: bytes, home: bytes) -> int:
         """Return how many accounts one node has started that the seller has not decided on.
@@ -132,7 +136,7 @@ class TradeAccountTable(FeatureTable):
 
     def count_open(self, own_id: bytes) -> int:
         """Return how many accounts are not declined or, among the customers of *own_id*, not settled."""
-        accounts = {(row.seller, row.customer_id) for row in self._select("status <> 'declined'")}
+        accounts = {(row.seller, row.customer_id) for row in self._select_where("status <> 'declined'")}
         orders = self._select_orders("balance_minor <> 0 OR uninvoiced_since_ms IS NOT NULL")
         customers = {row.customer_id for row in orders}
         customers.update(filter(self.get_prepaid_minor, {row.customer_id for row in self.list_credits()}))
@@ -142,15 +146,14 @@ class TradeAccountTable(FeatureTable):
         """Delete an account. Its orders and credit entries are accounting records, and remain."""
         self._execute("DELETE FROM trade_accounts WHERE seller = ? AND customer_id = ?", (seller, customer_id))
 
-    def _select(self, condition: str, *parameters: object) -> list[TradeAccountRow]:
-        sql = f"SELECT * FROM trade_accounts WHERE {condition} ORDER BY name, seller, customer_id"
-        return self._list(TradeAccountRow, sql, parameters)
+    def _select_where(self, condition: str, *parameters: object) -> list[TradeAccountRow]:
+        return self._select(TradeAccountRow, f"WHERE {condition} ORDER BY name, seller, customer_id", parameters)
 
     # Orders
 
     def save_order(self, order: TradeOrderRow) -> None:
         """Insert or replace an order on account."""
-        self._execute("INSERT OR REPLACE INTO trade_orders VALUES (?, ?, ?, ?, ?, ?, ?, ?)", order)
+        self._save(order)
 
     def get_order(self, thread_id: bytes) -> TradeOrderRow | None:
         """Return an order on account, or None."""
@@ -170,12 +173,13 @@ class TradeAccountTable(FeatureTable):
         return self._select_orders("uninvoiced_since_ms < ?", before_ms)
 
     def _select_orders(self, condition: str, *parameters: object) -> list[TradeOrderRow]:
-        sql = f"SELECT * FROM trade_orders WHERE {condition} ORDER BY created_at_ms, thread"
-        return self._list(TradeOrderRow, sql, parameters)
+        return self._select(TradeOrderRow, f"WHERE {condition} ORDER BY created_at_ms, thread", parameters)
 
     def add_collective_order(self, reference: str, thread_id: bytes) -> None:
         """Record that the collective invoice with this payment reference covers an order."""
-        self._execute("INSERT OR IGNORE INTO collective_invoice_orders VALUES (?, ?)", (reference, thread_id))
+        self._execute(
+            "INSERT OR IGNORE INTO collective_invoice_orders (reference, thread) VALUES (?, ?)", (reference, thread_id)
+        )
 
     def list_collective_orders(self, reference: str) -> list[bytes]:
         """Return the IDs of the orders on the collective invoice with this payment reference, oldest first."""
@@ -190,12 +194,12 @@ class TradeAccountTable(FeatureTable):
 
     def add_credit(self, entry: CreditEntryRow) -> None:
         """Store an entry, unless it is stored already."""
-        self._execute("INSERT OR IGNORE INTO trade_credits VALUES (?, ?, ?, ?, ?, ?)", entry)
+        self._insert(entry, "ON CONFLICT DO NOTHING")
 
     def list_credits(self, customer_id: bytes | None = None) -> list[CreditEntryRow]:
         """Return the entries of one customer or of all, oldest first."""
         condition, parameters = ("", ()) if customer_id is None else ("WHERE customer_id = ?", (customer_id,))
-        return self._list(CreditEntryRow, f"SELECT * FROM trade_credits {condition} ORDER BY at_ms, thread", parameters)
+        return self._select(CreditEntryRow, f"{condition} ORDER BY at_ms, thread", parameters)
 
     def get_prepaid_minor(self, customer_id: bytes) -> int:
         """Return a customer's prepaid credit that no order has used."""

@@ -1,6 +1,6 @@
 """Records which rows of a SQLite database change, and reads and applies them, for continuous backup.
 
-Triggers are generated from the schema, so a new table is covered without further code. They note only a row's key; its
+Triggers are generated from the schema, so new tables and columns need no further code. They note only a row's key; its
 value is read later, outside the writer's transaction. They are temporary, so they never get in the way of a migration.
 """
 
@@ -88,7 +88,7 @@ class ChangeLog(Table):
         """Record changes from now on, in every process that opens the database. Idempotent."""
         keys = ", ".join(f"key{index}" for index in range(MAX_KEY_COLUMNS))
         self._db.execute(f"CREATE TABLE IF NOT EXISTS {LOG_TABLE} (seq INTEGER PRIMARY KEY, name TEXT, {keys})")
-        self._db.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", (_MEMBER_KEY, member_id))
+        self._upsert("meta", {"name": _MEMBER_KEY}, value=member_id)
         self.attach()
 
     def disable(self) -> None:
@@ -109,13 +109,13 @@ class ChangeLog(Table):
         member_id = self._get(bytes, "SELECT value FROM meta WHERE name = ?", (_MEMBER_KEY,)) or b""
         for table in self._list_tables():
             key = self._get_shape(table).key
-            target = f"{LOG_TABLE} (name, {', '.join(f'key{index}' for index in range(len(key)))})"
+            key_columns = ", ".join(f"key{index}" for index in range(len(key)))
             for event, rows in (("INSERT", ["NEW"]), ("UPDATE", ["OLD", "NEW"]), ("DELETE", ["OLD"])):
                 values = ", ".join(f"('{table}', {', '.join(f'{row}.{column}' for column in key)})" for row in rows)
                 self._db.execute(
                     f"CREATE TEMP TRIGGER IF NOT EXISTS log_{event}_{table} AFTER {event} ON {table}"
                     f" WHEN NOT ({_get_skip_condition(table, rows[0], member_id)})"
-                    f" BEGIN INSERT INTO {target} VALUES {values}; END"
+                    f" BEGIN INSERT INTO {LOG_TABLE} (name, {key_columns}) VALUES {values}; END"
                 )
 
     def trim(self, seq: int) -> None:
@@ -144,9 +144,9 @@ class ChangeLog(Table):
     def iter_rows(self, member_id: bytes) -> Iterator[RowChange]:
         """Yield every row that belongs in a member's backup. The log need not be enabled."""
         for table in self._list_tables():
-            key = self._get_shape(table).key
+            key, columns = self._get_shape(table)
             skipped = _get_skip_condition(table, table, member_id)
-            for row in self._db.execute(f"SELECT {', '.join(key)}, * FROM {table} WHERE NOT ({skipped})"):
+            for row in self._db.execute(f"SELECT {', '.join(key + columns)} FROM {table} WHERE NOT ({skipped})"):
                 yield RowChange(table, row[: len(key)], row[len(key) :])
 
     def iter_changes(self, member_id: bytes, after_seq: int) -> Iterator[RowChange]:
@@ -159,7 +159,8 @@ class ChangeLog(Table):
             shape = self._get_shape(table)
             if table not in queries:
                 skipped = _get_skip_condition(table, table, member_id)
-                queries[table] = f"SELECT * FROM {table} WHERE {shape.condition} AND NOT ({skipped})"
+                columns = ", ".join(shape.columns)
+                queries[table] = f"SELECT {columns} FROM {table} WHERE {shape.condition} AND NOT ({skipped})"
             key = tuple(padded[: len(shape.key)])
             yield RowChange(table, key, self._db.execute(queries[table], key).fetchone())
 
@@ -221,13 +222,14 @@ class ChangeLog(Table):
             self._db.execute(f"DELETE FROM {change.table} WHERE {shape.condition}", change.key)
             return
         row = dict(zip((*shape.key, *shape.columns), (*change.key, *change.values), strict=True))
+        # A change has every column. Replacing also removes a stale row that has one of its unique values.
         sql = f"INSERT OR REPLACE INTO {change.table} ({', '.join(row)}) VALUES ({', '.join('?' * len(row))})"
         self._db.execute(sql, tuple(row.values()))
 
     def commit(self, counters: Mapping[str, int]) -> None:
         """Set the results of `get_counters`, keep what has been applied, and begin the next transaction."""
         self._db.execute("DELETE FROM sqlite_sequence")
-        self._db.executemany("INSERT INTO sqlite_sequence VALUES (?, ?)", counters.items())
+        self._db.executemany("INSERT INTO sqlite_sequence (name, seq) VALUES (?, ?)", counters.items())
         self._db.execute("COMMIT")
         self._db.execute("BEGIN")
 

@@ -42,7 +42,7 @@ class Hook(Generic[P, R]):
         return next(filter(None, (function(tx, *args, **kwargs) for function in self.load(tx.modules.is_active))), None)
 
     def run_with_disabled(self, tx: Transaction, /, *args: P.args, **kwargs: P.kwargs) -> list[R]:
-        """Like `run`, but also call modules that were switched off, as erasure and export must."""
+        """Like `run`, but also call modules that were switched off."""
 
         def was_used(feature: features.Manifest) -> bool:
             return tx.modules.is_active(feature) or tx.modules.was_used(feature)

@@ -107,9 +107,9 @@ def _find_schema_mismatches(connection: sqlite3.Connection, names: list[str]) ->
     applied = {row[0] for row in connection.execute("SELECT name FROM _sqlite_migrations")}
     if any(migration.__name__ not in applied for migration in MIGRATIONS):
         return []  # An older database, which the next start will migrate.
-    sql = "SELECT name, type, pk FROM pragma_table_info(?)"
+    sql = "SELECT name, type, pk FROM pragma_table_info(?) ORDER BY name"  # Added columns may be in any order.
     with Database(memory=True) as reference:
-        build_migrations().apply(reference)
+        build_migrations(newer=versions.list_newer_migrations(connection)).apply(reference)
         return [
             name
             for (name,) in reference.execute("SELECT name FROM sqlite_master WHERE type = 'table'").fetchall()

@@ -23,7 +23,7 @@ class MetaTable(Table):
     def set(self, name: str, value: bytes | None) -> None:
         """Set *name*, or delete it if *value* is None."""
         if value is not None:
-            self._db.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", (name, value))
+            self._upsert("meta", {"name": name}, value=value)
         elif self.get(name) is not None:  # Any write empties the table's query cache.
             self._db.execute("DELETE FROM meta WHERE name = ?", (name,))
 
@@ -47,8 +47,9 @@ class MetaTable(Table):
     def record_rejection(self, reason: str, detail: str, now_ms: int) -> None:
         """Count one rejection of data received from a peer. Only the latest *detail* per reason is kept."""
         self._db.execute(
-            "INSERT INTO rejections VALUES (?, 1, ?, ?) ON CONFLICT (reason) DO UPDATE SET"
-            " count = rejections.count + 1, last_ms = excluded.last_ms, last_detail = excluded.last_detail",
+            "INSERT INTO rejections (reason, count, last_ms, last_detail) VALUES (?, 1, ?, ?) ON CONFLICT (reason)"
+            " DO UPDATE SET count = rejections.count + 1, last_ms = excluded.last_ms,"
+            " last_detail = excluded.last_detail",
             (reason, now_ms, detail[:300]),
         )
 

@@ -11,15 +11,16 @@ import sqlite3
 from functools import cache
 
 from coopnode.common.features import Manifest, Module, get_modules
+from coopnode.node.storage.table import Table
 
 _DISABLED, _ENABLED, _PUBLISHED = range(3)
 
 
-class ModuleStateTable:
+class ModuleStateTable(Table):
     """Access to the `module_states` table, which is read at most once per transaction."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
+        super().__init__(connection)
         self._states: set[tuple[str, int]] | None = None
 
     def clear_cache(self) -> None:
@@ -52,14 +53,14 @@ class ModuleStateTable:
     def enable(self, module: Manifest) -> None:
         """Enable the module. Writes nothing if it is enabled."""
         if not self.is_enabled(module):
-            self._save(module, _ENABLED)
+            self._set_state(module, _ENABLED)
 
     def disable(self, module: Manifest) -> None:
         """Disable the module until it is next used. Its data stays."""
-        self._save(module, _DISABLED)
+        self._set_state(module, _DISABLED)
 
-    def _save(self, module: Manifest, state: int) -> None:
-        self._db.execute("INSERT OR REPLACE INTO module_states VALUES (?, ?)", (module.name, state))
+    def _set_state(self, module: Manifest, state: int) -> None:
+        self._upsert("module_states", {"name": module.name}, is_enabled=state)
         self.clear_cache()
 
     def _load(self) -> set[tuple[str, int]]:

@@ -128,11 +128,10 @@ def _copy_table(old: sqlite3.Connection, new: sqlite3.Connection, table: str) ->
         old_columns = [row[1] for row in old.execute(f'PRAGMA table_info("{table}")')]
     except sqlite3.DatabaseError:
         return 0
-    # Match columns by position, since names may be corrupt. New columns come last, and an older database lacks them.
-    columns = [row[1] for row in table_info][: len(old_columns)]
+    columns = _match_columns([row[1] for row in table_info], old_columns)
     if not columns:
         return 0
-    select_list = ", ".join('"{}"'.format(column.replace('"', '""')) for column in old_columns[: len(columns)])
+    select_list = ", ".join('"{}"'.format(column.replace('"', '""')) for column in columns.values())
     column_list = ", ".join(columns)
     placeholders = ", ".join("?" * len(columns))
     insert = f"INSERT OR IGNORE INTO {table} ({column_list}) VALUES ({placeholders})"
@@ -143,6 +142,15 @@ def _copy_table(old: sqlite3.Connection, new: sqlite3.Connection, table: str) ->
         except (sqlite3.IntegrityError, UnicodeError):
             continue  # The value's type is corrupt.
     return count
+
+
+def _match_columns(new_columns: list[str], old_columns: list[str]) -> dict[str, str]:
+    """Return the old column for each new one that has any: by name, or by position if the old name is corrupt."""
+    matches = {column: column for column in new_columns if column in old_columns}
+    for new, old in zip(new_columns, old_columns, strict=False):
+        if old not in new_columns:
+            matches.setdefault(new, old)
+    return matches
 
 
 def _iter_readable_rows(

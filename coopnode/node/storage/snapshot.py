@@ -10,7 +10,8 @@ from pathlib import Path
 
 from coopnode.node.storage.change_log import ChangeLog
 from coopnode.node.storage.database import IncompatibleSchemaError, StorageError, Transaction, translate_errors
-from coopnode.node.storage.engines import open_database
+from coopnode.node.storage.migrations import build_migrations
+from coopnode.node.storage.versions import list_applied_migrations, list_newer_migrations
 
 
 def create_snapshot(tx: Transaction, path: Path) -> None:
@@ -43,27 +44,29 @@ def verify_snapshot(path: Path) -> None:
         raise StorageError(f"The database in this backup is corrupt ({results[0]}). Use another backup.")
 
 
-def check_schema(path: Path, reference: Path) -> None:
-    """Raise IncompatibleSchemaError unless this release's tables have the constraints that it has given them.
+def check_schema(path: Path) -> None:
+    """Raise IncompatibleSchemaError unless the tables have the columns and constraints that migrations gave them.
 
-    A backup brings its own schema, in which a thief could make one row replace another. *reference* is a scratch path.
+    A backup brings its own schema, in which a thief could make one row replace another. Migrate it first.
     """
-    open_database(reference).close()
-    expected = _read_definitions(reference)
-    tables = {table for table, _ in expected}
-    actual = {(table, sql) for table, sql in _read_definitions(path) if table in tables}
+    from coopnode.node.storage._sqlite_utils import Database
+
+    with translate_errors(path), closing(sqlite3.connect(path)) as backup, Database(memory=True) as reference:
+        build_migrations(list_applied_migrations(backup), list_newer_migrations(backup)).apply(reference)
+        expected = _read_definitions(reference.conn)
+        tables = {table for table, _ in expected}
+        actual = {(table, sql) for table, sql in _read_definitions(backup) if table in tables}
     if actual != expected:
         raise IncompatibleSchemaError("A part of the backup was left out, because its tables have been altered.")
 
 
-def _read_definitions(path: Path) -> set[tuple[str, str]]:
+def _read_definitions(connection: sqlite3.Connection) -> set[tuple[str, str]]:
     """Return the tables and unique indexes, each as its table's name and its SQL without white space."""
     query = (
         "SELECT lower(tbl_name), sql FROM sqlite_master WHERE sql NOT GLOB 'CREATE INDEX *'"
         " AND tbl_name NOT GLOB '_sqlite_*' AND tbl_name NOT GLOB 'sqlite_*'"
     )
-    with closing(sqlite3.connect(path)) as connection, translate_errors(path):
-        return {(table, "".join(sql.split())) for table, sql in connection.execute(query)}
+    return {(table, "".join(sql.split())) for table, sql in connection.execute(query)}
 
 
 @contextmanager

@@ -4,18 +4,62 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, TypeVar
+
+from coopnode.node.storage.rows import ROW_MAPPINGS, build_insert, build_update, build_upsert
 
 RowT = TypeVar("RowT")
 
 
 class Table:
-    """Runs SQL on one connection. A *row_type* is called with a row's columns, so `int` suits a single column."""
+    """Runs SQL on one connection."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
+
+    # Whole rows, of a type that is decorated with `StoredIn`. *table* names another table with the same columns.
+
+    def _select(self, row_type: type[RowT], clauses: str = "", values: Any = (), *, table: str = "") -> list[RowT]:
+        """Return the rows that *clauses*, such as WHERE and ORDER BY, select."""
+        mapping = ROW_MAPPINGS[row_type]
+        sql = f"SELECT {mapping.select_list} FROM {table or mapping.table} {clauses}"
+        return [mapping.decode(row) for row in self._db.execute(sql, values)]
+
+    def _select_one(
+        self, row_type: type[RowT], clauses: str, values: Any = (), *, table: str = "", is_cached: bool = False
+    ) -> RowT | None:
+        """Return the first row that *clauses* select, or None. For *is_cached*, see `query_cache`."""
+        mapping = ROW_MAPPINGS[row_type]
+        select = "SELECT /* cached */" if is_cached else "SELECT"
+        sql = f"{select} {mapping.select_list} FROM {table or mapping.table} {clauses}"
+        row = self._db.execute(sql, values).fetchone()
+        return None if row is None else mapping.decode(row)
+
+    def _insert(self, row: object, conflict_clause: str = "") -> bool:
+        """Insert a row, and return whether anything was written."""
+        mapping = ROW_MAPPINGS[type(row)]
+        sql = f"{build_insert(mapping.table, mapping.insert_columns)} {conflict_clause}"
+        return self._execute(sql, mapping.encode(row, mapping.insert_columns)).rowcount > 0
+
+    def _update(self, row: object) -> None:
+        """Overwrite the row with the same key, if there is one."""
+        mapping = ROW_MAPPINGS[type(row)]
+        sql = build_update(mapping.table, mapping.key, mapping.value_columns)
+        self._execute(sql, mapping.encode(row, mapping.value_columns + mapping.key))
+
+    def _save(self, row: object, *, table: str = "") -> None:
+        """Insert a row, or overwrite the one with the same key in place."""
+        mapping = ROW_MAPPINGS[type(row)]
+        sql = build_upsert(table or mapping.table, mapping.key, mapping.value_columns)
+        self._execute(sql, mapping.encode(row, mapping.key + mapping.value_columns))
+
+    # Other statements. A *row_type* is called with a row's columns, so `int` suits a single column.
+
+    def _upsert(self, table: str, key: Mapping[str, object], /, **values: object) -> None:
+        """Set columns of the row with this primary key, inserting it if necessary."""
+        self._execute(build_upsert(table, tuple(key), tuple(values)), (*key.values(), *values.values()))
 
     def _execute(self, sql: str, values: Any = ()) -> sqlite3.Cursor:
         return self._db.execute(sql, values)
@@ -25,18 +69,18 @@ class Table:
 
     def _get(self, row_type: Callable[..., RowT], sql: str, values: Any = ()) -> RowT | None:
         """Return the first row of a query, or None."""
-        row = self._db.execute(sql, values).fetchone()
+        row = self._execute(sql, values).fetchone()
         return None if row is None else row_type(*row)
 
     def _get_int(self, sql: str, values: Any = ()) -> int:
         """Return the result of an aggregate such as `count(*)`, which must not be NULL."""
-        return int(self._db.execute(sql, values).fetchone()[0])
+        return int(self._execute(sql, values).fetchone()[0])
 
     def _list(self, row_type: Callable[..., RowT], sql: str, values: Any = ()) -> list[RowT]:
-        return [row_type(*row) for row in self._db.execute(sql, values)]
+        return [row_type(*row) for row in self._execute(sql, values)]
 
     def _exists(self, sql: str, values: Any = ()) -> bool:
-        return self._db.execute(sql, values).fetchone() is not None
+        return self._execute(sql, values).fetchone() is not None
 
 
 @contextmanager

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import sqlite3
 from functools import cache
 from typing import Any
 
 from msgspec import Struct
 
-from coopnode.node.storage._sqlite_utils import Database
 from coopnode.node.storage.migrations import NewerMigrations, build_migrations
+from coopnode.node.storage.versions import list_applied_migrations, list_newer_migrations
 
 ROWID = "rowid"
 POSTGRES_TYPES = {"INTEGER": "BIGINT", "BLOB": "BYTEA"}
@@ -29,8 +30,10 @@ class TableLayout(Struct, frozen=True):
 
 
 @cache
-def get_table_layouts(applied: frozenset[str] | None = None, newer: NewerMigrations = ()) -> dict[str, TableLayout]:
+def get_table_layouts(applied: tuple[str, ...] | None = None, newer: NewerMigrations = ()) -> dict[str, TableLayout]:
     """Return all tables in creation order, optionally as they are after only the *applied* migrations."""
+    from coopnode.node.storage._sqlite_utils import Database
+
     scratch: Any = Database(memory=True)
     build_migrations(applied, newer).apply(scratch)
     layouts = {}
@@ -45,6 +48,11 @@ def get_table_layouts(applied: frozenset[str] | None = None, newer: NewerMigrati
         layouts[name] = TableLayout(tuple(row[0] for row in columns), key, primary_key, types, auto_column)
     scratch.close()
     return layouts
+
+
+def read_table_layouts(connection: sqlite3.Connection) -> dict[str, TableLayout]:
+    """Return the tables that a database has, including the tables and columns that a later version has added."""
+    return get_table_layouts(list_applied_migrations(connection), list_newer_migrations(connection))
 
 
 def has_implicit_rowid(sql: str) -> bool:

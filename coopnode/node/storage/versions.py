@@ -12,11 +12,14 @@ from pathlib import Path
 from typing import Any
 
 from coopnode import __version__
+from coopnode.node.storage.meta import MetaTable
 from coopnode.node.storage.migrations import (
     DEFINITIONS_TABLE,
+    MIGRATION_SET,
     MIGRATIONS,
     NewerMigrations,
     build_migrations,
+    create_named_migration,
     is_additive,
 )
 
@@ -66,6 +69,23 @@ def list_newer_migrations(connection: sqlite3.Connection) -> NewerMigrations:
     return tuple((name, sql) for name, sql in connection.execute(query) if name in unknown and is_additive(sql))
 
 
+def list_applied_migrations(connection: sqlite3.Connection) -> tuple[str, ...]:
+    """Return the names of a database's migrations in the order in which they ran, which is that of added columns."""
+    rows = connection.execute("SELECT name FROM _sqlite_migrations GROUP BY name ORDER BY min(id)")
+    return tuple(name for (name,) in rows)
+
+
+def copy_newer_migrations(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
+    """Give *target* the tables and columns that a later version has added to *source*. Call it in a transaction."""
+    applied = _get_applied_migrations(target)
+    times = dict(source.execute("SELECT name, applied_at FROM _sqlite_migrations").fetchall())
+    for name, definitions in list_newer_migrations(source):
+        if name not in applied:
+            create_named_migration(name, definitions)(target)
+            sql = "INSERT INTO _sqlite_migrations (migration_set, name, applied_at) VALUES (?, ?, ?)"
+            target.execute(sql, (MIGRATION_SET, name, times[name]))
+
+
 def is_legacy_database(path: Path) -> bool:
     """Return whether coopnode 0.1 created this SQLite file. False if it is missing or unreadable."""
     # Unlike a read-only connection, an immutable one leaves the -wal and -shm files untouched.
@@ -93,9 +113,7 @@ def upgrade_schema(connection: sqlite3.Connection) -> None:
     connection.execute("BEGIN IMMEDIATE")
     try:
         build_migrations().apply(database)
-        connection.execute(
-            "INSERT OR REPLACE INTO meta (name, value) VALUES (?, ?)", (REQUIRED_VERSION_KEY, __version__.encode())
-        )
+        MetaTable(connection).set(REQUIRED_VERSION_KEY, __version__.encode())
         connection.execute("COMMIT")
     except BaseException:
         if connection.in_transaction:  # A full disk may already have aborted the transaction.

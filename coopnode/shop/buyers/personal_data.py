@@ -63,7 +63,7 @@ def export_account(tx: Transaction, context: NodeContext, user: BuyerUserRow) ->
         list(saved_details.list_addresses(tx, user.account_id).values()),
         orders,
     )
-    parts = msgspec.structs.asdict(export), *hooks.export_personal_data.run_with_disabled(tx, context, user)
+    parts = msgspec.structs.asdict(export), *hooks.export_personal_data.run_installed(tx, context, user)
     return {name: value for part in parts for name, value in part.items()}
 
 

@@ -17,7 +17,7 @@ class LargeCartTable(FeatureTable):
 
     def save(self, token: str, data: str, now_ms: int, *, is_guest: bool, max_carts: int) -> None:
         """Insert or replace a cart. Beyond *max_carts* of its kind, the largest group loses its oldest."""
-        self._execute("INSERT OR REPLACE INTO large_carts VALUES (?, ?, ?, ?)", (token, int(is_guest), now_ms, data))
+        self._upsert("large_carts", {"token": token}, is_guest=int(is_guest), updated_ms=now_ms, data=data)
         if self._get_int("SELECT count(*) FROM large_carts WHERE is_guest = ?", (int(is_guest),)) > max_carts:
             self._execute(
                 "DELETE FROM large_carts WHERE token = (SELECT token FROM large_carts WHERE is_guest = ? ORDER BY"

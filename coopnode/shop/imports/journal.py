@@ -41,6 +41,7 @@ from coopnode.protocol.limits import MIB, STREAM_PUBLIC
 from coopnode.shop.imports.diff import decode_stock
 from coopnode.shop.imports.plan import BATCH_RECORDS, BLOCKS_PER_BATCH, ChangeBlock, StockChange
 from coopnode.shop.imports.rpc_schemas import ImportPreview, ImportReport, LastImport
+from coopnode.shop.orders.tables.orders import OrderTable
 
 JOURNAL_KEY = "import_journal"
 """Key in `meta`: the `ImportJournal`."""
@@ -313,7 +314,7 @@ def _merge_stock(
     if _get_level(current) == _get_level(base):
         # Sales do not show in stock that is not counted, so the orders must tell.
         is_untracked = undo_since_ms is not None and base_milli is None and target_milli and key.endswith(b"\0")
-        sold_milli = tx.imports.get_sold_milli(key[:-1].decode(), undo_since_ms or 0) if is_untracked else 0
+        sold_milli = tx.table(OrderTable).get_sold_milli(key[:-1].decode(), undo_since_ms or 0) if is_untracked else 0
     elif base_milli is not None and current_milli is not None and current_milli < base_milli and target is not None:
         sold_milli = base_milli - current_milli
     else:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from msgspec import Struct
-from msgspec.structs import astuple
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 
+@StoredIn("issued_invoices", key="issued_ms, number, kind", renamed={"thread_id": "thread"})
 class IssuedInvoiceRow(Struct, frozen=True):
     """An invoice or credit note, without its parties."""
 
@@ -26,23 +27,24 @@ class IssuedInvoiceTable(FeatureTable):
 
     def add(self, invoice: IssuedInvoiceRow) -> None:
         """Index a document, unless it is indexed already."""
-        self._execute("INSERT OR IGNORE INTO issued_invoices VALUES (?, ?, ?, ?, ?, ?, ?, ?)", astuple(invoice))
+        self._insert(invoice, "ON CONFLICT DO NOTHING")
 
     def find(self, number: str) -> IssuedInvoiceRow | None:
         """Return the document with a number, in any letter case."""
-        sql = "SELECT * FROM issued_invoices WHERE lower(number) = ? ORDER BY issued_ms LIMIT 1"
-        return self._get(IssuedInvoiceRow, sql, (number.lower(),))
+        return self._select_one(
+            IssuedInvoiceRow, "WHERE lower(number) = ? ORDER BY issued_ms LIMIT 1", (number.lower(),)
+        )
 
     def list_by_number(self, number: str) -> list[IssuedInvoiceRow]:
         """Return the documents with a number. There are several only if two copies of the shop have used it."""
-        sql = "SELECT * FROM issued_invoices WHERE lower(number) = ? ORDER BY issued_ms, number, kind"
-        return self._list(IssuedInvoiceRow, sql, (number.lower(),))
+        return self._select(
+            IssuedInvoiceRow, "WHERE lower(number) = ? ORDER BY issued_ms, number, kind", (number.lower(),)
+        )
 
     def list_after(self, issued_ms: int, number: str, kind: str, limit: int) -> list[IssuedInvoiceRow]:
         """Return the documents that follow a position in the order of issue time, number and kind."""
-        return self._list(
+        return self._select(
             IssuedInvoiceRow,
-            "SELECT * FROM issued_invoices WHERE (issued_ms, number, kind) > (?, ?, ?)"
-            " ORDER BY issued_ms, number, kind LIMIT ?",
+            "WHERE (issued_ms, number, kind) > (?, ?, ?) ORDER BY issued_ms, number, kind LIMIT ?",
             (issued_ms, number, kind, limit),
         )

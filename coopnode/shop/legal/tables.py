@@ -10,7 +10,10 @@ class LegalTextTable(FeatureTable):
 
     def add(self, member_id: bytes, kind: str, digest: bytes, language: str, text: str) -> None:
         """Store a version unless it is already stored."""
-        sql = "INSERT INTO legal_texts VALUES (?, ?, ?, ?, ?) ON CONFLICT DO NOTHING"
+        sql = (
+            "INSERT INTO legal_texts (member, kind, digest, language, content) VALUES (?, ?, ?, ?, ?)"
+            " ON CONFLICT DO NOTHING"
+        )
         self._execute(sql, (member_id, kind, digest, language, text))
 
     def get(self, member_id: bytes, kind: str, digest: bytes) -> tuple[str, str] | None:

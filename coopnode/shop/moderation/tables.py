@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from msgspec import Struct
-from msgspec.structs import astuple
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 
+@StoredIn("listing_reports", key="id", renamed={"report_id": "id"})
 class ReportRow(Struct, frozen=True):
     """A report and the operator's decision on it, if any."""
 
@@ -31,28 +32,26 @@ class ListingReportTable(FeatureTable):
 
     def save(self, report: ReportRow) -> None:
         """Insert or replace a report."""
-        self._execute(
-            "INSERT OR REPLACE INTO listing_reports VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(report)
-        )
+        self._save(report)
 
     def get(self, report_id: bytes) -> ReportRow | None:
         """Return a report, or None."""
-        return self._get(ReportRow, "SELECT * FROM listing_reports WHERE id = ?", (report_id,))
+        return self._select_one(ReportRow, "WHERE id = ?", (report_id,))
 
     def list_page(self, limit: int, offset: int) -> list[ReportRow]:
         """Return open reports, oldest first, followed by the others, latest decision first."""
-        return self._list(
+        return self._select(
             ReportRow,
-            "SELECT * FROM listing_reports ORDER BY CASE WHEN decided_ms IS NULL THEN 0 ELSE 1 END,"
+            "ORDER BY CASE WHEN decided_ms IS NULL THEN 0 ELSE 1 END,"
             " coalesce(-decided_ms, created_ms), id LIMIT ? OFFSET ?",
             (limit, offset),
         )
 
     def list_open(self, member_id: bytes | None = None) -> list[ReportRow]:
         """Return all open reports, or those about one seller."""
-        sql = "SELECT * FROM listing_reports WHERE decided_ms IS NULL"
-        rows = self._execute(sql) if member_id is None else self._execute(f"{sql} AND member_id = ?", (member_id,))
-        return [ReportRow(*row) for row in rows]
+        if member_id is None:
+            return self._select(ReportRow, "WHERE decided_ms IS NULL")
+        return self._select(ReportRow, "WHERE decided_ms IS NULL AND member_id = ?", (member_id,))
 
     def list_emails(self) -> list[tuple[bytes, str]]:
         """Return (report ID, address) for each report with an email address."""

@@ -10,9 +10,7 @@ class DeliveryBookingTable(FeatureTable):
 
     def save(self, thread_id: bytes, method: str, day: str, *, is_unsecured: bool) -> None:
         """Give an order a place on a day of a shipping method, instead of any that it had."""
-        self._execute(
-            "INSERT OR REPLACE INTO delivery_bookings VALUES (?, ?, ?, ?)", (thread_id, method, day, int(is_unsecured))
-        )
+        self._upsert("delivery_bookings", {"thread": thread_id}, method=method, day=day, is_unsecured=int(is_unsecured))
 
     def get(self, thread_id: bytes) -> tuple[str, str] | None:
         """Return an order's shipping method and day, or None if it has no place."""

@@ -10,6 +10,7 @@ from enum import StrEnum
 
 from coopnode.common.i18n import Message
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 from coopnode.node.storage.tables.jobs import JobRow, decode_error, encode_error
 
 WRITEBACK_JOB = "stock_writeback"
@@ -27,6 +28,7 @@ class FeedSaleStatus(StrEnum):
     """The sale cannot be reported; `last_error` gives the reason."""
 
 
+@StoredIn("feed_sales", key="reference", encoders={"last_error": encode_error}, decoders={"last_error": decode_error})
 @dataclass(frozen=True, slots=True)
 class FeedSaleRow:
     """A sale or return to report to an external system. `quantity_change` is -2 for two sold, 2 for two returned."""
@@ -59,7 +61,9 @@ class FeedSaleTable(FeatureTable):
             return True
         self._execute("DELETE FROM feed_sales WHERE settled_ms > 0 AND settled_ms < ?", (now_ms - RETENTION_MS,))
         self._execute(
-            "INSERT INTO feed_sales SELECT ?, feed, remote_id, ?, ?, ?, ?, 'pending', 0, '', NULL FROM feed_records"
+            "INSERT INTO feed_sales (reference, feed, remote_id, sku, location, quantity_change, sold_at_ms,"
+            " status, settled_ms, remaining_stock, last_error)"
+            " SELECT ?, feed, remote_id, ?, ?, ?, ?, 'pending', 0, '', NULL FROM feed_records"
             " WHERE collection = 'listing' AND key = ?",
             (reference, sku, location, quantity_change, now_ms, sku.encode()),
         )
@@ -69,7 +73,7 @@ class FeedSaleTable(FeatureTable):
 
     def get(self, reference: str) -> FeedSaleRow | None:
         """Return the sale with this reference (idempotency key), or None."""
-        return next(iter(self._select("reference = ?", reference)), None)
+        return next(iter(self._select_where("reference = ?", reference)), None)
 
     def update(self, sale: FeedSaleRow) -> None:
         """Record the result of an attempt to report a sale to the external system."""
@@ -96,16 +100,11 @@ class FeedSaleTable(FeatureTable):
         Stock figures read from that system at that time may not include them.
         """
         is_unreported = "status = 'pending' OR (status = 'reported' AND settled_ms > ?)"
-        return self._select(f"feed = ? AND ({is_unreported})", feed_name, since_ms)
+        return self._select_where(f"feed = ? AND ({is_unreported})", feed_name, since_ms)
 
     def list_recent(self, feed_name: str, limit: int) -> list[FeedSaleRow]:
         """Return the latest sales of an import feed's listings, newest first."""
-        return self._select("feed = ? ORDER BY sold_at_ms DESC, rowid DESC LIMIT ?", feed_name, limit)
+        return self._select_where("feed = ? ORDER BY sold_at_ms DESC, rowid DESC LIMIT ?", feed_name, limit)
 
-    def _select(self, condition: str, *values: object) -> list[FeedSaleRow]:
-        return [_parse_row(row) for row in self._execute(f"SELECT * FROM feed_sales WHERE {condition}", values)]
-
-
-def _parse_row(row: tuple[str, str, str, str, str, int, int, str, int, str, str | None]) -> FeedSaleRow:
-    status, settled_ms, remaining_stock, last_error = row[7:]
-    return FeedSaleRow(*row[:7], FeedSaleStatus(status), settled_ms, remaining_stock, decode_error(last_error))
+    def _select_where(self, condition: str, *values: object) -> list[FeedSaleRow]:
+        return self._select(FeedSaleRow, f"WHERE {condition}", values)

@@ -23,7 +23,8 @@ from coopnode.node.storage.database import (
 )
 from coopnode.node.storage.engines import StorageEngine
 from coopnode.node.storage.migrations import MIGRATION_SET, MIGRATIONS
-from coopnode.node.storage.table_layouts import ROWID, get_table_layouts
+from coopnode.node.storage.rows import build_upsert
+from coopnode.node.storage.table_layouts import ROWID, read_table_layouts
 from coopnode.node.storage.trie.chunk_cache import ChunkCache
 
 try:
@@ -64,7 +65,7 @@ class PostgresDatabase(Database):
         """Advance identity sequences past rows inserted with explicit IDs."""
 
         def advance_sequences(tx: Transaction) -> None:
-            for name, table in get_table_layouts().items():
+            for name, table in read_table_layouts(tx.connection).items():
                 column = table.auto_column if table.order_key != (ROWID,) else ROWID
                 if column is not None and name != GAPLESS_SEQ_TABLE:
                     tx.connection.execute(
@@ -175,7 +176,7 @@ def apply_migrations(connection: PostgresConnection) -> None:
         if not applied:
             _distribute_catalogs(connection)
         version_row = (versions.REQUIRED_VERSION_KEY, __version__.encode())
-        connection.execute("INSERT OR REPLACE INTO meta (name, value) VALUES (?, ?)", version_row)
+        connection.execute(build_upsert("meta", key=("name",), columns=("value",)), version_row)
         connection.execute("COMMIT")
     finally:
         connection.execute("ROLLBACK")

@@ -1,7 +1,7 @@
 """Copies all rows between databases: SQLite to PostgreSQL, the reverse, or into a backup file.
 
 Rows are copied in batches in key order, and progress is committed with each batch, so an interrupted transfer resumes
-without duplicates. The source is never modified.
+without duplicates. Tables and columns of a later version are copied too. The source is never modified.
 """
 
 from __future__ import annotations
@@ -17,7 +17,8 @@ from coopnode.node.storage._sqlite_utils import Database as UtilsDatabase
 from coopnode.node.storage.database import Database, StorageError, Transaction
 from coopnode.node.storage.integrity import iter_corrupt_streams
 from coopnode.node.storage.migrations import build_migrations
-from coopnode.node.storage.table_layouts import ROWID, TableLayout, get_table_layouts
+from coopnode.node.storage.rows import build_insert
+from coopnode.node.storage.table_layouts import ROWID, TableLayout, get_table_layouts, read_table_layouts
 from coopnode.protocol.encoding import encode, unpack
 
 PROGRESS_KEY = "transfer_progress"
@@ -43,7 +44,8 @@ def transfer_database(source: Database, target: Database, on_progress: ProgressC
     if progress is None or progress[0] != fingerprint:
         clear_database(target)  # Remove what a transfer of a different state left behind.
         progress = [fingerprint, "", None]
-    layouts = get_table_layouts()
+    source.read(lambda old: target.write(lambda new: versions.copy_newer_migrations(old.connection, new.connection)))
+    layouts = source.read(lambda tx: read_table_layouts(tx.connection))
     names = list(layouts)
     for index, name in enumerate(names):
         if progress[1] and index < names.index(progress[1]):
@@ -53,26 +55,17 @@ def transfer_database(source: Database, target: Database, on_progress: ProgressC
             after = list(rows[-1][: len(layouts[name].order_key)])
             target.write(_write_batch, name, layouts[name], rows, [fingerprint, name, after])
             on_progress(name, len(rows))
-    total = _verify_transfer(source, target)
+    total = _verify_transfer(source, target, names)
     target.reset_sequences()
     target.write(_finish_transfer, source.read(lambda tx: tx.gossip_items.get_last_seq()))
     return total
-
-
-def check_not_rolled_back(database: Database) -> None:
-    """Raise StorageError if a database has tables of a later version, which a transfer would leave out."""
-    if database.read(lambda tx: versions.list_newer_migrations(tx.connection)):
-        raise StorageError(
-            "This database has tables of a newer version of coopnode. Run this command with that version. "
-            "Nothing was changed."
-        )
 
 
 def clear_database(database: Database) -> None:
     """Delete all rows from a database."""
 
     def delete_rows(tx: Transaction) -> None:
-        for name in reversed(get_table_layouts()):
+        for name in reversed(read_table_layouts(tx.connection)):
             tx.connection.execute(f"DELETE FROM {name}")
 
     database.write(delete_rows)
@@ -83,7 +76,7 @@ def export_to_sqlite(source: Any, target: sqlite3.Connection) -> None:
     schema version.
     """
     target_database: Any = UtilsDatabase(target)
-    applied = frozenset(row[0] for row in source.execute("SELECT name FROM _sqlite_migrations"))
+    applied = versions.list_applied_migrations(source)
     newer = versions.list_newer_migrations(source)
     build_migrations(applied, newer).apply(target_database)
     target.execute("BEGIN")
@@ -113,7 +106,7 @@ def _select_batch(connection: Any, name: str, table: TableLayout, after: Any) ->
 
 def _build_insert_sql(name: str, table: TableLayout) -> str:
     columns = (ROWID, *table.columns) if table.order_key == (ROWID,) else table.columns
-    return f"INSERT INTO {name} ({', '.join(columns)}) VALUES ({', '.join('?' * len(columns))})"
+    return build_insert(name, columns)
 
 
 def _strip_keys(table: TableLayout, rows: list[Any]) -> Iterator[Any]:
@@ -136,27 +129,28 @@ def _has_data(target: Transaction) -> bool:
     conditions = {"meta": f"WHERE name <> '{versions.REQUIRED_VERSION_KEY}'"}  # Present in every new database.
     return any(
         connection.execute(f"SELECT 1 FROM {name} {conditions.get(name, '')} LIMIT 1").fetchone() is not None
-        for name in get_table_layouts()
+        for name in read_table_layouts(connection)
     )
 
 
 def _compute_fingerprint(source: Transaction) -> bytes:
     """Return a fingerprint of the source database, to check that it is unchanged when a transfer resumes."""
-    counts = [source.connection.execute(f"SELECT count(*) FROM {name}").fetchone()[0] for name in get_table_layouts()]
+    tables = read_table_layouts(source.connection)
+    counts = [source.connection.execute(f"SELECT count(*) FROM {name}").fetchone()[0] for name in tables]
     metadata = (
         source.connection.execute("SELECT name, value FROM meta ORDER BY name").fetchall(),
         source.gossip_items.get_last_seq(),
     )
-    return hashlib.sha256(repr((counts, metadata, source.catalogs.get_last_change_seq())).encode()).digest()
+    return hashlib.sha256(repr((tables, counts, metadata, source.catalogs.get_last_change_seq())).encode()).digest()
 
 
-def _verify_transfer(source: Database, target: Database) -> int:
+def _verify_transfer(source: Database, target: Database, tables: list[str]) -> int:
     """Verify a database copy and return its total row count.
 
     Raises StorageError if the databases differ or a catalog fails verification.
     """
     total = 0
-    for name in get_table_layouts():
+    for name in tables:
         sql = f"SELECT count(*) FROM {name}" + (f" WHERE name <> '{PROGRESS_KEY}'" if name == "meta" else "")
         count_rows = lambda tx, sql=sql: tx.connection.execute(sql).fetchone()[0]  # noqa: E731
         old = source.read(count_rows)

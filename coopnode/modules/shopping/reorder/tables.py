@@ -5,8 +5,10 @@ from __future__ import annotations
 from msgspec import Struct
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 
+@StoredIn("reorder_rules", key="sku")
 class ReorderRuleRow(Struct, frozen=True):
     """The reorder rule for one listing."""
 
@@ -22,12 +24,11 @@ class ReorderRuleTable(FeatureTable):
 
     def save(self, rule: ReorderRuleRow) -> None:
         """Insert or replace the reorder rule for a SKU."""
-        row = (rule.sku, rule.reorder_point_milli, rule.line)
-        self._execute("INSERT OR REPLACE INTO reorder_rules VALUES (?, ?, ?)", row)
+        self._save(rule)
 
     def list_all(self) -> list[ReorderRuleRow]:
         """Return all reorder rules, sorted by SKU."""
-        return self._list(ReorderRuleRow, "SELECT * FROM reorder_rules ORDER BY sku")
+        return self._select(ReorderRuleRow, "ORDER BY sku")
 
     def delete(self, sku: str) -> bool:
         """Delete the reorder rule for a SKU and return whether it existed."""

@@ -11,12 +11,14 @@ from typing import Any, NamedTuple
 from msgspec import Struct
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.protocol.orders.price_lists import MAX_LINES_PER_SKU, MAX_PRICE_LINES
 
 _LINE_COLUMNS = ", ".join(PriceLine._fields)
 
 
+@StoredIn("price_lists", key="seller, name", renamed={"list_id": "id"})
 class PriceListRow(Struct, frozen=True):
     """A price list without its lines."""
 
@@ -43,22 +45,18 @@ class PriceListTable(FeatureTable):
 
     def get(self, seller: bytes, name: str) -> PriceListRow | None:
         """Return a seller's price list, or None."""
-        return next(iter(self._select("seller = ? AND name = ?", seller, name)), None)
+        return next(iter(self._select_where("seller = ? AND name = ?", seller, name)), None)
 
     def list_by_seller(self, seller: bytes) -> list[PriceListRow]:
         """Return a seller's price lists by name."""
-        return self._select("seller = ?", seller)
+        return self._select_where("seller = ?", seller)
 
     def list_by_customer(self, customer_id: bytes) -> list[PriceListRow]:
         """Return the price lists that name a customer, by seller and name."""
-        return self._select("id IN (SELECT list_id FROM price_list_customers WHERE customer_id = ?)", customer_id)
+        return self._select_where("id IN (SELECT list_id FROM price_list_customers WHERE customer_id = ?)", customer_id)
 
-    def _select(self, condition: str, *values: object) -> list[PriceListRow]:
-        rows = self._execute(f"SELECT * FROM price_lists WHERE {condition} ORDER BY seller, name", values)
-        return [
-            PriceListRow(list_id, seller, name, version, currency, None if gross is None else bool(gross), count)
-            for list_id, seller, name, version, currency, gross, count in rows
-        ]
+    def _select_where(self, condition: str, *values: object) -> list[PriceListRow]:
+        return self._select(PriceListRow, f"WHERE {condition} ORDER BY seller, name", values)
 
     def save(
         self,
@@ -73,16 +71,16 @@ class PriceListTable(FeatureTable):
         previous = self.get(seller, name)
         next_id = self._execute("SELECT coalesce(max(id), 0) + 1 FROM price_lists").fetchone()[0]
         list_id = next_id if previous is None else previous.list_id
-        self._execute(
-            "INSERT OR REPLACE INTO price_lists VALUES (?, ?, ?, ?, ?, ?, ?)",
-            (list_id, seller, name, version, currency, None if tax_included is None else int(tax_included), len(lines)),
-        )
+        price_list = PriceListRow(list_id, seller, name, version, currency, tax_included, len(lines))
+        self._save(price_list)
         self._execute("DELETE FROM price_list_lines WHERE list_id = ?", (list_id,))
         self._execute_many(
-            "INSERT INTO price_list_lines VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+            "INSERT INTO price_list_lines (list_id, position, part_key, sku, min_quantity, unit_price_minor,"
+            " discount_bp, from_ms, until_ms, part_number, category, tag, applies_to_tiers)"
+            " VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
             ((list_id, position, line.part_number.casefold(), *_to_row(line)) for position, line in enumerate(lines)),
         )
-        return PriceListRow(list_id, seller, name, version, currency, tax_included, len(lines))
+        return price_list
 
     def delete(self, list_id: int) -> None:
         """Delete a price list with its lines and customers."""
@@ -122,14 +120,17 @@ class PriceListTable(FeatureTable):
     def set_customers(self, list_id: int, customer_ids: Iterable[bytes]) -> None:
         """Replace the customers that a list names."""
         self._execute("DELETE FROM price_list_customers WHERE list_id = ?", (list_id,))
-        sql = "INSERT INTO price_list_customers VALUES (?, ?)"
+        sql = "INSERT INTO price_list_customers (customer_id, list_id) VALUES (?, ?)"
         self._execute_many(sql, ((customer_id, list_id) for customer_id in sorted(set(customer_ids))))
 
     # Messages
 
     def add_message(self, seller: bytes, home: bytes, name: str, message: PriceListMessageRow, size: int) -> None:
         """Record that a message of *size* bytes from a seller to a home node is stored."""
-        self._execute("INSERT INTO price_list_messages VALUES (?, ?, ?, ?, ?, ?)", (seller, name, home, *message, size))
+        self._execute(
+            "INSERT INTO price_list_messages (seller, name, home, revision, part, size) VALUES (?, ?, ?, ?, ?, ?)",
+            (seller, name, home, *message, size),
+        )
 
     def list_messages(self, seller: bytes, home: bytes, name: str) -> list[PriceListMessageRow]:
         """Return the stored messages of one list between two members, oldest first."""

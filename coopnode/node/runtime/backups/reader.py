@@ -256,7 +256,7 @@ class BackupReader:
             branch.member_id = branch.keys.identity.member_id
             with closing(open_database(branch.data_dir.database)) as database:
                 branch.order_count = sum(database.read(count_sales.run))
-            check_schema(branch.data_dir.database, self.downloader.directory.path / "empty.db")
+            check_schema(branch.data_dir.database)
         except IncompatibleSchemaError as error:
             self.note(Message("{reason}", reason=error))
             return False

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from msgspec import Struct
-from msgspec.structs import astuple
 
+from coopnode.node.storage.rows import StoredIn
 from coopnode.node.storage.table import Table
 
 
+@StoredIn("audit_log", key="id", renamed={"entry_id": "id"}, is_key_generated=True)
 class AuditRow(Struct, frozen=True):
     """One action in the audit log. `coopnode.node.runtime.audit_schemas.AuditEntry` describes the fields."""
 
@@ -35,21 +36,18 @@ class AuditFilter(Struct, frozen=True):
     after_id: int = 0
 
 
-_COLUMNS = "at_ms, channel, actor, address, action, target, outcome, is_sensitive"
-
-
 class AuditLogTable(Table):
     """Access to the `audit_log` table. Entries are never changed."""
 
     def add(self, row: AuditRow) -> None:
         """Append an entry."""
-        self._execute(f"INSERT INTO audit_log ({_COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, ?, ?)", astuple(row)[:-1])
+        self._insert(row)
 
     def list_entries(self, selection: AuditFilter, limit: int, offset: int = 0) -> list[AuditRow]:
         """Return the matching entries, newest first."""
         condition, parameters = _build_condition(selection)
-        sql = f"SELECT {_COLUMNS}, id FROM audit_log WHERE {condition} ORDER BY id DESC LIMIT ? OFFSET ?"
-        return self._list(AuditRow, sql, (*parameters, limit, offset))
+        clauses = f"WHERE {condition} ORDER BY id DESC LIMIT ? OFFSET ?"
+        return self._select(AuditRow, clauses, (*parameters, limit, offset))
 
     def count(self, selection: AuditFilter) -> int:
         """Return the number of matching entries."""

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from itertools import starmap
 from typing import NamedTuple
 
+from coopnode.node.storage.rows import build_upsert
 from coopnode.node.storage.table import Table
 
 BACKUP_BLOBS_SCHEMA_SQL = """
@@ -47,7 +48,8 @@ class BackupBlobTable(Table):
 
     def add(self, blobs: Iterable[PackedBlob]) -> None:
         """Record blobs, or their new places."""
-        self._execute_many(f"INSERT OR REPLACE INTO backup_blobs ({_COLUMNS}) VALUES (?, ?, ?, ?)", blobs)
+        sql = build_upsert("backup_blobs", key=("hash",), columns=("pack", "pack_size", "is_document"))
+        self._execute_many(sql, blobs)
 
     def delete_packs(self, names: Iterable[str]) -> None:
         """Forget the blobs in these packs."""

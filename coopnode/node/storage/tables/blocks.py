@@ -7,11 +7,12 @@ epoch) and a snapshot of the co-op state, so that the chain need not be replayed
 from __future__ import annotations
 
 from msgspec import Struct
-from msgspec.structs import astuple
 
+from coopnode.node.storage.rows import StoredIn
 from coopnode.node.storage.table import Table
 
 
+@StoredIn("teller_terms", key="teller_epoch")
 class TellerTermRow(Struct, frozen=True):
     """One elected set of tellers, with the proof that it is the legitimate successor of an earlier set."""
 
@@ -31,7 +32,7 @@ class BlockTable(Table):
 
     def append(self, slot: int, block_id: bytes, data: bytes) -> None:
         """Append finalized blocks that the caller has verified. *slot* is the last one's number; 0 is the genesis."""
-        self._execute("INSERT INTO blocks VALUES (?, ?, ?)", (slot, block_id, data))
+        self._execute("INSERT INTO blocks (slot, block_id, data) VALUES (?, ?, ?)", (slot, block_id, data))
 
     def truncate_after(self, slot: int) -> None:
         """Delete all blocks numbered above *slot*, and the state snapshot, which must be recomputed."""
@@ -66,16 +67,15 @@ class BlockTable(Table):
 
     def save_term(self, term: TellerTermRow) -> None:
         """Insert or replace an elected set of tellers and the proof that it is legitimate."""
-        self._execute("INSERT OR REPLACE INTO teller_terms VALUES (?, ?, ?, ?, ?)", astuple(term))
+        self._save(term)
 
     def get_terms(self) -> dict[int, TellerTermRow]:
         """Return all stored sets of tellers by their number (teller epoch)."""
-        rows = self._execute("SELECT * FROM teller_terms ORDER BY teller_epoch")
-        return {row[0]: TellerTermRow(row[0], row[1], row[2], bytes(row[3]), bytes(row[4])) for row in rows}
+        return {term.teller_epoch: term for term in self._select(TellerTermRow, "ORDER BY teller_epoch")}
 
     def save_state(self, slot: int, entries: bytes) -> None:
         """Replace the snapshot of the co-op state with the state after block number *slot*."""
-        self._execute("INSERT OR REPLACE INTO state_snapshot VALUES (1, ?, ?)", (slot, entries))
+        self._upsert("state_snapshot", {"id": 1}, slot=slot, entries=entries)
 
     def get_state(self) -> tuple[int, bytes] | None:
         """Return the snapshot of the co-op state as (block number, data), or None."""

@@ -451,7 +451,10 @@ class CatalogTable(Table):
         many.
         """
         self._db.execute(
-            "INSERT OR REPLACE INTO deltas VALUES (?, ?, ?, ?, ?)", (state.stream_id, epoch, since_rev, rev, bodies)
+            "INSERT INTO deltas (stream_id, epoch, since_rev, rev, bodies) VALUES (?, ?, ?, ?, ?)"
+            " ON CONFLICT (stream_id, epoch, rev)"
+            " DO UPDATE SET since_rev = excluded.since_rev, bodies = excluded.bodies",
+            (state.stream_id, epoch, since_rev, rev, bodies),
         )
         sql = "SELECT count(*), sum(length(bodies) + 64) FROM deltas WHERE stream_id = ?"
         count, total = self._db.execute(sql, (state.stream_id,)).fetchone()

@@ -73,7 +73,7 @@ class GossipItemTable(Table):
 
     def get_by_id(self, item_id: bytes) -> StoredItem | None:
         """Return the gossip item with this ID, or None."""
-        return next(self._select("WHERE item_id = ?", (item_id,)), None)
+        return next(self._select_where("WHERE item_id = ?", (item_id,)), None)
 
     def get_member_id(self, item_id: bytes) -> bytes | None:
         """Return the member that a gossip item belongs to, or None if it is not stored."""
@@ -85,7 +85,7 @@ class GossipItemTable(Table):
 
     def list_after(self, seq: int, limit: int) -> list[StoredItem]:
         """Return up to *limit* gossip items that arrived after sequence number *seq*, in order."""
-        return list(self._select("WHERE seq > ? ORDER BY seq LIMIT ?", (seq, limit)))
+        return list(self._select_where("WHERE seq > ? ORDER BY seq LIMIT ?", (seq, limit)))
 
     def list_authors_after(self, seq: int) -> list[bytes]:
         """Return the members to whom the gossip items belong that arrived after sequence number *seq*."""
@@ -94,8 +94,8 @@ class GossipItemTable(Table):
     def list_by_kind(self, kind: ItemKind, member_id: bytes | None = None) -> list[StoredItem]:
         """Return all gossip items of a kind, optionally only those of one member."""
         if member_id is None:
-            return list(self._select("WHERE kind = ? ORDER BY seq", (kind.value,)))
-        return list(self._select("WHERE kind = ? AND member_id = ? ORDER BY seq", (kind.value, member_id)))
+            return list(self._select_where("WHERE kind = ? ORDER BY seq", (kind.value,)))
+        return list(self._select_where("WHERE kind = ? AND member_id = ? ORDER BY seq", (kind.value, member_id)))
 
     def list_statements(self, topic: bytes) -> list[SignedStatement]:
         """Return the decoded statements of a topic, in order of arrival."""
@@ -104,7 +104,7 @@ class GossipItemTable(Table):
     def list_by_topic(self, topic: bytes, after: int = 0) -> list[StoredItem]:
         """Return the signed statements under *topic* (a poll ID or a keyword) with a sequence number above *after*."""
         where = "WHERE kind = ? AND topic = ? AND seq > ? ORDER BY seq"
-        return list(self._select(where, (ItemKind.STATEMENT.value, topic, after)))
+        return list(self._select_where(where, (ItemKind.STATEMENT.value, topic, after)))
 
     def get_last_topic_seq(self, topic: bytes) -> int:
         """Return the sequence number of the latest signed statement under *topic* (a poll ID or a keyword), or 0."""
@@ -161,14 +161,15 @@ class GossipItemTable(Table):
         """Store two conflicting objects signed by one author as evidence of misbehavior (equivocation)."""
         first, second = sorted(pair)
         self._db.execute(
-            "INSERT OR IGNORE INTO equivocation_evidence VALUES (?, ?, ?, ?)", (slot, first, second, received_ms)
+            "INSERT OR IGNORE INTO equivocation_evidence (slot, first, second, received_ms) VALUES (?, ?, ?, ?)",
+            (slot, first, second, received_ms),
         )
 
     def list_evidence(self) -> list[tuple[bytes, bytes]]:
         """Return all stored evidence of equivocation, as pairs of conflicting objects signed by one author."""
         return [(bytes(a), bytes(b)) for a, b in self._db.execute("SELECT first, second FROM equivocation_evidence")]
 
-    def _select(self, where: str, values: tuple[object, ...]) -> Iterator[StoredItem]:
+    def _select_where(self, where: str, values: tuple[object, ...]) -> Iterator[StoredItem]:
         for seq, kind, item_id, data, received_ms in self._db.execute(
             f"SELECT seq, kind, item_id, data, received_ms FROM gossip_items {where}", values
         ).fetchall():

@@ -35,7 +35,7 @@ class ImportTable(Table):
         """
         first = self._get_int("SELECT coalesce(max(id), 0) FROM import_blobs") // _CHECKSUM_RANGE + 1
         ids = [number * _CHECKSUM_RANGE + crc32(data) % _CHECKSUM_RANGE for number, data in enumerate(blobs, first)]
-        self._execute_many("INSERT INTO import_blobs VALUES (?, ?)", zip(ids, blobs, strict=True))
+        self._execute_many("INSERT INTO import_blobs (id, data) VALUES (?, ?)", zip(ids, blobs, strict=True))
         return ids
 
     def get_blob(self, blob_id: int) -> bytes | None:
@@ -61,17 +61,6 @@ class ImportTable(Table):
         self._execute_many("DELETE FROM import_blobs WHERE id = ?", unused)
         return bool(unused)
 
-    def get_sold_milli(self, sku: str, since_ms: int) -> int:
-        """Return the quantity of a product in accepted orders that have changed since a time.
-
-        This is an upper bound for what was sold since then.
-        """
-        return self._get_int(
-            "SELECT coalesce(sum(quantity_milli), 0) FROM stock_reservations WHERE sku = ? AND expires_at_ms = 0"
-            " AND EXISTS (SELECT 1 FROM orders WHERE orders.thread = stock_reservations.thread AND updated_at_ms >= ?)",
-            (sku, since_ms),
-        )
-
     # Price schedules
 
     def get_schedules(self, keys: list[bytes]) -> dict[bytes, bytes]:
@@ -80,7 +69,7 @@ class ImportTable(Table):
 
     def save_schedule(self, key: bytes, next_change_ms: int, schedule: bytes) -> None:
         """Save a listing's price schedule with the time at which its price must be looked at again."""
-        self._execute("INSERT OR REPLACE INTO price_schedules VALUES (?, ?, ?)", (key, next_change_ms, schedule))
+        self._upsert("price_schedules", {"key": key}, next_change_ms=next_change_ms, schedule=schedule)
 
     def delete_schedules(self, keys: Iterable[bytes]) -> None:
         """Delete the price schedules of these listings."""

@@ -10,6 +10,7 @@ import msgspec
 from msgspec import Struct
 
 from coopnode.common.i18n import Message
+from coopnode.node.storage.rows import StoredIn
 from coopnode.node.storage.table import Table
 
 MIN_ATTEMPTS_TO_WARN = 3
@@ -25,6 +26,19 @@ class JobStatus(StrEnum):
     """Kept as a log entry, if its kind asks for that."""
 
 
+def encode_error(message: Message | None) -> str | None:
+    """Encode an error message as JSON for a `last_error` column. None stays None."""
+    return None if message is None else msgspec.json.encode(message).decode()
+
+
+def decode_error(text: str | None) -> Message | None:
+    """Decode the error message stored as JSON in a `last_error` column, or return None."""
+    return None if text is None else msgspec.json.decode(text, type=Message)
+
+
+@StoredIn(
+    "jobs", key="job_id", is_key_generated=True, encoders={"cause": encode_error}, decoders={"cause": decode_error}
+)
 class JobRow(Struct, frozen=True):
     """A piece of background work."""
 
@@ -57,7 +71,6 @@ class JobRow(Struct, frozen=True):
     job_id: int = 0
 
 
-_FIELDS = JobRow.__struct_fields__
 _IS_DUE = (
     "status = 'pending' AND due_ms <= ? AND (ordering_key = '' OR NOT EXISTS (SELECT 1 FROM jobs earlier WHERE"
     " earlier.ordering_key = jobs.ordering_key AND earlier.job_id < jobs.job_id AND earlier.status <> 'done'))"
@@ -75,15 +88,12 @@ class JobTable(Table):
     def add(self, job: JobRow) -> bool:
         """Store a job unless one of its kind has the same key, and return whether it is new."""
         self.has_new_work |= job.status is JobStatus.PENDING
-        values = _encode(job)
-        sql = f"INSERT OR IGNORE INTO jobs ({', '.join(_FIELDS[:-1])}) VALUES ({', '.join('?' * len(values))})"
-        return self._execute(sql, values).rowcount > 0
+        return self._insert(job, "ON CONFLICT DO NOTHING")
 
     def save(self, job: JobRow) -> None:
         """Overwrite a stored job."""
         self.has_new_work |= job.status is JobStatus.PENDING and not job.due_ms
-        assignments = ", ".join(f"{name} = ?" for name in _FIELDS[:-1])
-        self._execute(f"UPDATE jobs SET {assignments} WHERE job_id = ?", (*_encode(job), job.job_id))
+        self._update(job)
 
     def get(self, kind: str, key: str) -> JobRow | None:
         """Return a job, or None."""
@@ -91,12 +101,12 @@ class JobTable(Table):
 
     def list_latest(self, limit: int, **filters: object) -> list[JobRow]:
         """Return the matching jobs, newest first."""
-        return self._select(f"{_match(filters)} ORDER BY job_id DESC LIMIT ?", *filters.values(), limit)
+        return self._select_where(f"{_match(filters)} ORDER BY job_id DESC LIMIT ?", *filters.values(), limit)
 
     def list_failing(self, limit: int, **filters: object) -> list[JobRow]:
         """Return the matching jobs whose last attempt failed: those given up first, then newest first."""
         condition = f"{_match(filters)} AND cause IS NOT NULL ORDER BY status, job_id DESC LIMIT ?"
-        return self._select(condition, *filters.values(), limit)
+        return self._select_where(condition, *filters.values(), limit)
 
     def count(self, **filters: object) -> int:
         """Return the number of matching jobs."""
@@ -119,7 +129,7 @@ class JobTable(Table):
     def get_next_due(self, kind: str, destination: str, now_ms: int, running: Collection[int]) -> JobRow | None:
         """Return a destination's next job whose ID is not in *running*, or None."""
         condition = f"kind = ? AND destination = ? AND {_IS_DUE} ORDER BY due_ms, job_id LIMIT ?"
-        jobs = self._select(condition, kind, destination, now_ms, len(running) + 1)
+        jobs = self._select_where(condition, kind, destination, now_ms, len(running) + 1)
         return next((job for job in jobs if job.job_id not in running), None)
 
     def restart(self, **filters: object) -> int:
@@ -149,24 +159,9 @@ class JobTable(Table):
         sql = f"DELETE FROM jobs WHERE {_match(filters)} AND created_ms < ?"
         self._execute(sql, (*filters.values(), created_ms))
 
-    def _select(self, condition: str, *values: object) -> list[JobRow]:
-        rows = self._execute(f"SELECT * FROM jobs WHERE {condition}", values)
-        return [JobRow(*[*row[:-3], JobStatus(row[-3]), decode_error(row[-2]), row[-1]]) for row in rows]
+    def _select_where(self, condition: str, *values: object) -> list[JobRow]:
+        return self._select(JobRow, f"WHERE {condition}", values)
 
 
 def _match(filters: Collection[str]) -> str:
     return " AND ".join(f"{name} = ?" for name in filters) or "1 = 1"
-
-
-def _encode(job: JobRow) -> tuple[object, ...]:
-    return *(getattr(job, name) for name in _FIELDS[:-2]), encode_error(job.cause)
-
-
-def encode_error(message: Message | None) -> str | None:
-    """Encode an error message as JSON for a `last_error` column. None stays None."""
-    return None if message is None else msgspec.json.encode(message).decode()
-
-
-def decode_error(text: str | None) -> Message | None:
-    """Decode the error message stored as JSON in a `last_error` column, or return None."""
-    return None if text is None else msgspec.json.decode(text, type=Message)

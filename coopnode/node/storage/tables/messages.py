@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
+from coopnode.node.storage.rows import StoredIn
 from coopnode.node.storage.table import Table
 
 
@@ -28,6 +29,7 @@ class DeliveryFailure(StrEnum):
     """Followed by a colon and the technical reason."""
 
 
+@StoredIn("outbox", key="message_id, member_id", renamed={"next_attempt_ms": "next_ms", "relay_count": "relayed"})
 class OutboxEntry(Struct, frozen=True):
     """A message or receipt that is not known to have reached its recipient."""
 
@@ -171,7 +173,7 @@ class MessageTable(Table):
             )
         self._execute("DELETE FROM messages WHERE thread = ?", (thread_id,))
         self._execute("DELETE FROM jobs WHERE subject_id = ? AND kind = 'email'", (thread_id,))
-        self._execute("INSERT OR IGNORE INTO deleted_threads VALUES (?)", (thread_id,))
+        self._execute("INSERT OR IGNORE INTO deleted_threads (thread) VALUES (?)", (thread_id,))
 
     def set_timer(self, thread_id: bytes, kind: str, at_ms: int | None) -> None:
         """Set when the handler for *kind* must process a thread again; None cancels the timer."""
@@ -179,7 +181,7 @@ class MessageTable(Table):
             if self._exists("SELECT /* cached */ 1 FROM thread_timers WHERE thread = ?", (thread_id,)):
                 self._execute("DELETE FROM thread_timers WHERE thread = ? AND kind = ?", (thread_id, kind))
         else:
-            self._execute("INSERT OR REPLACE INTO thread_timers VALUES (?, ?, ?)", (thread_id, kind, at_ms))
+            self._upsert("thread_timers", {"thread": thread_id, "kind": kind}, at_ms=at_ms)
 
     def list_due_timers(self, now_ms: int, limit: int) -> list[tuple[bytes, str]]:
         """Return (thread ID, kind) for the timers that have run out, oldest first."""
@@ -197,7 +199,9 @@ class MessageTable(Table):
     def enqueue(self, message_id: bytes, member_id: bytes, now_ms: int, receipt: bytes | None = None) -> None:
         """Add a direct message or delivery receipt to the outbox, unless it is already queued."""
         self._execute(
-            "INSERT OR IGNORE INTO outbox VALUES (?, ?, ?, ?, 0, 0, 0, '')", (message_id, member_id, receipt, now_ms)
+            "INSERT OR IGNORE INTO outbox (message_id, member_id, receipt, since_ms, next_ms, attempts, relayed,"
+            " last_error) VALUES (?, ?, ?, ?, 0, 0, 0, '')",
+            (message_id, member_id, receipt, now_ms),
         )
 
     def requeue(self, message_id: bytes, member_id: bytes, now_ms: int) -> None:
@@ -207,7 +211,8 @@ class MessageTable(Table):
         copy.
         """
         self._execute(
-            "INSERT INTO outbox VALUES (?, ?, NULL, ?, 0, 0, 0, '') ON CONFLICT (message_id, member_id)"
+            "INSERT INTO outbox (message_id, member_id, receipt, since_ms, next_ms, attempts, relayed, last_error)"
+            " VALUES (?, ?, NULL, ?, 0, 0, 0, '') ON CONFLICT (message_id, member_id)"
             " DO UPDATE SET receipt = NULL, next_ms = 0, relayed = 0",
             (message_id, member_id, now_ms),
         )
@@ -226,10 +231,9 @@ class MessageTable(Table):
 
     def list_due(self, member_id: bytes, now_ms: int, latest_ms: int, limit: int) -> list[OutboxEntry]:
         """Return the outbox entries that are due to be sent to a member, oldest first."""
-        return self._list(
+        return self._select(
             OutboxEntry,
-            "SELECT * FROM outbox WHERE member_id = ? AND (next_ms <= ? OR next_ms > ?)"
-            " ORDER BY since_ms, rowid LIMIT ?",
+            "WHERE member_id = ? AND (next_ms <= ? OR next_ms > ?) ORDER BY since_ms, rowid LIMIT ?",
             (member_id, now_ms, latest_ms, limit),
         )
 
@@ -241,9 +245,9 @@ class MessageTable(Table):
     def list_unacknowledged(self, thread_id: bytes | None = None) -> list[OutboxEntry]:
         """Return the sent messages without a receipt, oldest first, optionally only those of one thread."""
         condition = "" if thread_id is None else "AND message_id IN (SELECT message_id FROM messages WHERE thread = ?)"
-        return self._list(
+        return self._select(
             OutboxEntry,
-            f"SELECT * FROM outbox WHERE receipt IS NULL {condition} ORDER BY since_ms, rowid",
+            f"WHERE receipt IS NULL {condition} ORDER BY since_ms, rowid",
             () if thread_id is None else (thread_id,),
         )
 
@@ -274,7 +278,10 @@ class MessageTable(Table):
 
     def save_receipt(self, message_id: bytes, member_id: bytes, receipt: bytes) -> None:
         """Store a member's first delivery receipt for a direct message. The outbox is unchanged."""
-        self._execute("INSERT OR IGNORE INTO receipts VALUES (?, ?, ?)", (message_id, member_id, receipt))
+        self._execute(
+            "INSERT OR IGNORE INTO receipts (message_id, member_id, data) VALUES (?, ?, ?)",
+            (message_id, member_id, receipt),
+        )
 
     def get_receipt(self, message_id: bytes, member_id: bytes) -> bytes | None:
         """Return a member's delivery receipt for a direct message, or None."""

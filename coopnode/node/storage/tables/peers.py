@@ -85,8 +85,10 @@ class PeerTable(Table):
     def set_cursor(self, member_id: bytes, store_nonce: bytes, cursor: int) -> None:
         """Record up to which sequence number a peer's gossip has been fetched, capped at `MAX_SEQ`."""
         self._execute(
-            "INSERT OR REPLACE INTO peer_cursors (member_id, store_nonce, cursor, own_seq) VALUES"
-            f" (?, ?, ?, {_LAST_SEQ})",
+            f"INSERT INTO peer_cursors (member_id, store_nonce, cursor, own_seq) VALUES (?, ?, ?, {_LAST_SEQ})"
+            " ON CONFLICT (member_id)"
+            " DO UPDATE SET store_nonce = excluded.store_nonce, cursor = excluded.cursor,"
+            " own_seq = excluded.own_seq",
             (member_id, store_nonce, min(cursor, MAX_SEQ)),
         )
 

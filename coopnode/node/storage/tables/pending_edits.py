@@ -18,6 +18,7 @@ from typing import Self
 import msgspec
 
 from coopnode.node.storage.meta import MetaTable
+from coopnode.node.storage.rows import build_upsert
 from coopnode.node.storage.table import Table
 from coopnode.node.storage.tables.imports import GARBAGE_KEY, ImportTable, verify_blob
 from coopnode.node.storage.tables.inventory import InventoryTable
@@ -68,7 +69,7 @@ class PendingEditTable(Table):
         while batch := list(islice(remaining, BATCH_ROWS)):
             withheld = self._inventory.apply_edits(batch)
             self._execute_many(
-                "INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?)",
+                build_upsert("pending_edits", key=("collection", "key_hash"), columns=("key", "value")),
                 [
                     (collection, _sha256(key).digest(), key, value)
                     for collection, key, value in batch
@@ -98,7 +99,9 @@ class PendingEditTable(Table):
     def _insert_block(self, collection: str, block: EditBlock, blob_id: int | None) -> None:
         blob_id = blob_id or ImportTable(self._db).add_blobs([block.encode()])[0]
         row = collection, hash_key(block.keys[-1]), hash_key(block.keys[0]), len(block.keys), blob_id
-        self._execute("INSERT INTO pending_blocks VALUES (?, ?, ?, ?, ?)", row)
+        self._execute(
+            "INSERT INTO pending_blocks (collection, last_hash, first_hash, count, blob_id) VALUES (?, ?, ?, ?, ?)", row
+        )
 
     def count(self) -> int:
         """Return the number of catalog edits waiting to be published."""

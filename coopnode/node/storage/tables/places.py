@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
+from coopnode.node.storage.rows import StoredIn, build_insert
 from coopnode.node.storage.table import Table
 
 MAX_RESULTS = 5_000
 
 
+@StoredIn("places", key="search_key, country, postcode, name, region")
 class PlaceRow(NamedTuple):
     """A postal code area under one of its search keys. Coordinates are degrees times 10^7."""
 
@@ -28,7 +30,7 @@ class PlaceTable(Table):
 
     def add(self, rows: Iterable[PlaceRow]) -> None:
         """Store places. Of rows that differ only in their coordinates, the first is kept."""
-        self._execute_many("INSERT INTO places VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING", rows)
+        self._execute_many(f"{build_insert('places', PlaceRow._fields)} ON CONFLICT DO NOTHING", rows)
 
     def delete_country(self, country: str) -> None:
         """Delete all places of a country."""
@@ -36,8 +38,8 @@ class PlaceTable(Table):
 
     def find(self, search_keys: Collection[str]) -> list[PlaceRow]:
         """Return up to `MAX_RESULTS` places for each of the keys."""
-        sql = "SELECT * FROM places WHERE search_key = ? ORDER BY country, postcode, name, region LIMIT ?"
-        return [PlaceRow(*row) for key in search_keys for row in self._execute(sql, (key, MAX_RESULTS))]
+        clauses = "WHERE search_key = ? ORDER BY country, postcode, name, region LIMIT ?"
+        return [place for key in search_keys for place in self._select(PlaceRow, clauses, (key, MAX_RESULTS))]
 
     def is_empty(self) -> bool:
         """Return whether no places have been imported."""

@@ -16,11 +16,6 @@ COOP_TABLES = (
     "relayed_envelopes",
     "state_snapshot",
     "teller_terms",
-    "treasury_accounts",
-    "treasury_discrepancies",
-    "treasury_roots",
-    "treasury_sales",
-    "treasury_totals",
 )
 """Tables whose rows have a meaning only in the co-op in which they were written."""
 
@@ -33,7 +28,7 @@ class PredecessorTable(Table):
 
     def add_file(self, path: str, data: bytes) -> None:
         """Archive a file under a new relative path."""
-        self._execute("INSERT INTO predecessor_files VALUES (?, ?)", (path, data))
+        self._execute("INSERT INTO predecessor_files (path, data) VALUES (?, ?)", (path, data))
 
     def list_paths(self) -> list[str]:
         """Return the sorted paths of all archived files."""
@@ -45,7 +40,7 @@ class PredecessorTable(Table):
 
     def save_member(self, member_id: bytes, name: str, state_proof: bytes | None) -> None:
         """Record a member of the co-op that this node is leaving."""
-        self._execute("INSERT OR REPLACE INTO predecessor_members VALUES (?, ?, ?)", (member_id, name, state_proof))
+        self._upsert("predecessor_members", {"member_id": member_id}, name=name, state_proof=state_proof)
 
     def get_member_names(self) -> dict[bytes, str]:
         """Return the names that members had in a predecessor, by member ID."""
@@ -57,10 +52,6 @@ class PredecessorTable(Table):
         row = self._execute(query, (member_id,)).fetchone()
         return None if row is None or row[0] is None else bytes(row[0])
 
-    def list_trading_partners(self) -> set[bytes]:
-        """Return the IDs of the members with which this member has orders."""
-        return {bytes(row[0]) for row in self._execute("SELECT DISTINCT member_id FROM orders")}
-
     def iter_poll_statements(self) -> Iterator[tuple[bytes, list[bytes]]]:
         """Yield the ID of each archived poll with all of its signed statements."""
         query = "SELECT data FROM poll_archive WHERE poll = ? ORDER BY kind, member_id, item_id"
@@ -68,7 +59,7 @@ class PredecessorTable(Table):
             yield bytes(poll_id), [bytes(row[0]) for row in self._execute(query, (poll_id,))]
 
     def delete_coop_data(self, own_id: bytes) -> None:
-        """Delete the current co-op's chain, peers, treasury and gossip, except our own identity and catalog heads."""
+        """Delete the current co-op's chain, peers and gossip, except our own identity and catalog heads."""
         for table in COOP_TABLES:
             self._execute(f"DELETE FROM {table}")
         self._execute("DELETE FROM gossip_items WHERE member_id <> ? OR kind = ?", (own_id, ItemKind.STATEMENT.value))

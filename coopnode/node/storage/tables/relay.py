@@ -8,11 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from msgspec import Struct
-from msgspec.structs import astuple
 
+from coopnode.node.storage.rows import StoredIn
 from coopnode.node.storage.table import Table
 
 
+@StoredIn("messaging_keys", key="key_id", renamed={"created_at_ms": "created_ms"})
 class MessagingKeyRow(Struct, frozen=True):
     """A key pair for direct messages addressed to this member."""
 
@@ -31,7 +32,8 @@ class RelayTable(Table):
     def add_envelope(self, envelope_id: bytes, member_id: bytes, sender: bytes, data: bytes, now_ms: int) -> None:
         """Store an encrypted message (envelope) for the offline member *member_id*."""
         self._execute(
-            "INSERT OR IGNORE INTO relayed_envelopes VALUES (?, ?, ?, ?, ?)",
+            "INSERT OR IGNORE INTO relayed_envelopes (envelope_id, member_id, sender, data, received_ms)"
+            " VALUES (?, ?, ?, ?, ?)",
             (envelope_id, member_id, sender, data, now_ms),
         )
 
@@ -74,11 +76,11 @@ class RelayTable(Table):
 
     def add_key(self, key: MessagingKeyRow) -> None:
         """Store a new key pair for encrypting direct messages to this member."""
-        self._execute("INSERT INTO messaging_keys VALUES (?, ?, ?, ?)", astuple(key))
+        self._insert(key)
 
     def list_keys(self) -> list[MessagingKeyRow]:
         """Return this member's message encryption keys, newest first."""
-        return self._list(MessagingKeyRow, "SELECT * FROM messaging_keys ORDER BY created_ms DESC, rowid DESC")
+        return self._select(MessagingKeyRow, "ORDER BY created_ms DESC, rowid DESC")
 
     def get_key(self, key_id: bytes) -> MessagingKeyRow | None:
         """Return this member's message encryption key with the given ID, or None."""

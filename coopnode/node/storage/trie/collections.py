@@ -20,6 +20,7 @@ from itertools import groupby
 from typing import NamedTuple, TypeVar
 
 from coopnode.common.inline_work import check_deadline
+from coopnode.node.storage.rows import build_upsert
 from coopnode.node.storage.trie.chunk_cache import ChunkCache, MissingChunkBodyError, decode_chunk_body
 from coopnode.node.storage.trie.chunk_rows import (
     HashedEdit,
@@ -381,7 +382,7 @@ class CollectionStore:
             self._rewrite_chunk(collection_id, outline, prefix, group, dirty)
             return
         self._db.executemany(
-            "INSERT OR REPLACE INTO recent_records VALUES (?, ?, ?, ?)",
+            build_upsert("recent_records", key=("collection_id", "key_hash"), columns=("key", "value")),
             [(collection_id, key_hash, key, value) for key_hash, key, value in group],
         )
         self._db.execute("UPDATE chunk_entries SET entries = ? WHERE chunk_id = ?", (entries, row.chunk_id))
@@ -519,8 +520,8 @@ class CollectionStore:
             (collection_id, staged, prefix, summary.count, summary.size, summary.hash),
         )
         chunk_id = cursor.lastrowid or 0
-        self._db.execute("INSERT INTO chunk_entries VALUES (?, ?)", (chunk_id, entries))
-        self._db.execute("INSERT INTO chunk_bodies VALUES (?, ?)", (chunk_id, body))
+        self._db.execute("INSERT INTO chunk_entries (chunk_id, entries) VALUES (?, ?)", (chunk_id, entries))
+        self._db.execute("INSERT INTO chunk_bodies (chunk_id, body) VALUES (?, ?)", (chunk_id, body))
         return chunk_id
 
     def _delete_chunk(self, chunk_id: int) -> None:

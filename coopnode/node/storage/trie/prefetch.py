@@ -40,8 +40,9 @@ LEFT JOIN LATERAL (
 # Fetch 1.5 times the average part length. The slice must include the part's start and the record, but not its end.
 # Citus 13 confuses the columns of `unnest` when it joins them with a distributed table, unless they are materialized.
 _FETCH_PARTS_SQL = """
-WITH wanted (place, chunk_id, key_hash, parts) AS MATERIALIZED (
-    SELECT * FROM unnest(?::bigint[], ?::bigint[], ?::bytea[], ?::float8[])
+WITH wanted AS MATERIALIZED (
+    SELECT place, chunk_id, key_hash, parts
+    FROM unnest(?::bigint[], ?::bigint[], ?::bytea[], ?::float8[]) AS batch (place, chunk_id, key_hash, parts)
 )
 SELECT place, CASE WHEN at > 0 THEN substring(entries FROM at FOR 68) END, CASE WHEN parts = 1 THEN body ELSE substring(
     body FROM greatest(1, (length(body) * ((at - 1)::float8 / length(entries) - 1.2 / parts))::int)

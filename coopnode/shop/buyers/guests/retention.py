@@ -53,7 +53,7 @@ def purge_expired_guests(mailbox: MessageBox) -> None:
     users.delete_expired(now_ms - _SIGN_IN_REQUEST_RETENTION_MS, now_ms - SESSION_MAX_AGE_MS)
     mailbox.tx.table(LargeCartTable).delete_before(now_ms - CART_MAX_AGE_S * 1_000)
     account_ids = set(users.list_inactive_accounts(now_ms - ACCOUNT_INACTIVE_DAYS * DAY_MS))
-    retained = cache(lambda: guest_hooks.list_retained_records.run_with_disabled(mailbox.tx))
+    retained = cache(lambda: guest_hooks.list_retained_records.run_installed(mailbox.tx))
     if account_ids and (account_ids := account_ids.difference(*(kept.account_ids for kept in retained()))):
         erase_records(mailbox, Erasure(account_ids=sorted(account_ids)))
     is_recovering = 0 <= now_ms - mailbox.tx.meta.get_int(RESTORED_AT_KEY) < _RELINK_PERIOD_MS
@@ -70,7 +70,7 @@ def purge_expired_guests(mailbox: MessageBox) -> None:
 
 def erase_records(mailbox: MessageBox, erasure: Erasure) -> Counter[str]:
     """Delete accounts and guest orders, in all modules too. Returns and raises what `erase_personal_data` does."""
-    results = guest_hooks.erase_personal_data.run_with_disabled(mailbox.tx, mailbox, erasure)
+    results = guest_hooks.erase_personal_data.run_installed(mailbox.tx, mailbox, erasure)
     if erasure.email:
         emails.erase_emails(mailbox.tx, erasure.email)
     for account_id in erasure.account_ids:

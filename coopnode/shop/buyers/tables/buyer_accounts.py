@@ -12,8 +12,9 @@ class BuyerAccountTable(FeatureTable):
         """Insert or replace an address, given as JSON. A new default replaces the previous one."""
         if is_default:
             self._execute("UPDATE buyer_addresses SET is_default = 0 WHERE account_id = ?", (account_id,))
-        row = (account_id, address_id, address, int(is_default))
-        self._execute("INSERT OR REPLACE INTO buyer_addresses VALUES (?, ?, ?, ?)", row)
+        self._upsert(
+            "buyer_addresses", {"account_id": account_id, "id": address_id}, address=address, is_default=int(is_default)
+        )
 
     def list_addresses(self, account_id: int) -> dict[int, bytes]:
         """Return an account's addresses as JSON by ID: the default first, then the oldest."""
@@ -26,8 +27,7 @@ class BuyerAccountTable(FeatureTable):
 
     def add_checkout(self, account_id: int, checkout_id: bytes, placed_at_ms: int) -> None:
         """Add a checkout to an account's history, which exempts its orders from the retention period for guests."""
-        row = (account_id, checkout_id, placed_at_ms)
-        self._execute("INSERT OR REPLACE INTO buyer_checkouts VALUES (?, ?, ?)", row)
+        self._upsert("buyer_checkouts", {"account_id": account_id, "cart_id": checkout_id}, placed_at_ms=placed_at_ms)
 
     def list_checkouts(self, account_id: int) -> list[bytes]:
         """Return the IDs of an account's checkouts, newest first."""

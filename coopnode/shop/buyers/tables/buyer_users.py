@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from msgspec import Struct
-from msgspec.structs import astuple
 
+from coopnode.node.storage.rows import StoredIn
 from coopnode.shop.users.tables.users import PasskeyTable
 
 _ACCOUNT_TABLES = ("buyer_addresses", "buyer_checkouts")
-_UNUSED_LINKS = "SELECT * FROM buyer_sign_in_links WHERE created_at_ms >= ? AND email <> ''"
+_WHERE_UNUSED = "WHERE created_at_ms >= ? AND email <> ''"
 
 
+@StoredIn("buyer_users", key="id", renamed={"user_id": "id"})
 class BuyerUserRow(Struct, frozen=True):
     """A person who can sign in to a buyer account."""
 
@@ -25,6 +26,7 @@ class BuyerUserRow(Struct, frozen=True):
     last_sign_in_ms: int
 
 
+@StoredIn("buyer_sign_in_links", key="id", renamed={"link_id": "id"})
 class SignInLinkRow(Struct, frozen=True):
     """A request for a sign-in link. The link's token is derived from `link_id` and is not stored."""
 
@@ -42,12 +44,8 @@ class BuyerUserTable(PasskeyTable):
     _passkey_table = "buyer_passkeys"
 
     def save(self, user: BuyerUserRow) -> None:
-        """Insert a user, or update their name, phone number and last sign-in."""
-        self._execute(
-            "INSERT INTO buyer_users VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT (id) DO UPDATE SET"
-            " name = excluded.name, phone = excluded.phone, last_sign_in_ms = excluded.last_sign_in_ms",
-            astuple(user),
-        )
+        """Insert or update a user."""
+        self._save(user)
 
     def is_personal(self, account_id: int) -> bool:
         """Return whether an account is one user's own, and not an organization's."""
@@ -56,11 +54,11 @@ class BuyerUserTable(PasskeyTable):
 
     def get(self, user_id: int) -> BuyerUserRow | None:
         """Return the user with this ID, or None."""
-        return self._get(BuyerUserRow, "SELECT * FROM buyer_users WHERE id = ?", (user_id,))
+        return self._select_one(BuyerUserRow, "WHERE id = ?", (user_id,))
 
     def find(self, email: str) -> BuyerUserRow | None:
         """Return the user with this lowercase address, or None."""
-        return self._get(BuyerUserRow, "SELECT * FROM buyer_users WHERE email = ?", (email,))
+        return self._select_one(BuyerUserRow, "WHERE email = ?", (email,))
 
     def has_any(self) -> bool:
         """Return whether any buyer has an account."""
@@ -84,15 +82,15 @@ class BuyerUserTable(PasskeyTable):
 
     def add_link(self, link: SignInLinkRow) -> None:
         """Store a request for a sign-in link."""
-        self._execute("INSERT INTO buyer_sign_in_links VALUES (?, ?, ?, ?, ?)", astuple(link))
+        self._insert(link)
 
     def get_link(self, link_id: bytes, since_ms: int) -> SignInLinkRow | None:
         """Return an unused link that was requested since *since_ms*, or None."""
-        return self._get(SignInLinkRow, f"{_UNUSED_LINKS} AND id = ?", (since_ms, link_id))
+        return self._select_one(SignInLinkRow, f"{_WHERE_UNUSED} AND id = ?", (since_ms, link_id))
 
     def list_links(self, email: str, since_ms: int) -> list[SignInLinkRow]:
         """Return an address's unused links that were requested since *since_ms*."""
-        return self._list(SignInLinkRow, f"{_UNUSED_LINKS} AND email = ? ORDER BY created_at_ms", (since_ms, email))
+        return self._select(SignInLinkRow, f"{_WHERE_UNUSED} AND email = ? ORDER BY created_at_ms", (since_ms, email))
 
     def revoke_links(self, email: str) -> None:
         """Invalidate all links to an address. They still count as requests."""
@@ -102,7 +100,10 @@ class BuyerUserTable(PasskeyTable):
 
     def add_session(self, token_hash: bytes, user_id: int, now_ms: int) -> None:
         """Store a new session."""
-        self._execute("INSERT INTO buyer_sessions VALUES (?, ?, ?)", (token_hash, user_id, now_ms))
+        self._execute(
+            "INSERT INTO buyer_sessions (token_hash, user_id, created_at_ms) VALUES (?, ?, ?)",
+            (token_hash, user_id, now_ms),
+        )
 
     def get_session(self, token_hash: bytes) -> tuple[int, int] | None:
         """Return a session's user ID and start in ms, or None."""

@@ -27,9 +27,7 @@ class EmailSubscriptionTable(FeatureTable):
 
     def add(self, subscription_id: bytes, address_key: str, consent: EmailConsent) -> None:
         """Store a subscription."""
-        self._execute(
-            "INSERT OR REPLACE INTO email_subscriptions VALUES (?, ?, ?)", (subscription_id, address_key, consent)
-        )
+        self._upsert("email_subscriptions", {"id": subscription_id}, address_key=address_key, consent=consent)
 
     def get_consent(self, subscription_id: bytes | None) -> EmailConsent:
         """Return the state of a subscription; `NONE` if there is none."""
@@ -80,7 +78,7 @@ class EmailSubscriptionTable(FeatureTable):
 
     def block_address(self, address_key: str, until_ms: int) -> None:
         """Stop asking an address for consent, and delete its pending subscriptions."""
-        self._execute("INSERT OR REPLACE INTO email_blocks VALUES (?, ?)", (address_key, until_ms))
+        self._upsert("email_blocks", {"address_key": address_key}, until_ms=until_ms)
         self._execute(
             "DELETE FROM email_subscriptions WHERE address_key = ? AND consent = ?", (address_key, EmailConsent.PENDING)
         )

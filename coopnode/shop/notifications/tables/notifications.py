@@ -133,7 +133,7 @@ class NotificationTable(FeatureTable):
 
     def save_guest_token(self, cart_id: bytes, encrypted_token: bytes) -> None:
         """Store a guest's encrypted access token, for the order link in emails."""
-        self._execute("INSERT OR REPLACE INTO guest_links VALUES (?, ?)", (cart_id, encrypted_token))
+        self._upsert("guest_links", {"cart_id": cart_id}, ciphertext=encrypted_token)
 
     def get_guest_token(self, cart_id: bytes) -> bytes | None:
         """Return the encrypted access token for a guest's order link, or None."""
@@ -155,7 +155,7 @@ class NotificationTable(FeatureTable):
 
     def save_reply(self, name: str, text: str) -> None:
         """Insert or replace a seller's saved reply (a reusable message to buyers)."""
-        self._execute("INSERT OR REPLACE INTO saved_replies VALUES (?, ?)", (name, text))
+        self._upsert("saved_replies", {"name": name}, text=text)
 
     def delete_reply(self, name: str) -> bool:
         """Delete a seller's saved reply (a reusable message to buyers) and return whether it existed."""

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from msgspec import Struct
-from msgspec.structs import astuple
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 
+@StoredIn("offers", key="id", renamed={"offer_id": "id"})
 class OfferRow(Struct, frozen=True):
     """An offer, with the request that it answers and the order that accepted it."""
 
@@ -26,15 +27,15 @@ class OfferTable(FeatureTable):
 
     def add(self, offer: OfferRow) -> None:
         """Store a new offer."""
-        self._execute("INSERT INTO offers VALUES (?, ?, ?, ?, ?, ?)", astuple(offer))
+        self._insert(offer)
 
     def get(self, offer_id: bytes) -> OfferRow | None:
         """Return an offer by ID, or None."""
-        return self._get(OfferRow, "SELECT * FROM offers WHERE id = ?", (offer_id,))
+        return self._select_one(OfferRow, "WHERE id = ?", (offer_id,))
 
     def find_answer(self, request_thread: bytes) -> OfferRow | None:
         """Return the offer that answers a request for quotation, or None."""
-        return self._get(OfferRow, "SELECT * FROM offers WHERE request_thread = ?", (request_thread,))
+        return self._select_one(OfferRow, "WHERE request_thread = ?", (request_thread,))
 
     def set_order(self, offer_id: bytes, order_thread: bytes) -> None:
         """Record which order has accepted an offer."""

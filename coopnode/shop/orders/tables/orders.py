@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from operator import attrgetter
 from typing import Any
 
 from msgspec import Struct
 from msgspec.structs import astuple, replace
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 from coopnode.node.storage.table import SEARCH_CONDITION, to_search_pattern
 
 _THREAD_HEX_LENGTH = 32
@@ -35,6 +35,16 @@ SORT_ORDERS = {
 """`priority` starts with the orders that need action. `date` is stable for pagination."""
 
 
+def _extract_search_terms(search_text: str) -> str:
+    return search_text.rpartition(_TERMS_SEPARATOR)[2]
+
+
+@StoredIn(
+    "orders",
+    key="thread, side",
+    renamed={"thread_id": "thread", "search_terms": "search_text"},
+    decoders={"search_terms": _extract_search_terms},
+)
 class OrderRow(Struct, frozen=True):
     """An order as seen by its buyer or its seller on this node."""
 
@@ -79,14 +89,10 @@ class OrderRow(Struct, frozen=True):
     """Further text by which to find the order. Stored case-folded in `search_text`, and erased with `customer`."""
 
 
-_ORDER_FIELDS = OrderRow.__struct_fields__[:-1]
 _MAX_SEARCH_WORDS = 20
 _REVOKED_PREFIX = "revoked_link/"
 """Keys in `meta`, followed by the hex ID of a guest's order."""
 _TERMS_SEPARATOR = "\x1f"
-_FOR_GUEST = _ORDER_FIELDS.index("for_guest")
-_ASSIGNMENTS = ", ".join(f"{column} = excluded.{column}" for column in (*_ORDER_FIELDS[2:], "search_text"))
-"""All but the primary key."""
 
 
 class CustomerRow(Struct, frozen=True):
@@ -131,6 +137,7 @@ class ReservationRow(Struct, frozen=True):
     """0 means that the stock was sold and has been deducted from the published quantity."""
 
 
+@StoredIn("price_limits", key="thread", renamed={"thread_id": "thread"})
 class PriceLimitRow(Struct, frozen=True):
     """A buyer's maximum total and delivery details, used to order automatically once the seller's quote arrives."""
 
@@ -150,6 +157,7 @@ class PriceLimitRow(Struct, frozen=True):
     min_payment_days: int = 0
 
 
+@StoredIn("deferred_orders", key="thread", renamed={"thread_id": "thread"})
 class DeferredOrder(Struct, frozen=True):
     """An order whose messages could not be processed when they arrived."""
 
@@ -165,18 +173,12 @@ class OrderTable(FeatureTable):
     # Orders
 
     def save(self, order: OrderRow) -> None:
-        """Insert or update an order."""
-        values = (*attrgetter(*_ORDER_FIELDS)(order), _build_search_text(order))
-        # Update in place, so that a cart's orders keep their rowid order.
-        self._execute(
-            f"INSERT INTO orders VALUES ({', '.join('?' * len(values))})"
-            f" ON CONFLICT (thread, side) DO UPDATE SET {_ASSIGNMENTS}",
-            values,
-        )
+        """Insert an order, or update it in place, so that a cart's orders keep their rowid order."""
+        self._save(replace(order, search_terms=_build_search_text(order)))
 
     def get(self, thread_id: bytes, side: str) -> OrderRow | None:
         """Return an order as seen from one side (buyer, seller or guest), or None."""
-        return self._get(_parse_row, "SELECT * FROM orders WHERE thread = ? AND side = ?", (thread_id, side))
+        return self._select_one(OrderRow, "WHERE thread = ? AND side = ?", (thread_id, side))
 
     def search(
         self, order_filter: OrderFilter, limit: int = 100, offset: int = 0, *, sort: str = "priority"
@@ -185,7 +187,7 @@ class OrderTable(FeatureTable):
         condition, values = _build_where(order_filter)
         # Selecting only the row IDs first lets the search and the sort work on an index.
         page = f"SELECT rowid FROM orders WHERE {condition} ORDER BY {SORT_ORDERS[sort]} LIMIT ? OFFSET ?"
-        return self._select(f"rowid IN ({page}) ORDER BY {SORT_ORDERS[sort]}", *values, limit, offset)
+        return self._select_where(f"rowid IN ({page}) ORDER BY {SORT_ORDERS[sort]}", *values, limit, offset)
 
     def sum_totals(self, order_filter: OrderFilter) -> dict[str, tuple[int, int]]:
         """Return the number of matching orders and the sum of their totals in minor units, by currency."""
@@ -201,7 +203,7 @@ class OrderTable(FeatureTable):
         condition, values = _build_where(order_filter)
         condition += " AND updated_at_ms >= ? AND (updated_at_ms > ? OR thread > ?)"
         values += updated_at_ms, updated_at_ms, thread_id
-        return self._select(f"{condition} ORDER BY updated_at_ms, thread LIMIT ?", *values, limit)
+        return self._select_where(f"{condition} ORDER BY updated_at_ms, thread LIMIT ?", *values, limit)
 
     def get_sale_by_number(self, number: str) -> OrderRow | None:
         """Return the sale with an order number, or None unless there is exactly one."""
@@ -210,7 +212,7 @@ class OrderTable(FeatureTable):
 
     def list_sales_by_number(self, number: str) -> list[OrderRow]:
         """Return a few sales with an order number. There are several only if two copies of the shop have used it."""
-        return self._select("number = ? AND side = 'seller' LIMIT 10", number)
+        return self._select_where("number = ? AND side = 'seller' LIMIT 10", number)
 
     def count(self, order_filter: OrderFilter) -> int:
         """Return the number of orders that match a filter."""
@@ -239,7 +241,7 @@ class OrderTable(FeatureTable):
         """Record that a sale holds a use of *code*, or of none if it is ""."""
         self._execute("DELETE FROM discount_uses WHERE thread = ?", (thread_id,))
         if code:
-            self._execute("INSERT INTO discount_uses VALUES (?, ?)", (thread_id, code))
+            self._execute("INSERT INTO discount_uses (thread, code) VALUES (?, ?)", (thread_id, code))
 
     def count_discount_uses(self, code: str) -> int:
         """Return how many sales hold a use of a discount code."""
@@ -261,6 +263,10 @@ class OrderTable(FeatureTable):
         sql = "SELECT count(*) FROM orders WHERE status IN ('ordered', 'accepted', 'shipped') AND side = 'seller'"
         return self._get_int(sql)
 
+    def list_trading_partners(self) -> set[bytes]:
+        """Return the IDs of the members with which this member has orders."""
+        return {bytes(row[0]) for row in self._execute("SELECT DISTINCT member_id FROM orders")}
+
     def list_counterparties(self, side: str) -> list[bytes]:
         """Return the members at the other end of this node's orders. *side* is our role: buyer, seller or guest."""
         # Jumps from one member to the next in the index, where DISTINCT would read an entry for every order.
@@ -275,39 +281,40 @@ class OrderTable(FeatureTable):
     def erase_customer(self, thread_id: bytes) -> None:
         """Erase the customer's name from an order, and the record of emails to them."""
         self._execute("DELETE FROM payment_emails WHERE thread = ?", (thread_id,))
-        for row in self._select("thread = ?", thread_id):
+        for row in self._select_where("thread = ?", thread_id):
             self.save(replace(row, customer="", contact="", search_terms=""))
 
     def add_payment_email(self, digest: bytes, thread_id: bytes) -> bool:
         """Record that the payment details with this hash are emailed. Returns False if they already were."""
-        return self._execute("INSERT OR IGNORE INTO payment_emails VALUES (?, ?)", (digest, thread_id)).rowcount > 0
+        sql = "INSERT OR IGNORE INTO payment_emails (digest, thread) VALUES (?, ?)"
+        return self._execute(sql, (digest, thread_id)).rowcount > 0
 
     def list_by_cart(self, cart_id: bytes) -> list[OrderRow]:
         """Return the orders created from a cart, oldest first."""
-        return self._select("cart_id = ? AND side <> 'seller' ORDER BY rowid", cart_id)
+        return self._select_where("cart_id = ? AND side <> 'seller' ORDER BY rowid", cart_id)
 
     def list_by_payment_reference(self, reference: str) -> list[OrderRow]:
         """Return this member's sales with a payment reference. There are several only if a buyer forced a collision."""
-        return self._select("payment_reference = ? AND side = 'seller' ORDER BY rowid", reference)
+        return self._select_where("payment_reference = ? AND side = 'seller' ORDER BY rowid", reference)
 
     def list_sales_by_cart(self, cart_id: bytes) -> list[OrderRow]:
         """Return this member's sales that share a `cart_id`, in arrival order."""
-        return self._select("cart_id = ? AND side = 'seller' ORDER BY rowid", cart_id)
+        return self._select_where("cart_id = ? AND side = 'seller' ORDER BY rowid", cart_id)
 
-    def _select(self, condition: str, *values: object) -> list[OrderRow]:
-        return self._list(_parse_row, f"SELECT * FROM orders WHERE {condition}", values)
+    def _select_where(self, condition: str, *values: object) -> list[OrderRow]:
+        return self._select(OrderRow, f"WHERE {condition}", values)
 
     def defer(self, thread_id: bytes, now_ms: int, *, recovered_seq: int | None = None) -> None:
         """Mark an order's messages as not yet processable, so that they are retried later."""
         self._execute(
-            "INSERT INTO deferred_orders VALUES (?, ?, ?) ON CONFLICT (thread) DO UPDATE SET"
-            " recovered_seq = coalesce(deferred_orders.recovered_seq, excluded.recovered_seq)",
+            "INSERT INTO deferred_orders (thread, since_ms, recovered_seq) VALUES (?, ?, ?) ON CONFLICT (thread)"
+            " DO UPDATE SET recovered_seq = coalesce(deferred_orders.recovered_seq, excluded.recovered_seq)",
             (thread_id, now_ms, recovered_seq),
         )
 
     def list_deferred(self) -> list[DeferredOrder]:
         """Return the orders whose messages could not be processed yet, oldest first."""
-        return self._list(DeferredOrder, "SELECT * FROM deferred_orders ORDER BY since_ms, thread")
+        return self._select(DeferredOrder, "ORDER BY since_ms, thread")
 
     def pop_deferred(self, thread_id: bytes) -> int | None:
         """Remove an order from the queue of orders whose messages await processing.
@@ -329,13 +336,24 @@ class OrderTable(FeatureTable):
         if _THREAD_PREFIX.fullmatch(text):
             first, last = (bytes.fromhex(text.ljust(_THREAD_HEX_LENGTH, digit)) for digit in "0f")
         condition = "side <> 'guest' AND (number = ? OR thread BETWEEN ? AND ?)"
-        return self._select(f"{condition} ORDER BY updated_at_ms DESC LIMIT 10", text, first, last)
+        return self._select_where(f"{condition} ORDER BY updated_at_ms DESC LIMIT 10", text, first, last)
 
     def list_guest_orders_by_number(self, number: str) -> list[OrderRow]:
         """Return the orders of this node's guests with an order number. Several sellers may have used it."""
-        return self._select("side = 'guest' AND number = ? ORDER BY thread", number)
+        return self._select_where("side = 'guest' AND number = ? ORDER BY thread", number)
 
     # Stock reservations
+
+    def get_sold_milli(self, sku: str, since_ms: int) -> int:
+        """Return the quantity of a product in accepted orders that have changed since a time.
+
+        This is an upper bound for what was sold since then.
+        """
+        return self._get_int(
+            "SELECT coalesce(sum(quantity_milli), 0) FROM stock_reservations WHERE sku = ? AND expires_at_ms = 0"
+            " AND EXISTS (SELECT 1 FROM orders WHERE orders.thread = stock_reservations.thread AND updated_at_ms >= ?)",
+            (sku, since_ms),
+        )
 
     def set_reservations(
         self, thread_id: bytes, reservations: Iterable[ReservationRow], *, is_unsecured: bool = False
@@ -343,7 +361,11 @@ class OrderTable(FeatureTable):
         """Replace an order's stock reservations. *is_unsecured* makes them count in `get_unsecured_milli`."""
         self._execute("DELETE FROM stock_reservations WHERE thread = ?", (thread_id,))
         rows = ((thread_id, *astuple(reservation), int(is_unsecured)) for reservation in reservations)
-        self._execute_many("INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?, ?)", rows)
+        self._execute_many(
+            "INSERT INTO stock_reservations (thread, sku, location, quantity_milli, expires_at_ms, is_unsecured)"
+            " VALUES (?, ?, ?, ?, ?, ?)",
+            rows,
+        )
 
     def list_reservations(self, thread_id: bytes) -> list[ReservationRow]:
         """Return the stock reserved for or sold with an order."""
@@ -397,7 +419,7 @@ class OrderTable(FeatureTable):
         if expires_at_ms is None:
             self._execute("DELETE FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku))
         else:
-            self._execute("INSERT OR REPLACE INTO quote_reservations VALUES (?, ?, ?)", (requester, sku, expires_at_ms))
+            self._upsert("quote_reservations", {"requester": requester, "sku": sku}, expires_at_ms=expires_at_ms)
 
     def prune_quote_reservations(self, before_ms: int) -> None:
         """Delete the history of stock reservations for quotes that expired before *before_ms*."""
@@ -407,11 +429,11 @@ class OrderTable(FeatureTable):
 
     def save_price_limit(self, price_limit: PriceLimitRow) -> None:
         """Insert or replace a buyer's price limit."""
-        self._execute("INSERT OR REPLACE INTO price_limits VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(price_limit))
+        self._save(price_limit)
 
     def get_price_limit(self, thread_id: bytes) -> PriceLimitRow | None:
         """Return the price limit that the buyer set for an order, or None."""
-        return self._get(PriceLimitRow, "SELECT * FROM price_limits WHERE thread = ?", (thread_id,))
+        return self._select_one(PriceLimitRow, "WHERE thread = ?", (thread_id,))
 
     def delete_price_limit(self, thread_id: bytes) -> None:
         """Delete the price limit that a buyer set for an order, including the name and address stored with it."""
@@ -427,7 +449,9 @@ class OrderTable(FeatureTable):
     def revoke_guest_access(self, thread_id: bytes) -> None:
         """Invalidate a guest's link to an order by detaching the order from the cart that the link points to."""
         self._execute("UPDATE orders SET cart_id = NULL WHERE thread = ? AND side = 'guest'", (thread_id,))
-        self._execute("INSERT OR IGNORE INTO meta VALUES (?, ?)", (_REVOKED_PREFIX + thread_id.hex(), b"1"))
+        self._execute(
+            "INSERT OR IGNORE INTO meta (name, value) VALUES (?, ?)", (_REVOKED_PREFIX + thread_id.hex(), b"1")
+        )
 
     def is_guest_access_revoked(self, thread_id: bytes) -> bool:
         """Return whether an order's link was revoked. An order that came back from its seller merely lacks one."""
@@ -457,12 +481,6 @@ class OrderTable(FeatureTable):
         """Delete the guest's copy of an order. If this node is also the seller, the seller's copy is kept."""
         self._execute("DELETE FROM orders WHERE thread = ? AND side = 'guest'", (thread_id,))
         self._execute("DELETE FROM meta WHERE name = ?", (_REVOKED_PREFIX + thread_id.hex(),))
-
-
-def _parse_row(*row: Any) -> OrderRow:
-    values = [*row[:-1], row[-1].rpartition(_TERMS_SEPARATOR)[2]]
-    values[_FOR_GUEST] = bool(values[_FOR_GUEST])  # SQLite stores booleans as integers.
-    return OrderRow(*values)
 
 
 def _build_search_text(order: OrderRow) -> str:

@@ -32,7 +32,10 @@ class TreasurySaleTable(FeatureTable):
             if stored.pop(sale.sale_id, None) != (data := msgspec.msgpack.encode(sale)):
                 counterparty = sale.buyer if sale.seller == own_id else sale.seller
                 self._execute(
-                    "INSERT OR REPLACE INTO treasury_sales VALUES (?, ?, ?, ?, ?, 0, ?)",
+                    "INSERT INTO treasury_sales (sale_id, thread, month, currency, counterparty, published, sale)"
+                    " VALUES (?, ?, ?, ?, ?, 0, ?) ON CONFLICT (sale_id)"
+                    " DO UPDATE SET thread = excluded.thread, month = excluded.month, currency = excluded.currency,"
+                    " counterparty = excluded.counterparty, published = excluded.published, sale = excluded.sale",
                     (sale.sale_id, thread_id, to_month(sale.at_ms), sale.currency, counterparty, data),
                 )
         self._execute_many(
@@ -51,13 +54,17 @@ class TreasurySaleTable(FeatureTable):
 
     def list_by_account(self, month: int, currency: str, counterparty: bytes) -> list[tuple[bytes, RecognizedSale]]:
         """Return (thread ID, sale) for the sales to and purchases from one counterparty in one month and currency."""
-        return self._select("month = ? AND currency = ? AND counterparty = ?", month, currency, counterparty)
+        return self._select_where("month = ? AND currency = ? AND counterparty = ?", month, currency, counterparty)
 
     def list_by_period(self, first_month: int, last_month: int, currency: str) -> list[tuple[bytes, RecognizedSale]]:
         """Return (thread ID, sale) for all sales and purchases in an inclusive range of months."""
-        return self._select("month BETWEEN ? AND ? AND currency = ?", first_month, last_month, currency)
+        return self._select_where("month BETWEEN ? AND ? AND currency = ?", first_month, last_month, currency)
 
-    def _select(self, condition: str, *values: int | str | bytes) -> list[tuple[bytes, RecognizedSale]]:
+    def delete_coop_data(self) -> None:
+        """Delete all sales, because this node leaves the co-op to which they were reported."""
+        self._execute("DELETE FROM treasury_sales")
+
+    def _select_where(self, condition: str, *values: int | str | bytes) -> list[tuple[bytes, RecognizedSale]]:
         sql = f"SELECT thread, sale FROM treasury_sales WHERE {condition} AND thread <> ? ORDER BY sale_id"
         rows = [(bytes(thread), _DECODER.decode(data)) for thread, data in self._execute(sql, (*values, _REMOVED))]
         return sorted(rows, key=lambda row: row[1].at_ms)

@@ -13,6 +13,7 @@ import msgspec
 from msgspec import Struct
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import build_insert, build_upsert
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.treasury.sales_reports import (
     AccountEntry,
@@ -41,6 +42,11 @@ class AuditRow(Struct, frozen=True):
 
 class TreasuryTotalsTable(FeatureTable):
     """Access to the members' reported accounts, their reconciled totals, discrepancies and audits."""
+
+    def delete_coop_data(self) -> None:
+        """Delete what the members have reported and what follows from it, because this node leaves their co-op."""
+        for table in ("treasury_accounts", "treasury_discrepancies", "treasury_roots", "treasury_totals"):
+            self._execute(f"DELETE FROM {table}")
 
     # Records as reported by members
 
@@ -79,23 +85,25 @@ class TreasuryTotalsTable(FeatureTable):
         if root is None:
             self._execute("DELETE FROM treasury_roots WHERE member_id = ?", (member_id,))
         else:
-            self._execute("INSERT OR REPLACE INTO treasury_roots VALUES (?, ?)", (member_id, root))
+            self._upsert("treasury_roots", {"member_id": member_id}, root=root)
         for account_key, entry in changes.items():
             key = (member_id, account_key.month, account_key.currency, account_key.counterparty)
             if entry is None:
                 self._execute(f"DELETE FROM treasury_accounts WHERE {_BY_KEY}", key)
             else:
-                row = (*key, msgspec.msgpack.encode(entry))
-                self._execute("INSERT OR REPLACE INTO treasury_accounts VALUES (?, ?, ?, ?, ?)", row)
+                sql = build_upsert(
+                    "treasury_accounts", key=("member_id", "month", "currency", "counterparty"), columns=("entry",)
+                )
+                self._execute(sql, (*key, msgspec.msgpack.encode(entry)))
 
     # Reconciled totals
 
     def add_totals(self, month: int, deltas: Mapping[tuple[bytes, str], MemberTotals]) -> None:
         """Add *deltas*, keyed by (member ID, currency), to the treasury's trade totals for a month."""
         assignments = ", ".join(f"{column} = treasury_totals.{column} + excluded.{column}" for column in _TOTAL_COLUMNS)
+        insert = build_insert("treasury_totals", ("month", "member_id", "currency", *_TOTAL_COLUMNS))
         self._execute_many(
-            "INSERT INTO treasury_totals VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
-            f" ON CONFLICT (month, member_id, currency) DO UPDATE SET {assignments}",
+            f"{insert} ON CONFLICT (month, member_id, currency) DO UPDATE SET {assignments}",
             [(month, member_id, currency, *astuple(totals)) for (member_id, currency), totals in deltas.items()],
         )
 
@@ -149,7 +157,11 @@ class TreasuryTotalsTable(FeatureTable):
         """Insert or replace the audit of a trade."""
         proven = None if audit.proven is None else encode([entry.to_value() for entry in audit.proven])
         self._execute(
-            "INSERT OR REPLACE INTO treasury_audits VALUES (?, ?, ?, ?, ?, ?, ?)",
+            build_upsert(
+                "treasury_audits",
+                key=("month", "currency", "seller", "buyer"),
+                columns=("audit_id", "deadline_ms", "proven"),
+            ),
             (*audit.trade, audit.audit_id, audit.deadline_ms, proven),
         )
 
@@ -157,7 +169,8 @@ class TreasuryTotalsTable(FeatureTable):
         """Return all audits by trade."""
         audits = {}
         for month, currency, seller, buyer, audit_id, deadline_ms, data in self._execute(
-            "SELECT * FROM treasury_audits ORDER BY month, currency, seller, buyer"
+            "SELECT month, currency, seller, buyer, audit_id, deadline_ms, proven FROM treasury_audits"
+            " ORDER BY month, currency, seller, buyer"
         ):
             trade = month, currency, bytes(seller), bytes(buyer)
             entries = [] if data is None else [parse_account_entry(value) for value in decode(bytes(data), len(data))]

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from msgspec import Struct
-from msgspec.structs import astuple
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 
+@StoredIn("sessions", key="token_hash", renamed={"created_at_ms": "created_ms", "last_seen_ms": "seen_ms"})
 class SessionRow(Struct, frozen=True):
     """A logged-in browser session."""
 
@@ -26,15 +27,15 @@ class SessionTable(FeatureTable):
 
     def add(self, session: SessionRow) -> None:
         """Store a new admin login session."""
-        self._execute("INSERT INTO sessions VALUES (?, ?, ?, ?, ?, ?)", astuple(session))
+        self._insert(session)
 
     def get(self, token_hash: bytes) -> SessionRow | None:
         """Return the admin login session with this token hash, even if it has expired, or None."""
-        return self._get(SessionRow, "SELECT * FROM sessions WHERE token_hash = ?", (token_hash,))
+        return self._select_one(SessionRow, "WHERE token_hash = ?", (token_hash,))
 
     def list_all(self) -> list[SessionRow]:
         """Return all admin login sessions, most recently used first."""
-        return self._list(SessionRow, "SELECT * FROM sessions ORDER BY seen_ms DESC")
+        return self._select(SessionRow, "ORDER BY seen_ms DESC")
 
     def touch(self, token_hash: bytes, now_ms: int) -> None:
         """Update the time at which an admin login session was last used."""
@@ -66,7 +67,10 @@ class SessionTable(FeatureTable):
 
     def add_login_link(self, token_hash: bytes, user_id: int, expires_at_ms: int) -> None:
         """Store a one-time login link."""
-        self._execute("INSERT INTO login_links VALUES (?, ?, ?)", (token_hash, user_id, expires_at_ms))
+        self._execute(
+            "INSERT INTO login_links (token_hash, user_id, expires_ms) VALUES (?, ?, ?)",
+            (token_hash, user_id, expires_at_ms),
+        )
 
     def find_login_link(self, token_hash: bytes, now_ms: int) -> int | None:
         """Return the ID of a login link's user, or None if the link is used or expired."""

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from msgspec import Struct
-from msgspec.structs import astuple
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 
+@StoredIn("users", key="id", renamed={"user_id": "id"})
 class UserRow(Struct, frozen=True):
     """A person who can log in to the admin pages. IDs are never reused."""
 
@@ -15,19 +16,20 @@ class UserRow(Struct, frozen=True):
     username: str
     role: str
     can_vote: bool
-    is_disabled: bool
-    password_hash: str
+    is_disabled: bool = False
+    password_hash: str = ""
     """In PHC string format, or "" if the user has no password."""
-    totp_secret: bytes
+    totp_secret: bytes = b""
     """Encrypted, or empty if the user has no authenticator app."""
-    totp_step: int
+    totp_step: int = 0
     """The time step of the last accepted one-time code."""
-    recovery_codes: str
+    recovery_codes: str = ""
     """The hashes of the unused recovery codes, in hex and separated by spaces."""
-    last_login_ms: int
+    last_login_ms: int = 0
     """0 if the user has never logged in."""
 
 
+@StoredIn("passkeys", key="credential_id")
 class PasskeyRow(Struct, frozen=True):
     """A WebAuthn credential."""
 
@@ -49,19 +51,16 @@ class PasskeyTable(FeatureTable):
 
     def save_passkey(self, passkey: PasskeyRow) -> None:
         """Insert or replace a passkey."""
-        self._execute(f"INSERT OR REPLACE INTO {self._passkey_table} VALUES (?, ?, ?, ?, ?, ?, ?)", astuple(passkey))
+        self._save(passkey, table=self._passkey_table)
 
     def get_passkey(self, credential_id: bytes) -> PasskeyRow | None:
         """Return the passkey with this ID, or None."""
-        return self._get(PasskeyRow, f"SELECT * FROM {self._passkey_table} WHERE credential_id = ?", (credential_id,))
+        return self._select_one(PasskeyRow, "WHERE credential_id = ?", (credential_id,), table=self._passkey_table)
 
     def list_passkeys(self, user_id: int) -> list[PasskeyRow]:
         """Return a user's passkeys, by label."""
-        return self._list(
-            PasskeyRow,
-            f"SELECT * FROM {self._passkey_table} WHERE user_id = ? ORDER BY label, credential_id",
-            (user_id,),
-        )
+        clauses = "WHERE user_id = ? ORDER BY label, credential_id"
+        return self._select(PasskeyRow, clauses, (user_id,), table=self._passkey_table)
 
     def delete_passkey(self, user_id: int, credential_id: bytes) -> None:
         """Delete a passkey if it belongs to this user."""
@@ -77,17 +76,13 @@ class UserTable(PasskeyTable):
 
     def add(self, user_id: int, username: str, role: str, *, can_vote: bool) -> UserRow:
         """Store a new user without credentials."""
-        row = (user_id, username, role, int(can_vote), b"")
-        self._execute("INSERT INTO users VALUES (?, ?, ?, ?, 0, '', ?, 0, '', 0)", row)
-        return self._select("WHERE id = ?", user_id)[0]
+        user = UserRow(user_id, username, role, can_vote)
+        self._insert(user)
+        return user
 
     def update(self, user: UserRow) -> None:
-        """Overwrite everything but a user's name."""
-        self._execute(
-            "UPDATE users SET role = ?, can_vote = ?, is_disabled = ?, password_hash = ?, totp_secret = ?, "
-            "totp_step = ?, recovery_codes = ?, last_login_ms = ? WHERE id = ?",
-            (user.role, int(user.can_vote), int(user.is_disabled), *astuple(user)[5:], user.user_id),
-        )
+        """Overwrite a stored user."""
+        self._update(user)
 
     def record_login(self, user_id: int, now_ms: int) -> None:
         """Set the time of a user's last login."""
@@ -95,21 +90,17 @@ class UserTable(PasskeyTable):
 
     def get(self, user_id: int) -> UserRow | None:
         """Return the user with this ID, or None."""
-        return next(iter(self._select("WHERE id = ?", user_id)), None)
+        return self._select_one(UserRow, "WHERE id = ?", (user_id,))
 
     def find(self, username: str) -> UserRow | None:
         """Return the user with this normalized name, or None."""
-        return next(iter(self._select("WHERE username = ?", username)), None)
+        return self._select_one(UserRow, "WHERE username = ?", (username,))
 
     def list_all(self) -> list[UserRow]:
         """Return all users, oldest first."""
-        return self._select("ORDER BY id")
+        return self._select(UserRow, "ORDER BY id")
 
     def delete(self, user_id: int) -> None:
         """Delete a user and their passkeys."""
         self._execute("DELETE FROM passkeys WHERE user_id = ?", (user_id,))
         self._execute("DELETE FROM users WHERE id = ?", (user_id,))
-
-    def _select(self, clause: str, *parameters: object) -> list[UserRow]:
-        rows = self._execute(f"SELECT * FROM users {clause}", parameters)
-        return [UserRow(row[0], row[1], row[2], bool(row[3]), bool(row[4]), *row[5:]) for row in rows]

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from msgspec import Struct
-from msgspec.structs import astuple
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 
 
+@StoredIn("api_tokens", key="token_hash")
 class ApiTokenRow(Struct, frozen=True):
     """A bearer token. Its secret is not stored."""
 
@@ -20,6 +21,7 @@ class ApiTokenRow(Struct, frozen=True):
     last_used_ms: int | None
 
 
+@StoredIn("idempotency_keys", key="key_hash")
 class IdempotencyRecord(Struct, frozen=True):
     """A successful request that carried an `Idempotency-Key`."""
 
@@ -36,15 +38,15 @@ class ApiTokenTable(FeatureTable):
 
     def add(self, token: ApiTokenRow) -> bool:
         """Insert a token. Returns False if its name is taken."""
-        return self._execute("INSERT OR IGNORE INTO api_tokens VALUES (?, ?, ?, ?, ?, ?)", astuple(token)).rowcount > 0
+        return self._insert(token, "ON CONFLICT DO NOTHING")
 
     def get(self, token_hash: bytes) -> ApiTokenRow | None:
         """Return the token with this hash, even if it has expired, or None."""
-        return self._get(ApiTokenRow, "SELECT * FROM api_tokens WHERE token_hash = ?", (token_hash,))
+        return self._select_one(ApiTokenRow, "WHERE token_hash = ?", (token_hash,))
 
     def list_all(self) -> list[ApiTokenRow]:
         """Return all tokens, sorted by name."""
-        return self._list(ApiTokenRow, "SELECT * FROM api_tokens ORDER BY name")
+        return self._select(ApiTokenRow, "ORDER BY name")
 
     def touch(self, token_hash: bytes, now_ms: int) -> None:
         """Record that a token was used."""
@@ -56,11 +58,11 @@ class ApiTokenTable(FeatureTable):
 
     def get_request(self, key_hash: bytes) -> IdempotencyRecord | None:
         """Return the request that was made with an idempotency key, or None."""
-        return self._get(IdempotencyRecord, "SELECT * FROM idempotency_keys WHERE key_hash = ?", (key_hash,))
+        return self._select_one(IdempotencyRecord, "WHERE key_hash = ?", (key_hash,))
 
     def save_request(self, record: IdempotencyRecord) -> None:
         """Store a request under its idempotency key."""
-        self._execute("INSERT OR REPLACE INTO idempotency_keys VALUES (?, ?, ?, ?)", astuple(record))
+        self._save(record)
 
     def delete_requests_before(self, at_ms: int) -> None:
         """Delete the idempotency keys that were first used before *at_ms*."""

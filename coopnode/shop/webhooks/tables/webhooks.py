@@ -10,9 +10,9 @@ from functools import partial
 
 import msgspec
 from msgspec import Struct
-from msgspec.structs import astuple
 
 from coopnode.node.storage.feature_table import FeatureTable
+from coopnode.node.storage.rows import StoredIn
 from coopnode.node.storage.tables.jobs import JobRow, JobStatus
 
 WEBHOOK_JOB = "webhook"
@@ -20,6 +20,7 @@ NOTIFICATION_EVENT = "notification"
 """The event type of the messages that the operator also gets by email."""
 
 
+@StoredIn("webhook_endpoints", key="name")
 class WebhookEndpointRow(Struct, frozen=True):
     """A URL that events are posted to."""
 
@@ -60,11 +61,11 @@ class WebhookTable(FeatureTable):
 
     def save_endpoint(self, endpoint: WebhookEndpointRow) -> None:
         """Insert or replace an endpoint."""
-        self._execute("INSERT OR REPLACE INTO webhook_endpoints VALUES (?, ?, ?, ?, ?, ?, ?)", astuple(endpoint))
+        self._save(endpoint)
 
     def get_endpoint(self, name: str) -> WebhookEndpointRow | None:
         """Return an endpoint, or None."""
-        return self._get(WebhookEndpointRow, "SELECT * FROM webhook_endpoints WHERE name = ?", (name,))
+        return self._select_one(WebhookEndpointRow, "WHERE name = ?", (name,))
 
     def list_endpoints(self) -> list[WebhookEndpointRow]:
         """Return all endpoints, sorted by name."""
