@@ -77,6 +77,12 @@ IMPORT_NAMES = {
 SQL = re.compile(
     r"\b(SELECT\s.+\sFROM|INSERT\s+(OR\s+\w+\s+)?INTO|UPDATE\s+\w+\s+SET|DELETE\s+FROM|CREATE\s+(TABLE|INDEX))\b", re.S
 )
+SQL_FILE = re.compile(r"/(storage|postgres)/|/(shop|modules)/.*/tables[./]")
+UNNAMED_COLUMNS = re.compile(
+    r"\b(SELECT|RETURNING)\s(.*(,|\)|\*/|DISTINCT))?\s*(\w+\.)?\*\s*(,|FROM\b|$)"
+    r"|\bINTO\s+\w+\s+(VALUES|SELECT|WITH)\b",
+    re.DOTALL | re.IGNORECASE,
+)
 CLOCK_CALL = re.compile(r"\b(date|datetime)\.(now|utcnow|today)$")
 
 
@@ -110,6 +116,9 @@ def parse_module(path: Path) -> SourceModule:
             module.strings.append((node.lineno, node.value))
         elif isinstance(node, ast.Assign | ast.IfExp) and is_packed(node):
             module.packed_code.append((node.lineno, ast.unparse(node)))
+        elif isinstance(node, ast.JoinedStr):
+            parts = (str(part.value) if isinstance(part, ast.Constant) else "_" for part in node.values)
+            module.strings.append((node.lineno, "".join(parts)))
     return module
 
 
@@ -155,12 +164,44 @@ def test_imports_are_absolute_and_libraries_are_declared(modules: list[SourceMod
 
 
 def test_sql_is_only_in_storage(modules: list[SourceModule]) -> None:
-    others = (
-        module
-        for module in modules
-        if not re.search(r"/(storage|postgres)/|/(shop|modules)/.*/tables[./]", module.path)
-    )
+    others = (module for module in modules if not SQL_FILE.search(module.path))
     assert find_violations(others, "strings", SQL.search) == []
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "SELECT * FROM orders",
+        "SELECT /* cached */ * FROM orders",
+        "select rowid,\n orders.* from orders",
+        "DELETE FROM orders RETURNING *",
+        "INSERT OR IGNORE INTO orders\n VALUES (?)",
+        "INSERT INTO orders SELECT thread FROM offers",
+    ],
+)
+def test_unnamed_columns_are_recognized(sql: str) -> None:
+    assert UNNAMED_COLUMNS.search(sql)
+
+
+def test_sql_names_its_columns(modules: list[SourceModule]) -> None:
+    """Otherwise no migration could add one."""
+    storage = (module for module in modules if SQL_FILE.search(module.path))
+    assert find_violations(storage, "strings", UNNAMED_COLUMNS.search) == []
+    assert [path for path in ROOT.glob("coopnode/**/*.sql") if UNNAMED_COLUMNS.search(path.read_text("utf-8"))] == []
+
+
+def test_sql_does_not_replace_rows(modules: list[SourceModule]) -> None:
+    """That would reset the columns of a later version. The change log may, because it has all of them."""
+    others = (module for module in modules if module.path != "coopnode/node/storage/change_log.py")
+    assert find_violations(others, "strings", re.compile(r"(?i)\bREPLACE\s+INTO\b").search) == [], "use Table._save"
+
+
+def test_node_has_no_sql_about_the_shops_tables(modules: list[SourceModule]) -> None:
+    source = "".join((ROOT / module.path).read_text("utf-8") for module in modules if module.is_in("shop"))
+    tables = set(re.findall(r'(?:INTO |(?:StoredIn|_upsert|build_insert)\(\s*")(\w+)', source)) - {"meta"}
+    assert {"orders", "delivery_bookings", "stock_reservations"} <= tables
+    use = re.compile(rf"\b(FROM|JOIN|INTO|UPDATE)\s+({'|'.join(tables)})\b")
+    assert find_violations((module for module in modules if module.is_in("node")), "strings", use.search) == []
 
 
 def test_module_tables_write_through_their_base_class(modules: list[SourceModule]) -> None:

@@ -71,7 +71,7 @@ MODULE = Module(
 from coopnode.node.p2p.messaging.send_receive import MessageHandler
 def handle(box, thread_id):
     row = thread_id, box.load_thread(thread_id).first_message.recipients[0][:20].hex()
-    box.tx.connection.execute("INSERT OR IGNORE INTO greetings VALUES (?, ?)", row)
+    box.tx.connection.execute("INSERT OR IGNORE INTO greetings (id, recipient) VALUES (?, ?)", row)
     box.tx.messages.set_timer(thread_id, "greeting", box.context.env.now_ms() + 60_000)
 HANDLERS = {"greeting": MessageHandler(lambda *_: None, handle, lambda _: None, lambda _: True)}
 """,
@@ -100,6 +100,8 @@ def build_next_release(directory: Path, *, sends_greetings: bool = False) -> Pat
         assert old in source, name
         (package / name).write_text(source.replace(old, new))
     (package / "modules/bank/migrations/v900_next.sql").write_text("CREATE TABLE bank_notes (text TEXT) STRICT;")
+    (package / "shop/orders/migrations").mkdir(exist_ok=True)
+    (package / "shop/orders/migrations/v900_next.sql").write_text("ALTER TABLE orders ADD COLUMN aroma TEXT;")
     (package / "modules/greetings/migrations").mkdir(parents=True)
     for name, source in GREETINGS_MODULE.items():
         (package / "modules/greetings" / name).write_text(source)

@@ -11,7 +11,9 @@ def dump_tables(db: Database) -> dict[str, list[tuple[object, ...]]]:
         return {
             name: [
                 tuple(row)
-                for row in tx.connection.execute(f"SELECT * FROM {name} ORDER BY {', '.join(table.order_key)}")
+                for row in tx.connection.execute(
+                    f"SELECT {', '.join(table.columns)} FROM {name} ORDER BY {', '.join(table.order_key)}"
+                )
             ]
             for name, table in get_table_layouts().items()
         }

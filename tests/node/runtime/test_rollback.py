@@ -15,7 +15,7 @@ from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
 from coopnode.modules.hub.cli import migrate_database
-from coopnode.node.storage import StorageError, open_database, salvage, snapshot
+from coopnode.node.storage import StorageError, integrity, open_database, salvage, snapshot
 from coopnode.node.storage.migrations import _create_migration, is_additive
 from tests.node.storage.old_databases import KILLED_MIGRATION_SCRIPT, ROOT
 from tests.support import postgres
@@ -65,8 +65,50 @@ def test_newer_tables_survive_repair(tmp_path: Path) -> None:
 
 def test_newer_tables_are_not_dropped_by_a_transfer(tmp_path: Path) -> None:
     upgrade_and_write_note(tmp_path / "node.db")
-    with pytest.raises(StorageError, match="Run this command with that version"):
-        migrate_database(DataDirectory(tmp_path), "postgresql://db.example/shop", replace=True)
+    url = postgres.get_server().url(tmp_path / "node.db")
+    migrate_database(DataDirectory(tmp_path), url, replace=True)
+    assert_next_version_has_note(tmp_path / "node.db", url)
+
+
+def test_newer_columns_get_their_defaults_and_survive_overwriting(tmp_path: Path, url: str) -> None:
+    sql = """
+        ALTER TABLE meta ADD COLUMN kind TEXT NOT NULL DEFAULT 'TEXT';
+        ALTER TABLE meta ADD COLUMN weight INTEGER NOT NULL DEFAULT -1;
+        ALTER TABLE meta ADD COLUMN salt BLOB NOT NULL DEFAULT x'00ff';
+        ALTER TABLE meta ADD COLUMN note TEXT;
+    """
+    with pending_migrations(_create_migration("v900_next", sql)):
+        open_database(tmp_path / "node.db", url).close()
+    with closing(open_database(tmp_path / "node.db", url)) as database:
+        database.write(lambda tx: tx.meta.set("motto", b"old"))
+        database.write(lambda tx: tx.connection.execute("UPDATE meta SET note = 'kept'"))
+        database.write(lambda tx: tx.meta.set("motto", b"new"))
+        query = "SELECT value, kind, weight, salt, note FROM meta WHERE name = 'motto'"
+        row = database.read(lambda tx: tx.connection.execute(query).fetchone())
+    assert row == (b"new", "TEXT", -1, b"\0\xff", "kept")
+
+
+def test_columns_may_be_in_another_order_than_in_a_new_database(tmp_path: Path) -> None:
+    path = tmp_path / "node.db"
+    color = _create_migration("art.v001_color", "ALTER TABLE meta ADD COLUMN color TEXT DEFAULT 'red'")
+    mood = _create_migration("diary.v001_mood", "ALTER TABLE meta ADD COLUMN mood TEXT DEFAULT 'calm'")
+    with pending_migrations(mood):
+        open_database(path).close()
+    with pending_migrations(color, mood):
+        with closing(open_database(path)) as database:
+            database.write(lambda tx: tx.meta.set("motto", b""))
+            assert database.read(integrity.check_structure, lambda: False) == ()
+        snapshot.check_schema(path)
+        salvage.salvage_database(path, tmp_path / "repaired.db")
+    with closing(sqlite3.connect(tmp_path / "repaired.db")) as repaired:
+        assert repaired.execute("SELECT color, mood FROM meta WHERE name = 'motto'").fetchone() == ("red", "calm")
+
+
+def test_column_that_no_migration_added_is_refused_in_a_backup(tmp_path: Path) -> None:
+    with closing(open_database(tmp_path / "node.db")) as database:
+        database.write(lambda tx: tx.connection.execute("ALTER TABLE jobs ADD COLUMN trap TEXT CHECK (kind = '')"))
+    with pytest.raises(StorageError, match="tables have been altered"):
+        snapshot.check_schema(tmp_path / "node.db")
 
 
 def test_either_version_starts_after_a_killed_upgrade(tmp_path: Path, url: str) -> None:
@@ -80,7 +122,11 @@ def test_either_version_starts_after_a_killed_upgrade(tmp_path: Path, url: str) 
 @pytest.mark.parametrize(
     "sql",
     [
-        "ALTER TABLE orders ADD COLUMN note TEXT",
+        "ALTER TABLE jobs ADD COLUMN note TEXT NOT NULL",
+        "ALTER TABLE jobs ADD COLUMN note TEXT DEFAULT '' CHECK (kind <> 'email')",
+        "ALTER TABLE jobs ADD COLUMN note TEXT REFERENCES meta (name)",
+        "ALTER TABLE jobs ADD COLUMN ROWID INTEGER DEFAULT 1",
+        "ALTER TABLE jobs RENAME COLUMN origin TO source",
         "CREATE TABLE notes (a TEXT); DROP TABLE jobs",
         "CREATE UNIQUE INDEX one_value ON meta (value)",
         "CREATE TABLE notes (name TEXT references meta (name))",

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.common.features import get_modules
+from coopnode.common.features import list_manifests
 from coopnode.node.storage import Database, StorageError, Transaction, open_database
 from coopnode.node.storage.migrations import MIGRATION_SET
 
@@ -63,12 +63,12 @@ def test_all_migrations_are_recorded(tmp_path: Path) -> None:
         } <= table_names
         applied = [row[0] for row in connection.execute("SELECT name FROM _sqlite_migrations")]
     connection.close()
-    with_tables = [name for name, module in get_modules().items() if (module.directory / "migrations").is_dir()]
+    files = [(feature, path) for feature in list_manifests() for path in feature.directory.glob("migrations/*.sql")]
     expected = [
         "v001_baseline",
         "v002_own_heads",
         "v003_backup_blobs",
-        *(f"{name}.v001_baseline" for name in with_tables),
+        *(f"{feature.name}.{path.stem}" for feature, path in files),
     ]
     assert sorted(name.rpartition("_")[0] for name in applied) == sorted(expected)
     assert MIGRATION_SET == "coopnode"

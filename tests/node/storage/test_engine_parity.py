@@ -15,16 +15,19 @@ from collections.abc import Callable, Collection, Container, Iterable, Iterator,
 from dataclasses import fields, is_dataclass
 from datetime import date
 from enum import Enum
+from functools import cache
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from coopnode.common.features import Manifest, get_modules, list_manifests
+from coopnode.common.features import Manifest, list_manifests
 from coopnode.common.i18n import Message
 from coopnode.node.storage import Database, RejectedValueError, StorageError, Transaction, open_database
 from coopnode.node.storage.feature_table import FeatureTable
 from coopnode.node.storage.import_draft import ImportDraft
+from coopnode.node.storage.rows import ROW_MAPPINGS
+from coopnode.node.storage.table_layouts import get_table_layouts
 from coopnode.node.storage.tables import inventory
 from coopnode.node.storage.tables.messages import MAX_INT64
 from coopnode.node.storage.tables.pending_edits import EditBlock
@@ -45,12 +48,12 @@ UNORDERED_METHODS = {
     "gossip_items.list_evidence",
     "messages.list_due_recipients",
     "messages.list_ids_with_member",
-    "orders.find_by_reference",
-    "orders.list_counterparties",
-    "orders.list_expired_guest_orders",
+    "OrderTable.find_by_reference",
+    "OrderTable.list_counterparties",
+    "OrderTable.list_expired_guest_orders",
     "pending_edits.iter_all",
     "relay.list_keys",
-    "sessions.list_all",
+    "SessionTable.list_all",
     "ShoppingTable.list_all",
 }
 """Methods whose callers treat the result as a set or ignore the order of ties."""
@@ -67,22 +70,33 @@ ROW_ID_METHODS = {
 """Methods that expose row IDs. PostgreSQL skips the IDs of rolled-back rows."""
 FIXED_ARGUMENTS = {"first_seq": 0, "seq": 0, "position": 0, "notification_id": 2**40, "pair": (b"a", b"b")}
 """Fixed values for parameters that take row IDs or a fixed number of items."""
-SORT_ORDERS = {"orders.search": orders.SORT_ORDERS, "inventory.search": inventory.SORT_ORDERS}
+SORT_ORDERS = {"OrderTable.search": orders.SORT_ORDERS, "inventory.search": inventory.SORT_ORDERS}
+
+
+@cache
+def load_feature_tables() -> list[type[FeatureTable]]:
+    """Import the table accessors of all shop features and modules, and return those that are not mere base classes."""
+    table_types = []
+    for feature in list_manifests():
+        for path in sorted([*feature.directory.rglob("tables.py"), *feature.directory.rglob("tables/*.py")]):
+            file = feature.import_file(".".join(path.relative_to(feature.directory).with_suffix("").parts))
+            for _, kind in inspect.getmembers(file, inspect.isclass):
+                if kind.__module__ == file.__name__ and issubclass(kind, FeatureTable):
+                    table_types.append(kind)
+    return [kind for kind in table_types if not kind.__subclasses__()]
 
 
 def list_tables(tx: Transaction) -> dict[str, object]:
-    """Return the node's table accessors by attribute name, and those of the modules by class name."""
+    """Return the node's table accessors by attribute name, and those of the features by class name."""
     tables = {name: table for name, table in vars(tx).items() if type(table).__name__.endswith("Table")}
-    return tables | {kind.__name__: tx.table(kind) for kind in sorted(FeatureTable.__subclasses__(), key=str)}
+    return tables | {kind.__name__: tx.table(kind) for kind in load_feature_tables()}
 
 
 def list_table_methods(tx: Transaction) -> dict[str, Callable[..., Any]]:
     """Return all public table methods by qualified name, such as `meta.get`."""
-    for module in get_modules().values():
-        for path in module.directory.rglob("tables.py"):
-            module.import_file(".".join(path.relative_to(module.directory).with_suffix("").parts))
     table_types = {name: type(table) for name, table in list_tables(tx).items()}
     assert len(table_types) > 44
+    assert {"meta", "OrderTable", "UserTable", "BuyerUserTable", "FeedSaleTable"} <= table_types.keys()
     return {
         f"{table}.{name}": method
         for table, kind in table_types.items()
@@ -188,3 +202,12 @@ def test_sqlite_and_postgres_return_same_results(tmp_path: Path, seed: int) -> N
     for store in stores:
         store.close()
     assert {name for name in all_methods if not successes[name]} == set()
+
+
+def test_row_types_match_their_tables() -> None:
+    load_feature_tables()
+    assert orders.OrderRow in ROW_MAPPINGS
+    for row_type, mapping in ROW_MAPPINGS.items():
+        layout = get_table_layouts()[mapping.table]
+        assert mapping.key == layout.primary_key, row_type
+        assert mapping.fields.keys() <= set(layout.columns), row_type

@@ -260,10 +260,12 @@ def test_values_round_trip(store: Database) -> None:
     rows = [(text.encode() + b"\0\xff", text, "", number, 1 << 62) for number, text in enumerate(texts)]
 
     def insert_rows(tx: Transaction) -> None:
-        tx.connection.executemany("INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?, 0)", rows)
-        tx.connection.execute(
-            "INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?, 0)", (b"", "a\0b", "", len(rows), True)
+        sql = (
+            "INSERT INTO stock_reservations (thread, sku, location, quantity_milli, expires_at_ms, is_unsecured)"
+            " VALUES (?, ?, ?, ?, ?, 0)"
         )
+        tx.connection.executemany(sql, rows)
+        tx.connection.execute(sql, (b"", "a\0b", "", len(rows), True))
 
     store.write(insert_rows)
     select_all = "SELECT /* many */ * FROM stock_reservations WHERE quantity_milli >= ? ORDER BY quantity_milli"
