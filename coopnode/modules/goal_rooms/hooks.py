@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from coopnode.common.i18n import Message
-from coopnode.modules.goal_rooms.erasure import erase_guest
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import hooks as state_hooks
@@ -19,6 +18,8 @@ def erase_personal_data(tx: Transaction, mailbox: MessageBox, erasure: Erasure) 
     guests = tx.table(GoalRoomTable).list_guests_with_email() if erasure.includes_guest_data else []
     guests = [guest for guest in guests if guest.email.casefold() == erasure.email.casefold()]
     for guest in guests:
+        from coopnode.modules.goal_rooms.erasure import erase_guest  # Shops without rooms run this hook too.
+
         erase_guest(mailbox, guest.room_id, guest.seat)
     return {"rooms": len(guests)}
 

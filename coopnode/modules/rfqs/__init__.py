@@ -22,7 +22,8 @@ MODULE = Module(
     ],
     providers={"notification": {"rfq": "emails:build_notification"}},
     hooks={
-        "hooks": ["erase_personal_data", "list_obligations", "list_tasks", "order_changed", "list_retained_records"],
+        "hooks": ["list_obligations", "list_tasks", "order_changed"],
+        "personal_data": ["erase_personal_data", "list_retained_records"],
         "handlers": ["room_entries_added"],
     },
     routes={"account_pages": ["/account/company/rfqs", "/cart/rfq"], "api": ["/api/v1/rfqs"], "pages": ["/rfqs"]},

@@ -1,44 +1,20 @@
-"""How requests for quotation take part in orders and buyer accounts."""
+"""How requests for quotation take part in orders and the dashboard."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 from coopnode.common.i18n import Message, _
-from coopnode.modules.companies.transfer import abandon_orders
 from coopnode.modules.rfqs import company_requests, operations, postings, responses, service
 from coopnode.modules.rfqs.rpc_schemas import ListRfqQuotes, ListRfqResponses
 from coopnode.modules.rfqs.tables import SentRfqTable
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import hooks as state_hooks
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.shop.buyers.guests import hooks as guest_hooks
-from coopnode.shop.buyers.guests.hooks import BuyerRecords, Erasure
 from coopnode.shop.orders import hooks as order_hooks
 from coopnode.shop.orders.hooks import LocalOrder
-from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
-
-
-@guest_hooks.erase_personal_data.implement
-def erase_personal_data(tx: Transaction, mailbox: MessageBox, erasure: Erasure) -> dict[str, int]:
-    """Cancel a deleted company's requests, and forget those whose orders are deleted."""
-    table = tx.table(SentRfqTable)
-    for account_id in erasure.account_ids:
-        if quotes := [
-            row for rfq_id in table.list_ids(account_id) for row in tx.table(OrderTable).list_by_cart(rfq_id)
-        ]:
-            abandon_orders(mailbox, quotes, quotes)
-    table.delete(erasure.account_ids, erasure.order_ids)
-    return {}
-
-
-@guest_hooks.list_retained_records.implement
-def list_retained_records(tx: Transaction) -> BuyerRecords:
-    """Keep the open quotes, which may be valid for longer than a guest's order is stored."""
-    return BuyerRecords(order_ids=tx.table(SentRfqTable).list_threads(OrderStatus.QUOTED.value))
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow
 
 
 @state_hooks.list_obligations.implement

@@ -58,8 +58,7 @@ class StoredIn:
         return {self._renamed.get(field, field): field for field in get_type_hints(self._row_type)}
 
     @cached_property
-    def select_list(self) -> str:
-        """The columns that `decode` expects, as SQL."""
+    def _select_list(self) -> str:
         return ", ".join(self.fields)
 
     @cached_property
@@ -71,6 +70,11 @@ class StoredIn:
     def insert_columns(self) -> tuple[str, ...]:
         """The columns for which a new row supplies the values."""
         return self.value_columns if self._is_key_generated else self.key + self.value_columns
+
+    def build_select(self, clauses: str, table: str, *, is_cached: bool) -> str:
+        """Return a query for whole rows, from *table* unless that is empty."""
+        select = "SELECT /* cached */" if is_cached else "SELECT"
+        return f"{select} {self._select_list} FROM {table or self.table} {clauses}"
 
     def encode(self, row: object, columns: Iterable[str]) -> list[Any]:
         """Return the values to store in these columns."""
@@ -84,7 +88,7 @@ class StoredIn:
         return values
 
     def decode(self, values: Sequence[Any]) -> Any:
-        """Return the row for the values of `select_list`."""
+        """Return the row for a result of `build_select`."""
         if self._decoders_by_position:
             values = list(values)
             for position, decode in self._decoders_by_position:

@@ -20,20 +20,22 @@ class Table:
         self._db = connection
 
     # Whole rows, of a type that is decorated with `StoredIn`. *table* names another table with the same columns.
+    # For *is_cached*, see `query_cache`.
 
-    def _select(self, row_type: type[RowT], clauses: str = "", values: Any = (), *, table: str = "") -> list[RowT]:
+    def _select(
+        self, row_type: type[RowT], clauses: str = "", values: Any = (), *, table: str = "", is_cached: bool = False
+    ) -> list[RowT]:
         """Return the rows that *clauses*, such as WHERE and ORDER BY, select."""
         mapping = ROW_MAPPINGS[row_type]
-        sql = f"SELECT {mapping.select_list} FROM {table or mapping.table} {clauses}"
+        sql = mapping.build_select(clauses, table, is_cached=is_cached)
         return [mapping.decode(row) for row in self._db.execute(sql, values)]
 
     def _select_one(
         self, row_type: type[RowT], clauses: str, values: Any = (), *, table: str = "", is_cached: bool = False
     ) -> RowT | None:
-        """Return the first row that *clauses* select, or None. For *is_cached*, see `query_cache`."""
+        """Return the first row that *clauses* select, or None."""
         mapping = ROW_MAPPINGS[row_type]
-        select = "SELECT /* cached */" if is_cached else "SELECT"
-        sql = f"{select} {mapping.select_list} FROM {table or mapping.table} {clauses}"
+        sql = mapping.build_select(clauses, table, is_cached=is_cached)
         row = self._db.execute(sql, values).fetchone()
         return None if row is None else mapping.decode(row)
 

@@ -125,7 +125,6 @@ def test_either_version_starts_after_a_killed_upgrade(tmp_path: Path, url: str) 
         "ALTER TABLE jobs ADD COLUMN note TEXT NOT NULL",
         "ALTER TABLE jobs ADD COLUMN note TEXT DEFAULT '' CHECK (kind <> 'email')",
         "ALTER TABLE jobs ADD COLUMN note TEXT REFERENCES meta (name)",
-        "ALTER TABLE jobs ADD COLUMN ROWID INTEGER DEFAULT 1",
         "ALTER TABLE jobs RENAME COLUMN origin TO source",
         "CREATE TABLE notes (a TEXT); DROP TABLE jobs",
         "CREATE UNIQUE INDEX one_value ON meta (value)",
@@ -140,6 +139,11 @@ def test_migration_that_affects_existing_tables_prevents_rollback(tmp_path: Path
         open_database(tmp_path / "node.db").close()
     with pytest.raises(StorageError, match="newer version"):
         open_database(tmp_path / "node.db")
+
+
+def test_column_must_not_hide_the_rowid() -> None:
+    assert is_additive("ALTER TABLE messages ADD COLUMN row_id INTEGER DEFAULT 1")
+    assert not is_additive("ALTER TABLE messages ADD COLUMN ROWID INTEGER DEFAULT 1")
 
 
 def test_forged_definitions_are_refused(tmp_path: Path) -> None:

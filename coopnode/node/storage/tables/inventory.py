@@ -126,7 +126,7 @@ class InventoryTable(Table):
         bound = f" AND ({columns}) {{}} ({', '.join('?' for _ in columns.split(','))})"
         first = max(0, 2 * (offset // _SAMPLE_RATIO) - _add_margin(offset // _SAMPLE_RATIO))
         last = _add_margin((offset + limit) // _SAMPLE_RATIO)
-        sample = self._select_page(columns, _to_sample(condition), order, (*values, last - first, first))
+        sample = self._select_rows(columns, _to_sample(condition), order, (*values, last - first, first))
         end = last - first - 1
         for start in range(len(sample))[len(sample) // 3 :: -isqrt(first)] if offset >= _MIN_SKIPPED_ROWS else ():
             if (skipped := self._count(condition + bound.format(before), (*values, *sample[start]))) <= offset:
@@ -136,9 +136,9 @@ class InventoryTable(Table):
                 break
         if end < len(sample):
             bounded = condition.replace(_SCAN, _SEEK) + bound.format(before)
-            if len(rows := self._select_page("sku", bounded, order, (*values, *sample[end], limit, offset))) == limit:
+            if len(rows := self._select_rows("sku", bounded, order, (*values, *sample[end], limit, offset))) == limit:
                 return rows
-        return self._select_page("sku", condition, order, (*values, limit, offset))
+        return self._select_rows("sku", condition, order, (*values, limit, offset))
 
     def count(self, inventory_filter: InventoryFilter) -> int:
         """Return the number of matching products."""
@@ -153,7 +153,7 @@ class InventoryTable(Table):
             return self._get_int(f"SELECT /* cached */ ({everything}) - ({everything} WHERE has_listing = 0)")
         return self._get_int(f"SELECT /* cached */ count(*) FROM inventory_index WHERE {condition}", tuple(values))
 
-    def _select_page(self, columns: str, condition: str, order: str, values: Sequence[Any]) -> list[Any]:
+    def _select_rows(self, columns: str, condition: str, order: str, values: Sequence[Any]) -> list[Any]:
         """Return rows. The last two *values* are the limit and the offset."""
         sql = f"SELECT {columns} FROM inventory_index WHERE {condition} ORDER BY {order} LIMIT ? OFFSET ?"
         return self._execute(sql, values).fetchall()

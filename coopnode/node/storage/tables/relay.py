@@ -84,7 +84,7 @@ class RelayTable(Table):
 
     def get_key(self, key_id: bytes) -> MessagingKeyRow | None:
         """Return this member's message encryption key with the given ID, or None."""
-        return self._get(MessagingKeyRow, "SELECT /* cached */ * FROM messaging_keys WHERE key_id = ?", (key_id,))
+        return self._select_one(MessagingKeyRow, "WHERE key_id = ?", (key_id,), is_cached=True)
 
     def delete_key(self, key_id: bytes) -> None:
         """Permanently delete a message encryption key. Messages encrypted to it can no longer be read."""

@@ -137,7 +137,7 @@ class TreasuryTotalsTable(FeatureTable):
 
     def set_discrepancies(self, trades: Iterable[TradeKey], *, is_discrepant: bool) -> None:
         """Set or clear the flag that seller and buyer report different figures for these trades."""
-        sql = "INSERT OR IGNORE INTO treasury_discrepancies VALUES (?, ?, ?, ?)"
+        sql = "INSERT OR IGNORE INTO treasury_discrepancies (month, currency, seller, buyer) VALUES (?, ?, ?, ?)"
         if not is_discrepant:
             sql = "DELETE FROM treasury_discrepancies WHERE month = ? AND currency = ? AND seller = ? AND buyer = ?"
         self._execute_many(sql, list(trades))

@@ -69,7 +69,7 @@ class WebhookTable(FeatureTable):
 
     def list_endpoints(self) -> list[WebhookEndpointRow]:
         """Return all endpoints, sorted by name."""
-        return self._list(WebhookEndpointRow, "SELECT /* cached */ * FROM webhook_endpoints ORDER BY name")
+        return self._select(WebhookEndpointRow, "ORDER BY name", is_cached=True)
 
     def list_subscribers(self, event_type: str) -> list[str]:
         """Return the names of the endpoints, paused or not, whose filter matches an event type."""
