@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import sqlite3
 
+from coopnode.node.storage.rows import build_upsert
 from coopnode.node.storage.table import Table
+
+_SET_VALUE = build_upsert("meta", key=("name",), columns=("value",))
 
 
 class MetaTable(Table):
@@ -23,7 +26,7 @@ class MetaTable(Table):
     def set(self, name: str, value: bytes | None) -> None:
         """Set *name*, or delete it if *value* is None."""
         if value is not None:
-            self._upsert("meta", {"name": name}, value=value)
+            self._db.execute(_SET_VALUE, (name, value))
         elif self.get(name) is not None:  # Any write empties the table's query cache.
             self._db.execute("DELETE FROM meta WHERE name = ?", (name,))
 

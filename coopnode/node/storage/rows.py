@@ -6,7 +6,7 @@ the number or order of columns, and none uses `REPLACE`, which would reset the u
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from enum import EnumType
 from functools import cache, cached_property
 from typing import Any, TypeVar, get_args, get_type_hints
@@ -76,15 +76,14 @@ class StoredIn:
         select = "SELECT /* cached */" if is_cached else "SELECT"
         return f"{select} {self._select_list} FROM {table or self.table} {clauses}"
 
-    def encode(self, row: object, columns: Iterable[str]) -> list[Any]:
+    def encode(self, row: object, columns: Sequence[str]) -> list[Any]:
         """Return the values to store in these columns."""
-        values = []
-        for column in columns:
-            field = self.fields[column]
-            value = getattr(row, field)
-            if field in self._encoders and value is not None:
-                value = self._encoders[field](value)
-            values.append(value)
+        fields = self.fields
+        values = [getattr(row, fields[column]) for column in columns]
+        for field, encode in self._encoders.items():
+            position = columns.index(self._renamed.get(field, field))
+            if values[position] is not None:
+                values[position] = encode(values[position])
         return values
 
     def decode(self, values: Sequence[Any]) -> Any:
