@@ -322,6 +322,7 @@ def _render_html(visitor: PageVisitor, status: int, template: str, **values: Any
     common: Json = {
         "branding": CoopBranding(),
         "frame": None,
+        "nav_section": "",
         "panel_page": None,
         "menu_links": lambda _section: [],
         "errors": {},
