@@ -149,7 +149,7 @@ def get_question(poll: dict[str, Any]) -> dict[str, Any]:
         if [candidate, True] in poll["revisions"][6]
     ]
     needs_two = proposal["effect"]["kind"] in ("spend", "suspend", "hold", "expel", "recall")
-    if "rules" in poll and proposal["effect"]["kind"] == "rekey" and poll["revisions"][7] is None:
+    if "rules" in poll and proposal["effect"]["kind"] == "rekey" and poll["interested"] is None:
         needs_two = len(set(get_voters(poll)) - {proposal["effect"]["member"]}) > 1
     return {
         "method": proposal["method"],

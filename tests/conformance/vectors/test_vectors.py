@@ -79,7 +79,7 @@ def test_vector_files_match_generator_output() -> None:
 
 
 def test_naive_implementation_is_independent() -> None:
-    allowed = r"tests\.conformance\.reference\b|tests\.unit\.protocol import reference_tally$"
+    allowed = r"tests\.conformance\.reference\b|tests\.protocol import reference_tally$"
     forbidden = re.compile(rf"^\s*(from|import) (?!{allowed})(protocol|coopnode|msgpack|tests)\b.*", re.MULTILINE)
     for path in [*Path(reference.__file__).parent.glob("*.py"), Path(reference_tally.__file__)]:
         assert not forbidden.search(path.read_text()), path.name
