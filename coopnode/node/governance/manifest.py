@@ -9,6 +9,6 @@ MANIFEST = Manifest(
         "members.founding": ["coop"],
         "procedure.operations": ["coop", "proxy", "vote"],
         "members.keys": ["key"],
-        "operations": ["minutes", "policy", "vote"],
+        "operations": ["minutes", "policy", "treasury", "vote"],
     },
 )

@@ -490,7 +490,7 @@ class SpendingCover(Struct):
     """Empty if the expense is known to be covered."""
 
 
-class GetSpendingCover(RpcRequest[SpendingCover], tag="vote.cover"):
+class GetSpendingCover(RpcRequest[SpendingCover], tag="treasury.cover"):
     """Return whether the treasury covers a spending proposal. `proposal` is a prefix of its ID."""
 
     permission = Permission.TREASURY_READ
