@@ -34,6 +34,7 @@ TMPFS_DIR = Path("/dev/shm")
 MIN_TMPFS_BYTES = 10 * 2**30
 """Free space for the temporary files of a full run."""
 
+pytest.register_assert_rewrite("tests.support")
 
 # Hypothesis fails an example that takes over 200 ms, which any example can on a busy machine.
 settings.register_profile("no_deadline", settings.default, deadline=None)
@@ -56,6 +57,18 @@ def get_skip_failure(report: pytest.TestReport | pytest.CollectReport) -> str | 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--postgresql", action="store_true", help="run all nodes on PostgreSQL")
     parser.addoption("--hosted", action="store_true", help="run the tests of web pages as a hosted member")
+    parser.addoption("--files-marked", metavar="MARK", help="import only the test files that use this mark")
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Apply --files-marked. `-m` alone imports every file, which takes long and requires all their libraries."""
+    mark = config.getoption("--files-marked")
+    if mark is None:
+        return None
+    files = collection_path.rglob("test_*.py") if collection_path.is_dir() else [collection_path]
+    if any(f"pytest.mark.{mark}".encode() in file.read_bytes() for file in files):
+        return None  # False would override --ignore
+    return True
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -203,6 +216,11 @@ def pytest_collection_finish() -> None:
     """Spare the garbage collector from scanning the test modules and items again and again."""
     gc.collect()
     gc.freeze()
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    if item.nodeid.startswith("tests/node/") and not item.get_closest_marker("all_parts"):
+        item.add_marker("standalone")
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

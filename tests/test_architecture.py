@@ -64,6 +64,8 @@ OPTIONAL_OR_INDIRECT_LIBRARIES = {
     "stripe",
     "yarl",
 }
+QUICK_TEST_LIBRARIES = {"aiosmtpd", "hypothesis", "markupsafe", "multidict", "pytest", "yarl"}
+"""The `test` extra, and libraries that the runtime dependencies bring along."""
 IMPORT_NAMES = {
     "google-i18n-address": "i18naddress",
     "pynacl": "nacl",
@@ -312,6 +314,67 @@ def test_architecture_picture_shows_every_package() -> None:
     assert set(re.findall(r"(\w+)/", picture)) | {"demo"} == {
         path.parent.name for path in ROOT.glob("coopnode/*/__init__.py")
     }
+
+
+@pytest.fixture(scope="module")
+def suite_imports() -> grimp.ImportGraph:
+    """What the tests and benchmarks import. A test file counts as importing the conftest.py of its directories."""
+    graph = grimp.build_graph("tests", "benchmarks", "coopnode", include_external_packages=True, cache_dir=None)
+    for conftest in graph.find_matching_modules("tests.**.conftest"):
+        for module in filter(is_test_file, graph.find_descendants(conftest.removesuffix(".conftest"))):
+            graph.add_import(importer=module, imported=conftest)
+    for module in graph.find_descendants("coopnode"):  # its own imports have other rules
+        for imported in graph.find_modules_directly_imported_by(module):
+            graph.remove_import(importer=module, imported=imported)
+    return graph
+
+
+def is_test_file(module: str) -> bool:
+    return module.rpartition(".")[2].startswith("test_")
+
+
+def test_nothing_imports_a_test_file(suite_imports: grimp.ImportGraph) -> None:
+    files = list(filter(is_test_file, suite_imports.find_descendants("tests")))
+    assert len(files) == len(list(ROOT.glob("tests/**/test_*.py")))
+    assert [file for file in files if suite_imports.find_modules_that_directly_import(file)] == []
+
+
+@pytest.mark.parametrize(
+    ("part", "later_parts"),
+    [
+        ("protocol", "node|shop|modules|demo"),
+        ("common", "node|shop|modules|demo"),
+        ("node", "shop|modules|demo"),
+        ("shop", "modules|demo"),
+    ],
+)
+def test_tests_import_no_later_part(suite_imports: grimp.ImportGraph, part: str, later_parts: str) -> None:
+    reached = suite_imports.find_descendants(f"tests.{part}")
+    reached |= suite_imports.find_upstream_modules(f"tests.{part}", as_package=True)
+    reached.discard("tests.support.postgres")  # loads the hub's engine only for a test's PostgreSQL variant
+    assert [
+        (importer, imported)
+        for importer in sorted(reached)
+        for imported in suite_imports.find_modules_directly_imported_by(importer)
+        if re.match(rf"(coopnode|tests)\.({later_parts})\b", imported)
+    ] == []
+
+
+def test_quick_tests_cover_every_part_and_need_only_the_test_extra(suite_imports: grimp.ImportGraph) -> None:
+    available = {"coopnode", "tests", "benchmarks", *sys.stdlib_module_names, *QUICK_TEST_LIBRARIES}
+    available |= {IMPORT_NAMES.get(name, name.replace("-", "_")) for name in read_requirements()}
+    files = [
+        ".".join(path.relative_to(ROOT).with_suffix("").parts)
+        for path in ROOT.glob("tests/**/test_*.py")
+        if re.search(r"pytest\.mark\.quick", path.read_text("utf-8"))
+    ]
+    assert {file.split(".")[1] for file in files} >= {"protocol", "common", "node", "shop", "modules", "e2e"}
+    assert [
+        (file, imported)
+        for file in files
+        for imported in suite_imports.find_upstream_modules(file)
+        if imported.partition(".")[0] not in available
+    ] == []
 
 
 SKIPPING_TESTS = """

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from coopnode.common import config
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
-from tests.support.members import HYPOTHESIS_SETTINGS
+from tests.support.randomness import HYPOTHESIS_SETTINGS
 
 
 @pytest.fixture(autouse=True)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from coopnode.common.environment import Environment
-from tests.support.members import seeded_random_bytes
+from tests.support.randomness import seeded_random_bytes
 
 
 def test_random_integer_covers_inclusive_range() -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from contextlib import suppress
 from hashlib import sha256
 
 import pytest
@@ -12,7 +11,6 @@ from coopnode.common.clients import list_parties, pseudonymize
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.quotas import ClientUsage, Quota, RecentUsage
-from coopnode.shop.users.login_throttle import LoginThrottle
 
 QUOTA = Quota(total=2_000, per_client=100)
 HOUSEHOLD = [f"2001:0db8:0001:01{subnet:02x}" for subnet in range(256)]
@@ -89,15 +87,3 @@ def test_pseudonyms_keep_the_networks(first: str, second: str) -> None:
     assert [party.level for party in one] == [party.level for party in list_parties(first)]
     assert one[:-1] == other[:-1]
     assert one[-1] != other[-1]
-
-
-def test_all_strangers_together_guess_100_passwords_an_hour() -> None:
-    throttle = LoginThrottle()
-    guess_count = 0
-    for number in range(1, 200):
-        with suppress(NodeError):
-            throttle.begin_attempt(f"{number}.0.0.1", 0)
-            guess_count += 1
-    assert guess_count == 100
-    throttle.begin_attempt("a known browser", 0)
-    throttle.begin_attempt("200.0.0.1", 3_600_000)

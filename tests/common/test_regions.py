@@ -6,9 +6,8 @@ from collections.abc import Callable
 
 import pytest
 
-from coopnode.common import i18n, regions
+from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError
-from coopnode.shop.orders.addresses import list_country_codes
 
 
 @pytest.mark.parametrize(
@@ -28,10 +27,3 @@ def test_names_and_codes(parse: Callable[[str], str], codes: dict[str, str], inv
     for text in invalid:
         with pytest.raises(InvalidInputError):
             parse(text)
-
-
-def test_country_list_agrees_with_the_time_zone_database_and_is_sorted_in_the_locale() -> None:
-    with i18n.use_locale("de"):
-        countries = regions.list_countries()
-    assert {code for code, _ in countries} - {"XK"} == list_country_codes()
-    assert [name for _, name in countries[:2]] == ["Afghanistan", "Ägypten"]

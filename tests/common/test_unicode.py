@@ -2,19 +2,11 @@
 
 from __future__ import annotations
 
-import sys
 import unicodedata
 from pathlib import Path
 
 import coopnode
 from coopnode.common.unicode import normalize_unicode
-from coopnode.shop.users.users import normalize_username
-
-
-def test_runs_of_every_combining_mark_are_cut() -> None:
-    chars = map(chr, range(sys.maxunicode + 1))
-    marks = "".join(char for char in chars if unicodedata.combining(unicodedata.normalize("NFKD", char)[0]))
-    assert len(normalize_username("a" + 10 * marks)) < 40
 
 
 def test_long_ordinary_text_is_normalized_as_usual() -> None:

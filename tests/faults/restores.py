@@ -36,8 +36,9 @@ from tests.faults.suite import GuaranteeResult, SuiteBudget
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment
 from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.support.backups import write_old_file
-from tests.support.members import InMemoryCoop, create_data_dir, make_environment, seeded_random_bytes
+from tests.support.members import InMemoryCoop, create_data_dir, make_environment
 from tests.support.order_environment import CUSTOMER, FLOUR
+from tests.support.randomness import seeded_random_bytes
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, assert_chain_consistent, cast_ballots, open_poll, sync_all
 

@@ -16,7 +16,7 @@ from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import snapshot
 from coopnode.node.storage.change_log import RowChange
-from tests.support.members import seeded_random_bytes
+from tests.support.randomness import seeded_random_bytes
 
 
 def get_sheet(name: str) -> str:

@@ -10,6 +10,7 @@ from coopnode.protocol.crypto.belenios.election import Election
 from coopnode.protocol.crypto.belenios.group import (
     GENERATOR,
     ORDER,
+    SCALAR_BYTES,
     add,
     decode_scalar,
     encode_scalar,
@@ -19,6 +20,8 @@ from coopnode.protocol.crypto.belenios.group import (
 )
 from coopnode.protocol.crypto.belenios.proofs import PROOF_BYTES, Opening
 from coopnode.protocol.crypto.belenios.tally import make_partial_decryption
+from coopnode.protocol.governance.secret_ballots.progress import SecretStep
+from coopnode.protocol.governance.secret_ballots.trustees import TrusteeStep
 from tests.support.belenios import TrusteeGroup, make_owner, make_seed
 
 CREDENTIAL_SECRET = 99
@@ -83,3 +86,20 @@ def forge_decryption_factor(election: Election, encrypted_sum: bytes, key_share:
     proof = encode_scalar(challenge) + encode_scalar(nonce - secret * challenge)
     partial = replace_bytes(make_partial_decryption(election, encrypted_sum, key_share), 0, factor)
     return replace_bytes(partial, 32 * election.question.ciphertext_count, proof)
+
+
+def falsify(step: TrusteeStep, own_id: bytes, data: bytes) -> bytes:
+    """Return a well-formed but false message.
+
+    A false dealing passes every public check, so only the trustee who gets the wrong share can expose it.
+    """
+    if step.secret.step is SecretStep.DEAL:
+        trustees = step.secret.trustees
+        victim = (trustees.index(own_id) + 1) % len(trustees)
+        start = len(data) - (len(trustees) - victim) * SCALAR_BYTES
+    elif step.secret.step is SecretStep.DECRYPT:
+        return data[32:64] + data[:32] + data[64:]  # Swaps two decryption factors.
+    else:
+        start = len(data) - SCALAR_BYTES
+    end = start + SCALAR_BYTES
+    return data[:start] + encode_scalar(decode_scalar(data[start:end]) + 1) + data[end:]

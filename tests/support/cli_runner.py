@@ -74,6 +74,11 @@ class NodeCli:
             assert self.invoke("coop", "create", "Valley").exit_code == 0
         return self
 
+    def add_products(self) -> None:
+        """Add the products of `VALID_CSV` without the shop's importer."""
+        self.run_json("stock", "add", "A1", "Bread", "--price", "4.20", "--quantity", "12")
+        self.run_json("stock", "add", "B2", "Flour", "--price", "1.10", "--quantity", "2.5")
+
     def list_skus(self) -> list[str]:
         """Return the SKUs in the inventory."""
         return [product["sku"] for product in self.run_json("stock", "list")["listings"]]

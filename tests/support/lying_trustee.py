@@ -7,31 +7,13 @@ from collections.abc import Callable, Collection
 
 from coopnode.node.state.consensus.trustees import TrusteeService
 from coopnode.node.storage import Transaction
-from coopnode.protocol.crypto.belenios.group import SCALAR_BYTES, decode_scalar, encode_scalar
-from coopnode.protocol.governance.secret_ballots.progress import SecretStep
 from coopnode.protocol.governance.secret_ballots.trustees import TrusteeStep
+from tests.support.belenios_attacks import falsify
 
 MessageMaker = Callable[[TrusteeService, Transaction, TrusteeStep, bytes], bytes | None]
 LIES_VARIABLE = "TEST_TRUSTEE_LIES"
 """Environment variable with comma-separated `method:step` pairs, such as `number:deal`."""
 _make_honest_message = TrusteeService.make_message
-
-
-def falsify(step: TrusteeStep, own_id: bytes, data: bytes) -> bytes:
-    """Return a well-formed but false message.
-
-    A false dealing passes every public check, so only the trustee who gets the wrong share can expose it.
-    """
-    if step.secret.step is SecretStep.DEAL:
-        trustees = step.secret.trustees
-        victim = (trustees.index(own_id) + 1) % len(trustees)
-        start = len(data) - (len(trustees) - victim) * SCALAR_BYTES
-    elif step.secret.step is SecretStep.DECRYPT:
-        return data[32:64] + data[:32] + data[64:]  # Swaps two decryption factors.
-    else:
-        start = len(data) - SCALAR_BYTES
-    end = start + SCALAR_BYTES
-    return data[:start] + encode_scalar(decode_scalar(data[start:end]) + 1) + data[end:]
 
 
 def make_liar(is_lie: Callable[[TrusteeStep, bytes], bool]) -> MessageMaker:

@@ -5,7 +5,6 @@ Fully deterministic: all keys are derived by hashing a name and a counter.
 
 from __future__ import annotations
 
-import hashlib
 import shutil
 import tempfile
 from collections import deque
@@ -18,7 +17,6 @@ from pathlib import Path
 from typing import Any, ClassVar, Concatenate, ParamSpec, TypeVar, cast
 
 import pytest
-from hypothesis import HealthCheck, settings
 from msgspec.structs import replace
 
 from coopnode.common import config
@@ -55,18 +53,11 @@ from coopnode.protocol.p2p.messages import (
     PeerResponse,
     TrieResponse,
 )
+from tests.support.randomness import seeded_random_bytes
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
-HYPOTHESIS_SETTINGS = settings(
-    max_examples=40,
-    deadline=None,
-    derandomize=True,
-    database=None,
-    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow, HealthCheck.data_too_large],
-)
-"""Hypothesis settings for all tests: deterministic examples and no deadline."""
 
 BEGIN_US = 1_800_000_000_000_000
 MINUTE_US = 60_000_000
@@ -80,18 +71,6 @@ class FakeClock:
 
     def tick(self, minutes: float = 1 / 60) -> None:
         self.now_us += int(minutes * MINUTE_US)
-
-
-def seeded_random_bytes(name: str) -> Callable[[int], bytes]:
-    """Return a deterministic source of pseudo-random bytes, seeded by `name`."""
-    count = 0
-
-    def random_bytes(size: int) -> bytes:
-        nonlocal count
-        count += 1
-        return hashlib.shake_256(f"{name} {count}".encode()).digest(size)
-
-    return random_bytes
 
 
 def make_environment(clock: FakeClock, name: str) -> Environment:

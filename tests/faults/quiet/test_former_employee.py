@@ -43,8 +43,8 @@ from coopnode.shop.users.rpc_schemas import AddUser, RemoveUser, ResetUser, SetU
 from coopnode.shop.users.tables.users import UserTable
 from coopnode.shop.webhooks.rpc_schemas import AddWebhook
 from tests.support.cli_runner import NodeCli
-from tests.support.members import seeded_random_bytes
 from tests.support.network import LiveCluster, LiveNode, run_canary, run_cluster, wait_until
+from tests.support.randomness import seeded_random_bytes
 from tests.support.stripe_server import API_KEY, running_stripe
 
 pytestmark = [pytest.mark.slow, pytest.mark.on_file]

@@ -11,7 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 from string import Template
 
-from tests.shop.webhooks.shop import serve_shop
+from tests.modules.admin_api.api_shop import serve_shop
 from tests.support.members import InMemoryCoop
 from tests.support.order_environment import create_environment
 from tests.support.populated_coop import populated_coop

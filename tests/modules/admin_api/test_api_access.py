@@ -14,7 +14,8 @@ from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS
 from coopnode.modules.admin_api.rpc_schemas import ListApiTokens, RevokeApiToken
 from coopnode.node.runtime.audit_schemas import ListAuditEntries
 from coopnode.shop.webhooks.tables.api_tokens import ApiTokenTable
-from tests.shop.webhooks.shop import read_database, serve_shop
+from tests.modules.admin_api.api_shop import serve_shop
+from tests.shop.webhooks.shop import read_database
 from tests.support.order_environment import OrderEnvironment
 from tests.support.photos import get_phone_photo
 from tests.support.web_harness import wait_until

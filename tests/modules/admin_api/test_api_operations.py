@@ -12,7 +12,8 @@ from coopnode.node.inventory.rpc_schemas import AddListing, GetInventoryItem, Up
 from coopnode.protocol.catalog import records
 from coopnode.shop.invoices.rpc_schemas import VoidInvoice
 from coopnode.shop.orders.rpc_schemas import EraseCustomerData
-from tests.shop.webhooks.shop import ApiShop, read_database, serve_shop
+from tests.modules.admin_api.api_shop import ApiShop, serve_shop
+from tests.shop.webhooks.shop import read_database
 from tests.support.order_environment import OrderEnvironment
 
 

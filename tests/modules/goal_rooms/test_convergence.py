@@ -13,7 +13,7 @@ from coopnode.common.errors import NodeError
 from coopnode.modules.goal_rooms import handlers as room_handlers
 from coopnode.modules.goal_rooms.rpc_schemas import InviteToRoom
 from tests.modules.goal_rooms.room_environment import RoomEnvironment
-from tests.support.members import HYPOTHESIS_SETTINGS
+from tests.support.randomness import HYPOTHESIS_SETTINGS
 from tests.support.rpc import rpc
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]

@@ -23,8 +23,9 @@ from coopnode.shop.orders import buyer_automation
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.rpc_schemas import GetOrder
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.support.members import HYPOTHESIS_SETTINGS, InMemoryCoop
+from tests.support.members import InMemoryCoop
 from tests.support.order_environment import CUSTOMER
+from tests.support.randomness import HYPOTHESIS_SETTINGS
 from tests.support.rpc import rpc
 
 pytestmark = pytest.mark.slow

@@ -106,12 +106,12 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "for target in self.targets if not target.sku",
             "for target in self.targets if False",
-            "shop/moderation/test_pages.py::test_hiding_empties_a_running_site_and_can_be_undone",
+            "modules/storefronts/test_moderation.py::test_hiding_empties_a_running_site_and_can_be_undone",
         ),
         (
             "if not fingerprints or listing is None:",
             "if True:",
-            "shop/moderation/test_pages.py::test_no_public_route_shows_what_is_moderated",
+            "modules/storefronts/test_moderation.py::test_no_public_route_shows_what_is_moderated",
         ),
         (
             "max(context.env.now_ms(), state.time_ms)",
@@ -128,7 +128,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "            if remote is None or not self._visibility.shows_encoded(",
             "            remote = remote_catalogs.read_listing(self._tx, member_id, sku)\n"
             "            if remote is None or False and not self._visibility.shows_encoded(",
-            "node/p2p/test_query_forwarding.py::test_forwarded_results_omit_what_this_site_hides",
+            "shop/products/test_forwarded_queries.py::test_forwarded_results_omit_what_this_site_hides",
         ),
     ),
     *_in_file(
@@ -152,7 +152,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             '{% if can("governance:read") %}\n        {{ liveness_macros',
             "{% if true %}\n        {{ liveness_macros",
-            "node/runtime/test_liveness.py::test_loss_of_two_of_five_is_explained_everywhere",
+            "shop/governance/test_liveness.py::test_loss_of_two_of_five_is_explained_everywhere",
         ),
     ),
     *_in_file(
@@ -186,7 +186,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "request.cookies.keys() <= {LANGUAGE_COOKIE}",
             "True",
-            "shop/cart/test_quick_order.py::test_company_sees_its_prices_everywhere_and_nobody_else_does",
+            "modules/trade_accounts/test_quick_order.py::test_company_sees_its_prices_everywhere_and_nobody_else_does",
         ),
     ),
     *_in_file(
@@ -447,7 +447,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     ),
     *_in_file(
         "coopnode/node/server/request_bodies.py",
-        ("self.line_count += 1", "pass", "node/server/test_request_bodies.py::test_requests_over_a_limit_are_refused"),
+        (
+            "self.line_count += 1",
+            "pass",
+            "faults/hostile/test_request_bodies.py::test_requests_over_a_limit_are_refused",
+        ),
         (
             "RuntimeWarning, ValueError, ",
             "",
@@ -456,7 +460,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     ),
     *_in_file(
         "coopnode/common/xml.py",
-        ("depth > MAX_DEPTH or ", "", "node/server/test_request_bodies.py::test_files_over_a_limit_are_refused"),
+        ("depth > MAX_DEPTH or ", "", "faults/hostile/test_request_bodies.py::test_files_over_a_limit_are_refused"),
     ),
     *_in_file(
         "coopnode/modules/feeds/http_client.py",
@@ -657,7 +661,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "        self._failed_ms[member_id, name] = self._host.context.env.monotonic_ms()",
             "        pass",
-            "common/test_image_processing.py::test_failed_fetch_is_not_repeated",
+            "shop/products/test_images.py::test_failed_fetch_is_not_repeated",
         ),
     ),
     *_in_file(
@@ -754,7 +758,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             " and (route.path in paths or route.path.startswith(IMAGE_PATH))",
             "",
-            "node/server/test_tunnel_server.py::test_tunnel_serves_only_what_peers_need",
+            "shop/site/test_tunnel.py::test_tunnel_serves_only_what_peers_need",
         ),
         (
             "route.path, reject_plaintext)",
@@ -830,7 +834,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if len(witnesses) < MIN_WITNESSES:",
             "if True:",
-            "node/governance/test_countersignatures.py::test_former_treasurer_cannot_add_or_remove_entries",
+            "shop/treasury/test_countersignatures.py::test_former_treasurer_cannot_add_or_remove_entries",
         ),
     ),
     *_in_file(
@@ -1322,7 +1326,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if len(text) > _MAX_UNCHECKED_CHARS:",
             "if False:",
-            "common/test_unicode.py::test_runs_of_every_combining_mark_are_cut",
+            "shop/users/test_login_limits.py::test_runs_of_every_combining_mark_are_cut",
         ),
     ),
     *_in_file(
@@ -1359,7 +1363,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if not _has_room(tx, site_quota,",
             "if False and _has_room(tx, site_quota,",
-            "shop/site/test_jobs.py::test_invitations_are_limited_and_stop_no_order_confirmation",
+            "modules/companies/test_invitation_emails.py::test_invitations_are_limited_and_stop_no_order_confirmation",
         ),
         (
             "quota.recipient, purposes, parties,",
@@ -1459,7 +1463,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "buyer_addresses WHERE account_id = ? AND id = ?",
             "buyer_addresses WHERE ? AND id = ?",
-            "shop/buyers/test_account.py::test_addresses_and_lists_belong_to_one_account",
+            "modules/shopping/test_saved_lists.py::test_addresses_and_lists_belong_to_one_account",
         ),
     ),
     *_in_file(
@@ -1531,7 +1535,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             'sensitive_action = Message("Created an API token")',
             "sensitive_action = None",
-            "shop/webhooks/test_admin.py::test_secrets_need_fresh_authentication",
+            "modules/admin_api/test_admin.py::test_secrets_need_fresh_authentication",
         ),
     ),
     *_in_file(
@@ -1754,7 +1758,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "        return now_ms - progress.at_ms >= STALL_TIMEOUT_MS",
             "        return False",
-            "node/server/middleware/test_connection_limits.py::test_incomplete_request_times_out",
+            "shop/cart/test_stalled_request.py::test_incomplete_request_times_out",
         ),
     ),
     *_in_file(
@@ -1799,7 +1803,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "        if quota.wait_ms:",
             "        if False:",
-            "node/server/middleware/test_responses.py::test_client_over_rate_limit_gets_429",
+            "shop/site/test_responses.py::test_client_over_rate_limit_gets_429",
         ),
     ),
     *_in_file(
@@ -1948,7 +1952,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "        if member_id in count.voted:",
             "        if last_cast is not None:",
-            "node/governance/test_ballot_status.py::test_voter_is_told_which_ballot_counted",
+            "shop/governance/test_ballot_status.py::test_voter_is_told_which_ballot_counted",
         ),
     ),
     *_in_file(
@@ -2005,7 +2009,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             'parameters.get_int_parameter(state.policy, "leave_ms")',
             "0",
-            "node/governance/test_due_process.py::test_notice_to_leave_can_be_undone",
+            "shop/governance/test_due_process.py::test_notice_to_leave_can_be_undone",
         ),
     ),
     *_in_file(

@@ -11,7 +11,7 @@ import pytest
 
 from coopnode.node.catalog.queries import CatalogCache, CatalogReader
 from coopnode.node.storage import Transaction
-from tests.support.web_harness import LocalCoop, listing_record, running_node
+from tests.support.web_harness import LocalCoop, listing_record
 
 pytestmark = pytest.mark.self_hosted
 
@@ -63,13 +63,3 @@ def test_change_reloads_only_its_sellers_data(coop: LocalCoop) -> None:
     assert listing_count == 41
     assert not any(dairy_id.hex() in statement for statement in statements)
     assert len(statements) <= 20, "a listing must not need a statement of its own"
-
-
-@pytest.mark.parametrize(("unranked", "status"), [(0, 404), (7, 503)])
-async def test_pages_and_api_say_when_ranking_is_incomplete(coop: LocalCoop, unranked: int, status: int) -> None:
-    async with running_node(coop.shops[0]) as shop:
-        shop.node.catalog_cache.count_unranked = lambda: unranked
-        assert (await shop.json("/api/v1/products?q=flour"))["coverage"].get("unranked", 0) == unranked
-        assert ("Many new products" in (await shop.get("/?q=flour")).text) is bool(unranked)
-        for path in ("/product/12", "/api/v1/products/12"):
-            assert (await shop.get(path)).status == status

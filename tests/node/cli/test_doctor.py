@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.cli_runner import VALID_CSV, NodeCli
+from tests.support.cli_runner import NodeCli
 
 pytestmark = pytest.mark.slow
 
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.slow
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:
     member = NodeCli(tmp_path).init_node()
-    member.invoke("stock", "import", member.write_file(VALID_CSV))
+    member.add_products()
     return member
 
 

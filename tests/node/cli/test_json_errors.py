@@ -26,18 +26,10 @@ def read_error(node: NodeCli, *args: str, exit_code: int = 1) -> Any:
     return json.loads(result.stderr)["error"]
 
 
-@pytest.mark.parametrize(
-    ("args", "code"),
-    [(("order", "show", "2027-99999"), "not_found"), (("rfq", "add", "rye", "--budget", "much"), "bad_input")],
-)
-def test_error_has_a_code_and_the_usual_message(node: NodeCli, args: tuple[str, ...], code: str) -> None:
-    assert read_error(node, *args) == {"code": code, "message": node.run_failing(*args).removeprefix("Error: ")}
-
-
 def test_running_node_reports_the_same_error(node: NodeCli) -> None:
-    offline = read_error(node, "order", "show", "2027-99999")
+    offline = read_error(node, "stock", "remove", "A1")
     with node.run_node():
-        assert read_error(node, "order", "show", "2027-99999") == offline
+        assert read_error(node, "stock", "remove", "A1") == offline
 
 
 @pytest.mark.parametrize("args", [("stock", "set", "A"), ("stock", "list", "--x"), ("frobnicate",), ("--x", "status")])
@@ -52,7 +44,7 @@ def test_system_error_has_a_code(node: NodeCli, monkeypatch: pytest.MonkeyPatch,
 
 
 def test_json_after_double_dash_is_an_argument(node: NodeCli) -> None:
-    assert node.run_failing("order", "show", "--", "--json").startswith("Error: ")
+    assert node.run_failing("stock", "remove", "--", "--json").startswith("Error: ")
 
 
 def test_error_after_an_unanswered_prompt_has_its_own_line(node: NodeCli) -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.protocol.limits import EPOCHS_PER_ERA, EPOCHS_PER_KEY
-from tests.support.cli_runner import VALID_CSV, NodeCli
+from tests.support.cli_runner import NodeCli
 
 pytestmark = pytest.mark.slow
 
@@ -46,12 +46,6 @@ def test_init_rejects_an_unknown_currency(member: NodeCli) -> None:
     assert not member.home.exists()
 
 
-def test_commands_without_a_node_suggest_init(member: NodeCli) -> None:
-    assert "coopnode init" in member.run_failing("status")
-    assert "coopnode init" in member.run_failing("stop")
-    assert "coopnode init" in member.run_failing("stock", "import", "x.csv", "--dry-run")
-
-
 def test_home_option_overrides_environment(member: NodeCli) -> None:
     member.init_node()
     elsewhere = NodeCli(member.work_dir)
@@ -67,38 +61,10 @@ def test_commands_that_need_a_coop_say_so(member: NodeCli) -> None:
     assert member.invoke("status").exit_code == 0
 
 
-def test_products_stay_unpublished_until_there_is_a_coop(member: NodeCli) -> None:
-    member.init_node(coop=False)
-    result = member.invoke("stock", "import", member.write_file(VALID_CSV))
-    assert result.exit_code == 0
-    assert "a co-op yet" in result.stderr
-    assert [entry["is_pending"] for entry in member.run_json("stock", "list")["listings"]] == [True, True]
-    member.invoke("coop", "create", "Valley")
-    listed = member.run_json("stock", "list")
-    assert listed["publication"]["pending_records"] == 0
-    assert [entry["is_pending"] for entry in listed["listings"]] == [False, False]
-
-
-def test_stock_import_list_set_remove(member: NodeCli) -> None:
-    member.init_node()
-    report = member.run_json("stock", "import", member.write_file(VALID_CSV))
-    assert (report["listing_count"], report["imported"], report["publication"]["pending_records"]) == (2, True, 0)
-    assert member.list_skus() == ["A1", "B2"]
-    for entered, expected in (("7", "7"), ("2,5", "2.5"), ("0", "0"), ("out", ""), ("in", "")):
-        assert member.invoke("stock", "set", "A1", entered).exit_code == 0
-        product = member.run_json("stock", "list")["listings"][0]
-        assert (product["quantity"] or "") == expected
-        assert product["available"] is (entered not in ("0", "out"))
-    assert "Removed A1" in member.invoke("stock", "remove", "A1").stdout
-    assert member.list_skus() == ["B2"]
-    assert "Product 'A1' is not in your inventory" in member.run_failing("stock", "set", "A1", "3")
-    assert "Product 'A1' is not in your inventory" in member.run_failing("stock", "remove", "A1")
-
-
 @pytest.mark.parametrize("quantity", ["many", "-- -3", "1.250", "1e9", "99999999999999999999", ""])
 def test_invalid_quantities_are_rejected(member: NodeCli, quantity: str) -> None:
     member.init_node()
-    member.invoke("stock", "import", member.write_file(VALID_CSV))
+    member.add_products()
     assert "Enter a number" in member.run_failing("stock", "set", "A1", "--", quantity.removeprefix("-- "))
     assert member.run_json("stock", "list")["listings"][0]["quantity"] == "12"
 
@@ -134,7 +100,7 @@ def test_stock_add_parses_values_like_an_import(member: NodeCli) -> None:
 
 def test_search_works_offline(member: NodeCli) -> None:
     member.init_node()
-    member.invoke("stock", "import", member.write_file(VALID_CSV))
+    member.add_products()
     assert [entry["sku"] for entry in member.run_json("search", "bread")["listings"]] == ["A1"]
     assert member.run_json("search")["total"] == 2
     assert member.run_json("search", "--limit", "1", "--offset", "1")["listings"][0]["sku"] in ("A1", "B2")
@@ -221,7 +187,7 @@ def test_key_rotation_keeps_member_id_and_inventory(member: NodeCli) -> None:
     second = NodeCli(member.work_dir / "second")
     recovery = second.run_json("init", "--name", "Mill")["recovery_key"]
     second.invoke("coop", "create", "Valley")
-    second.invoke("stock", "import", second.write_file(VALID_CSV))
+    second.add_products()
     before = second.run_json("status")
     assert second.run_json("key", "rotate")["epoch"] == EPOCHS_PER_KEY
     assert second.invoke("key", "rotate", "--recovery", stdin=f"{recovery.lower()}\n").exit_code == 0

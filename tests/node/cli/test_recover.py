@@ -87,21 +87,6 @@ def test_second_copy_is_dealt_with_before_the_connection(mill: NodeCli) -> None:
     assert "give it with --from" in mill.invoke("recover", "--yes").stderr
 
 
-def test_orders_of_another_data_directory_are_added(mill: NodeCli, tmp_path: Path) -> None:
-    copy = NodeCli(tmp_path / "other")
-    shutil.copytree(mill.home, copy.home)
-    for node, quantity in ((mill, 1), (copy, 2)):
-        node.run_json("order", "create", f"flour={quantity}", "--paid", "--handed-over")
-    assert "Nothing was changed" in mill.invoke("recover", "--from", str(copy.home)).stdout
-    output = mill.invoke("recover", "--from", str(copy.home), "--yes").stdout
-    assert "Added or updated 1 order." in output
-    assert "-00001 was used twice" in output
-    assert mill.run_json("order", "list")["total"] == 2
-    assert mill.run_json("stock", "list")["listings"][0]["quantity"] == "2"
-    assert diagnose(mill) == ["conflicting_orders"]
-    assert mill.invoke("recover", "--dismiss").exit_code == 0
-
-
 def test_minutes_from_a_clock_that_was_ahead_are_discarded(mill: NodeCli) -> None:
     now_ms = Environment().now_ms() + 400 * DAY_MS
     ahead = Environment(now_ms=lambda: now_ms, now_us=lambda: now_ms * 1_000)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import signal
-import subprocess
 from pathlib import Path
 from urllib.request import urlopen
 
@@ -16,7 +15,7 @@ from coopnode.common.data_dir import DataDirectory, read_runtime_info
 from coopnode.common.errors import NodeError
 from coopnode.node.runtime.control_client import SocketRpcClient
 from coopnode.protocol.limits import EPOCHS_PER_KEY
-from tests.support.cli_runner import INVALID_CSV, VALID_CSV, NodeCli, wait_for_exit, wait_until
+from tests.support.cli_runner import NodeCli, wait_for_exit, wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.e2e]
 
@@ -57,24 +56,6 @@ def test_node_stops_when_stdin_closes(member: NodeCli) -> None:
         assert wait_for_exit(process)[0] == 0
 
 
-def test_stock_commands_use_the_running_node(member: NodeCli) -> None:
-    with member.run_node():
-        response = member.run_json("stock", "import", member.write_file(VALID_CSV))
-        publication = response["publication"]
-        assert (response["listing_count"], publication["pending_records"], publication["state"]) == (2, 0, "ready")
-        wait_until(lambda: member.run_json("status")["runtime"]["is_searchable"])
-        assert [entry["sku"] for entry in member.run_json("search", "bread")["listings"]] == ["A1"]
-        assert member.invoke("stock", "set", "A1", "2.5").exit_code == 0
-        assert member.run_json("stock", "list")["listings"][0]["quantity"] == "2.5"
-        assert "Product 'Q9' is not in your inventory" in member.run_failing("stock", "set", "Q9", "1")
-        assert "2 invalid rows" in member.run_failing("stock", "import", member.write_file(INVALID_CSV))
-        assert member.list_skus() == ["A1", "B2"]
-        assert member.invoke("stock", "import", member.write_file(INVALID_CSV), "--keep-going").exit_code == 0
-        assert member.invoke("stock", "remove", "D4").exit_code == 0
-        assert member.invoke("profile", "set", "--country", "DE").exit_code == 0
-    assert member.list_skus() == ["A1", "B2"]
-
-
 def test_other_commands_use_the_running_node(member: NodeCli) -> None:
     with member.run_node():
         assert member.run_json("peers")["peers"] == []
@@ -85,7 +66,7 @@ def test_other_commands_use_the_running_node(member: NodeCli) -> None:
         assert len(member.run_json("vote", "show")["proposals"]) == 1
         assert member.run_json("coop", "invite")["endpoints"] == [member.run_json("status")["runtime"]["url"]]
         assert member.run_json("coop", "show")["coop"] == "Valley"
-        assert member.invoke("stock", "import", member.write_file(VALID_CSV)).exit_code == 0
+        member.add_products()
         assert member.run_json("key", "rotate")["epoch"] == EPOCHS_PER_KEY
         assert member.run_json("recover")["accidents"] == []
         assert "already" in member.run_failing("coop", "create", "Hill")
@@ -103,7 +84,7 @@ def test_run_requires_passphrase_for_encrypted_keys(tmp_path: Path) -> None:
 
 
 def test_data_directory_is_usable_after_a_kill(member: NodeCli) -> None:
-    member.invoke("stock", "import", member.write_file(VALID_CSV))
+    member.add_products()
     with member.run_node() as process:
         process.kill()
         process.wait(60)
@@ -150,7 +131,7 @@ def test_invitation_is_enough_to_connect_two_nodes(tmp_path: Path) -> None:
         invitation = first.invoke("coop", "invite").stdout.strip()
         assert second.invoke("coop", "join", invitation).exit_code == 0
         wait_until(lambda: bool(second.run_json("status")["is_member"]))
-        second.invoke("stock", "import", second.write_file(VALID_CSV))
+        second.add_products()
         wait_until(lambda: first.run_json("search", "bread")["total"] == 1)
         assert first.run_json("search", "bread")["listings"][0]["member_name"].startswith("Garden")
         wait_until(lambda: len(first.run_json("peers")["peers"]) == 1)
@@ -198,14 +179,3 @@ def test_log_format_follows_settings(member: NodeCli) -> None:
     assert [(entry["level"], entry["logger"]) for entry in records] == [("info", "coopnode.node.p2p.secure_socket")]
     assert "no valid encryption handshake" in records[0]["text"]
     assert "COOPNODE_LOG_LEVEL must" in member.run_failing("run", COOPNODE_LOG_LEVEL="loud")
-
-
-def test_sigint_prints_no_traceback(member: NodeCli) -> None:
-    fifo = member.work_dir / "endless.csv"
-    subprocess.run(["mkfifo", str(fifo)], check=True)
-    process = member.spawn("stock", "import", str(fifo))
-    with fifo.open("w"):  # Blocks until the command opens the FIFO.
-        process.send_signal(signal.SIGINT)
-        code, _, err = wait_for_exit(process)
-    assert code == 1
-    assert "Traceback" not in err

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.cli_runner import VALID_CSV, NodeCli
+from tests.support.cli_runner import NodeCli
 
 pytestmark = pytest.mark.slow
 
@@ -35,13 +35,8 @@ def test_profile_show_prints_the_saved_profile(tmp_path: Path, has_coop: bool) -
 
 
 def test_status_counts_products_and_names_the_revision(member: NodeCli) -> None:
-    member.run_json("stock", "import", member.write_file(VALID_CSV))
+    member.add_products()
     revision = member.run_json("status")["published_version"]["rev"]
     output = member.invoke("status").stdout
     assert f"Published: 2 products, catalog revision {revision}\n" in output
     assert "fully synced" in output
-
-
-def test_import_counts_unpublished_changes(tmp_path: Path) -> None:
-    member = NodeCli(tmp_path).init_node(coop=False)
-    assert "changes still to be published" in member.invoke("stock", "import", member.write_file(VALID_CSV)).stderr

@@ -14,7 +14,7 @@ from coopnode.node.catalog.rpc_schemas import AuthorFault
 from coopnode.node.cli import output
 from coopnode.node.cli.commands import status, sync
 from coopnode.node.runtime.rpc_schemas import StreamTransfer, SyncReport, TransferReport, TransferTotals
-from tests.support.cli_runner import VALID_CSV, NodeCli, wait_until
+from tests.support.cli_runner import NodeCli, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -140,7 +140,7 @@ def test_sync_catches_up_and_reports_it(tmp_path: Path) -> None:
                     and dairy.run_json("status")["runtime"]["metrics"]["process"]["connected_peers"] == 1
                 )
             )
-            assert mill.invoke("stock", "import", mill.write_file(VALID_CSV)).exit_code == 0
+            mill.add_products()
             report = dairy.run_json("sync", "--wait", "30")
             assert (report["is_in_sync"], report["peers_synced"], report["error"]) == (True, 1, None)
             assert "In sync with 1 node" in dairy.invoke("sync").stdout

@@ -5,9 +5,7 @@ from __future__ import annotations
 import fcntl
 import os
 import pty
-import resource
 import select
-import signal
 import socket
 import sqlite3
 import sys
@@ -18,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.node.cli import rpc_client
-from tests.support.cli_runner import CSV_HEADER, VALID_CSV, NodeCli, wait_for_exit
+from tests.support.cli_runner import NodeCli, wait_for_exit
 
 pytestmark = pytest.mark.slow
 
@@ -26,7 +24,7 @@ pytestmark = pytest.mark.slow
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:
     member = NodeCli(tmp_path).init_node()
-    member.invoke("stock", "import", member.write_file(VALID_CSV))
+    member.add_products()
     return member
 
 
@@ -124,22 +122,6 @@ def test_stale_control_file_means_node_is_not_running(member: NodeCli) -> None:
         (member.home / "control.json").write_text(content)
         assert member.run_json("status")["runtime"] is None
         assert "No node is running" in member.run_failing("stop")
-
-
-def test_full_disk_is_reported(member: NodeCli) -> None:
-    rows = "".join(f"S{number},{'Long title ' * 40},1.00,EUR,1\n" for number in range(8_000))
-    path = member.write_file(CSV_HEADER + rows)
-
-    def limit_file_size() -> None:
-        signal.signal(signal.SIGXFSZ, signal.SIG_IGN)  # Make writes fail as they would on a full disk.
-        resource.setrlimit(resource.RLIMIT_FSIZE, (300_000, resource.RLIM_INFINITY))
-
-    code, out, err = wait_for_exit(member.spawn("stock", "import", path, preexec_fn=limit_file_size))
-    assert code == 1, out
-    assert "Traceback" not in err
-    assert "disk" in err
-    assert len(err.strip().splitlines()) == 1
-    assert member.list_skus() == ["A1", "B2"]
 
 
 def test_unwritable_data_directory_is_reported(tmp_path: Path) -> None:

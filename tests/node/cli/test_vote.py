@@ -9,28 +9,15 @@ import shlex
 import pytest
 
 from coopnode.node.cli.commands import vote
+from tests.node.cli.voters import NAMES, members, open_poll
 from tests.support.members import InMemoryCoop
-from tests.support.network_runner import NetworkCliRunner, create_cli_runners
-from tests.support.voting import accept_nominations, advance_time
+from tests.support.network_runner import NetworkCliRunner
+from tests.support.voting import advance_time
+
+__all__ = ["members"]
+
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
-
-NAMES = ("anna", "bert", "carl", "dora")
-
-
-@pytest.fixture
-def members(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> dict[str, NetworkCliRunner]:
-    return dict(zip(NAMES, create_cli_runners(net, monkeypatch, *NAMES), strict=True))
-
-
-def open_poll(net: InMemoryCoop, member: NetworkCliRunner, *args: str, closes: str = "5s") -> str:
-    """Submit a proposal, wait for voting to open and return the poll ID prefix."""
-    output = member.run_ok("vote", "propose", *args, "--closes", closes)
-    advance_time(net, 1)
-    poll = output.splitlines()[-1][:8]
-    if "--elect" in args:
-        accept_nominations(net, poll)
-    return poll
 
 
 def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
@@ -338,40 +325,6 @@ def test_voting_period_is_honored_or_refused(net: InMemoryCoop, members: dict[st
     assert "does not allow the requested voting period (5 minutes). The voting period is 1 hour." in details
     assert "; 1 hour to vote; quorum of 3 ballots;" in details
     assert "The minimum is 1 hour" in anna.run_failing("vote", "propose", "Quick", "--closes", "5m")
-
-
-def test_voters_see_whether_the_treasury_covers_an_expense(
-    net: InMemoryCoop, members: dict[str, NetworkCliRunner]
-) -> None:
-    anna, bert, *_ = members.values()
-
-    def propose_expense(amount: str, currency: str = "EUR") -> str:
-        return bert.run_ok("vote", "propose", "Van", "--spend", amount, currency, "--to", "Garage", "--closes", "5s")
-
-    output = propose_expense("90000")
-    assert "Treasury balance: 0.00 EUR." in output
-    assert "Warning: The treasury does not cover this expense: it is 90000.00 EUR short." in output
-    election = open_poll(net, anna, "Treasurer", "--elect", "treasurer", "--candidate", net["anna"].member_id.hex())
-    anna.run_ok("vote", "cast", election, "1")
-    assert "90000.00 EUR short" in anna.run_ok("vote", "cast", output.splitlines()[-1], "no")
-    advance_time(net)
-    anna.run_ok("treasury", "record", "contribution", "500", "--currency", "EUR", "--name", "Mill")
-    advance_time(net, 1)
-    assert "Warning" not in propose_expense("500")
-    assert "1.00 CHF short" in propose_expense("1", "CHF")
-
-    van = propose_expense("300").splitlines()[-1]
-    advance_time(net, 1)
-    assert "Passing needs at least two yes votes." in anna.run_ok("vote", "show", van)
-    for voter in (anna, bert):
-        voter.run_ok("vote", "cast", van, "yes")
-    advance_time(net)
-    assert "Treasury" not in bert.run_ok("vote", "show", van)
-    anna.run_ok("treasury", "record", "expense", "100", "--currency", "EUR", "--name", "Garage", "--proposal", van)
-    advance_time(net, 1)
-    output = propose_expense("250")
-    assert "Treasury balance: 400.00 EUR. Already approved for spending or owed to members: 200.00 EUR." in output
-    assert "50.00 EUR short" in anna.run_ok("vote", "show", output.splitlines()[-1])
 
 
 def test_options_map_to_proposal_effects(members: dict[str, NetworkCliRunner]) -> None:

@@ -10,18 +10,15 @@ from msgspec import structs
 from coopnode.common import confusables
 from coopnode.common.confusables import get_skeletons
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.modules.storefronts.rpc_schemas import SetStorefront
 from coopnode.node.catalog.member_names import resolve_member
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.governance.operator_alerts import get_alerts
 from coopnode.node.governance.proposal_warnings import iter_name_warnings
-from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.node.state.trading_names import TradingNames
 from coopnode.protocol.p2p.items import ItemKind
 from tests.protocol.builders import make_coop
 from tests.support.member_names import rename
 from tests.support.members import InMemoryCoop, force_rename, sign_contact
-from tests.support.rpc import rpc
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 
@@ -80,19 +77,6 @@ def test_contact_statement_does_not_change_the_name(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert", "cora")
     net.submit_items("cora", None, ItemKind.STATEMENT, sign_contact(net["bert"], "anna", revision=2**50))
     assert get_names(net) == ["anna", "bert", "cora"]
-
-
-def test_own_node_refuses_a_taken_name(net: InMemoryCoop) -> None:
-    net.create_coop("anna", "bert", "cora")
-    rename(net, "anna", "Valley Shop")
-    for name in ("Va1ley-Shop", "anna"):  # The old name stays reserved.
-        rename(net, "bert", name)
-        assert len(net["cora"].context.require_state().names[net["bert"].member_id]) == 1
-        assert "could be mistaken for the member 'Valley Shop'" in get_warnings(net, "bert")[0]
-        with pytest.raises(InvalidInputError, match="could be mistaken"):
-            net.run_operation("bert", rpc(SetProfile), profile={"name": name})
-        with pytest.raises(InvalidInputError, match="could be mistaken"):
-            net.run_operation("bert", rpc(SetStorefront), name=name)
 
 
 def get_names(net: InMemoryCoop) -> list[str]:

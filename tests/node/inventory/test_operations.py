@@ -2,67 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.modules.shopping.reorder.rpc_schemas import SetReorderRule
-from coopnode.node.inventory.rpc_schemas import (
-    AddListing,
-    GetInventoryItem,
-    ListInventory,
-    SaveProduct,
-    SetStock,
-    UpdateProducts,
-)
+from coopnode.node.inventory.rpc_schemas import AddListing, ListInventory, SaveProduct, SetStock, UpdateProducts
 from coopnode.node.state import own_records
-from coopnode.protocol.catalog.head import StreamId
-from tests.support.members import InMemoryCoop
-from tests.support.rpc import rpc
+from tests.node.inventory.stocked_shop import PRODUCTS, Shop, shop
 
-PRODUCTS: dict[str, tuple[dict[str, Any], int | None]] = {
-    "flour": ({"title": "Rye flour", "price_minor": 250, "currency": "EUR", "category": ["Food", "Flour"]}, 40_000),
-    "oil": ({"title": "Öl", "price_minor": 995, "currency": "EUR", "category": ["Food"], "brand": "Mühle"}, 5_000),
-    "pan": ({"title": "baking pan", "price_minor": 1_200, "currency": "CHF", "category": ["Foodware"]}, 0),
-    "repair": ({"title": "Mill repair"}, None),
-}
-
-
-class Shop:
-    """Anna's inventory."""
-
-    def __init__(self, coop: InMemoryCoop) -> None:
-        self.coop = coop
-        self.context = coop["anna"].context
-
-    def run(self, request: Any, **arguments: Any) -> Any:
-        return self.coop.run_operation("anna", rpc(request), **arguments)
-
-    def list_skus(self, **filters: Any) -> list[str]:
-        return [item["sku"] for item in self.run(ListInventory, **filters)["listings"]]
-
-    def list_public_skus(self) -> set[str]:
-        stream = StreamId(self.context.member_id, 0)
-        return self.context.database.read(
-            lambda tx: {key.decode() for key, _ in tx.catalogs.iter_records(stream, "listing")}
-        )
-
-    def get_listing(self, sku: str) -> Any:
-        return self.run(GetInventoryItem, sku=sku)["listing"]
-
-
-@pytest.fixture
-def shop(tmp_path: Path) -> Iterator[Shop]:
-    coop = InMemoryCoop(tmp_path)
-    coop.create_coop("anna")
-    anna = Shop(coop)
-    for sku, (listing, quantity_milli) in PRODUCTS.items():
-        anna.run(AddListing, sku=sku, listing=listing, quantity_milli=quantity_milli)
-    yield anna
-    coop.close()
+__all__ = ["shop"]
 
 
 def test_list_is_searched_filtered_and_sorted_also_after_a_rebuild(shop: Shop) -> None:
@@ -82,12 +31,6 @@ def test_list_is_searched_filtered_and_sorted_also_after_a_rebuild(shop: Shop) -
         assert [(filters, shop.list_skus(**filters)) for filters, _ in cases] == cases
         assert shop.run(ListInventory, limit=1, category="Food")["total"] == 2
         shop.context.write(own_records.rebuild_inventory_index, shop.context.member_id)
-
-
-def test_reorder_point_replaces_the_default_for_low_stock(shop: Shop) -> None:
-    shop.run(SetReorderRule, sku="flour", reorder_point_milli=40_000)
-    shop.run(SetReorderRule, sku="oil", reorder_point_milli=2_000)
-    assert shop.list_skus(stock="low") == ["flour", "pan"]
 
 
 def test_unpublished_product_stays_out_of_the_catalog_until_it_is_published(shop: Shop) -> None:

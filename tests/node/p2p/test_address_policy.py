@@ -28,8 +28,8 @@ from coopnode.node.p2p.address_policy import (
     parse_strict_url,
     resolve_host,
 )
-from tests.support.members import HYPOTHESIS_SETTINGS
 from tests.support.network import CanaryServer, run_canary
+from tests.support.randomness import HYPOTHESIS_SETTINGS
 
 pytestmark = pytest.mark.slow
 

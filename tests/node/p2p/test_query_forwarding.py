@@ -7,7 +7,6 @@ import gzip
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -33,8 +32,6 @@ from coopnode.protocol.catalog.proved_records import ProvedRecord
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.limits import MAX_PROVED_BYTES
-from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.moderation.rpc_schemas import HideTarget
 from tests.support.network import LiveCluster, LiveNode, run_canary, run_cluster, wait_until
 from tests.support.partial_replicas import NAILS, get, publish, run_shops, wait_until_searchable
 from tests.support.rpc import rpc
@@ -73,22 +70,6 @@ async def test_light_node_answers_like_a_full_node_without_storing_listings(tmp_
         assert await bert.node.read(lambda tx: tx.catalogs.count_records(LISTING)) == 0
 
 
-async def test_write_operation_fetches_the_listings_that_it_needs(tmp_path: Path) -> None:
-    async with run_shops(tmp_path) as (cluster, anna, bert, _):
-
-        def save_price(sku: str, tx: Transaction) -> Any:
-            attempts = tx.meta.get("attempts") or b""
-            tx.meta.set("attempts", attempts + b"x")
-            listing = SellerTerms(tx, bert.context, anna.context.member_id).get_listing(sku)
-            return (listing and listing["price_minor"], attempts)
-
-        assert await bert.node.run_action(partial(save_price, "H-1")) == (4_248, b""), "the first try is rolled back"
-        await cluster.stop("anna")
-        await cluster.stop("cleo")
-        assert await bert.node.run_action(partial(save_price, "H-1")) == (4_248, b"x"), "cached"
-        assert await bert.node.run_action(partial(save_price, NAILS)) == (None, b"xx")
-
-
 async def test_cached_listing_is_dropped_when_its_seller_publishes(tmp_path: Path) -> None:
     async with run_shops(tmp_path) as (_, anna, bert, _):
         path = f"/api/v1/listings/{anna.context.member_id.hex()}/H-1"
@@ -102,19 +83,6 @@ async def test_cached_listing_is_dropped_when_its_seller_publishes(tmp_path: Pat
 def test_forwarded_location_is_rounded() -> None:
     query = SearchQuery(near=SearchLocation(525_163_210, -133_777_040, 5_000))
     assert blur_location(query).near == SearchLocation(525_200_000, -133_800_000, 5_000)
-
-
-async def test_forwarded_results_omit_what_this_site_hides(tmp_path: Path) -> None:
-    async with run_shops(tmp_path) as (_, anna, bert, _):
-        seller = anna.context.member_id.hex()
-        product_id = (await get(bert, "/api/v1/products", q="hammer"))[1]["products"][0]["id"]
-        paths = ["/?q=", "/api/v1/listings", "/api/v1/products", "/api/v1/proved/listings"]
-        paths += [f"/product/{product_id}", f"/listing/{seller}/H-1", f"/api/v1/proof/listing/{seller}/H-1"]
-        assert [path for path in paths if "Claw" in str(await get(bert, path))] == paths
-        await bert.node.execute(HideTarget(seller, "Recalled", "H-1"))
-        assert [path for path in paths if "Claw" in str(await get(bert, path))] == []
-        assert (await get(bert, f"/listing/{seller}/H-1"))[0] == 404
-        assert "Claw" in str(await get(anna, "/api/v1/listings"))
 
 
 async def test_product_pagination_works_when_forwarded(tmp_path: Path) -> None:

@@ -12,62 +12,23 @@ from pathlib import Path
 import pytest
 
 from coopnode.common import config
-from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
-from coopnode.modules.hub.cli import migrate_database
 from coopnode.node.storage import StorageError, integrity, open_database, salvage, snapshot
 from coopnode.node.storage.migrations import _create_migration, is_additive
+from tests.node.runtime.next_version import assert_next_version_has_note, upgrade_and_write_note, url
 from tests.node.storage.old_databases import KILLED_MIGRATION_SCRIPT, ROOT
-from tests.support import postgres
 from tests.support.migrations import pending_migrations
 
+__all__ = ["url"]
+
+
 pytestmark = [pytest.mark.slow, pytest.mark.on_file]
-NEXT_MIGRATIONS = (
-    _create_migration("diary.v001_baseline", "CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT) STRICT;"),
-    _create_migration("diary.v002_index", "CREATE INDEX notes_by_text ON notes (text);"),
-)
-
-
-@pytest.fixture(params=["sqlite", pytest.param("postgresql", marks=pytest.mark.slow)])
-def url(request: pytest.FixtureRequest, tmp_path: Path) -> str:
-    return "" if request.param == "sqlite" else postgres.get_server().url(tmp_path / "node.db")
-
-
-def upgrade_and_write_note(path: Path, url: str = "") -> None:
-    open_database(path, url).close()
-    with pending_migrations(*NEXT_MIGRATIONS), closing(open_database(path, url)) as database:
-        database.write(lambda tx: tx.connection.execute("INSERT INTO notes (text) VALUES ('kept')"))
-
-
-def assert_next_version_has_note(path: Path, url: str = "") -> None:
-    open_database(path, url).close()
-    with pending_migrations(*NEXT_MIGRATIONS), closing(open_database(path, url)) as database:
-        assert database.read(lambda tx: tx.connection.execute("SELECT text FROM notes").fetchall()) == [("kept",)]
-
-
-def test_newer_tables_survive_rollback_and_backup(tmp_path: Path, url: str) -> None:
-    upgrade_and_write_note(tmp_path / "node.db", url)
-    with closing(open_database(tmp_path / "node.db", url)) as database:
-        database.read(snapshot.create_snapshot, tmp_path / "copy.db")
-    if url:
-        from coopnode.modules.hub.postgres.database import open_reader_database
-
-        open_reader_database(tmp_path / "node.db", url).close()
-    assert_next_version_has_note(tmp_path / "node.db", url)
-    assert_next_version_has_note(tmp_path / "copy.db")
 
 
 def test_newer_tables_survive_repair(tmp_path: Path) -> None:
     upgrade_and_write_note(tmp_path / "node.db")
     salvage.salvage_database(tmp_path / "node.db", tmp_path / "repaired.db")
     assert_next_version_has_note(tmp_path / "repaired.db")
-
-
-def test_newer_tables_are_not_dropped_by_a_transfer(tmp_path: Path) -> None:
-    upgrade_and_write_note(tmp_path / "node.db")
-    url = postgres.get_server().url(tmp_path / "node.db")
-    migrate_database(DataDirectory(tmp_path), url, replace=True)
-    assert_next_version_has_note(tmp_path / "node.db", url)
 
 
 def test_newer_columns_get_their_defaults_and_survive_overwriting(tmp_path: Path, url: str) -> None:

@@ -20,7 +20,6 @@ from coopnode.node.p2p.messaging.http_requests import MESSAGES_PATH, RELAY_FETCH
 from coopnode.node.p2p.secure_socket import ConnectionOrigin, SecureSocket, accept_websocket, dial_channel
 from coopnode.node.p2p.tunnel_transport import CHUNK_BYTES
 from coopnode.node.server import tunnel_server
-from coopnode.node.server.app import TUNNEL_APP_KEY, create_app
 from coopnode.node.server.middleware import connection_limits
 from coopnode.node.server.middleware.fair_queue import SLOTS_PER_CLIENT
 from coopnode.protocol.p2p.channel import ChannelService
@@ -46,18 +45,6 @@ async def get_status(client: aiohttp.ClientSession, path: str, headers: dict[str
     async with client.get(path, headers=headers, allow_redirects=False) as response:
         await response.read()
         return response.status
-
-
-async def test_tunnel_serves_only_what_peers_need(anna: RunningNode) -> None:
-    routes = create_app(anna.node)[TUNNEL_APP_KEY].router.routes()
-    paths = {route.resource.canonical for route in routes if route.resource}
-    others = {path for path in paths if not path.startswith("/coop/")}
-    assert others == {"/api/v1/members", "/images/{hash}"}
-    async with tunnel_session(anna.node.context, anna.url) as client:
-        assert await get_status(client, GENESIS_PATH) == 200
-        for path in ("/metrics", "/admin", "/login", "/", "/api/v1/changes", "/gossip/v1"):
-            assert (await anna.request("HEAD", path)).status != 404, path
-            assert await get_status(client, path) == 404, path
 
 
 async def test_messages_and_applications_are_rejected_in_plaintext(anna: RunningNode) -> None:

@@ -3,16 +3,11 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
 from pathlib import Path
-from typing import Any
-from unittest.mock import patch
 
 import pytest
 
 from coopnode.common.errors import NodeError
-from coopnode.node.p2p.messaging import outbox
 from coopnode.node.p2p.sync import deltas
 from coopnode.node.runtime.registry import get_job_kind
 from coopnode.node.state import isolation, jobs
@@ -21,49 +16,22 @@ from coopnode.node.state.consensus.engine import ConsensusEngine
 from coopnode.node.state.consensus.heartbeats import HeartbeatMonitor
 from coopnode.node.state.consensus.pending_blocks import ConsensusRounds
 from coopnode.node.state.consensus.tally import BallotCounter
-from coopnode.node.state.context import NodeContext
 from coopnode.node.state.ingest.pipeline import IngestPipeline
 from coopnode.node.storage import StorageUnavailableError, Transaction
 from coopnode.protocol.governance import actions
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.shop.orders import handlers, treasury_reporting
-from coopnode.shop.orders.tables.orders import OrderTable
+from tests.node.p2p.messaging.fake_transport import FakeTransport
+from tests.node.state.failures import failing, get_failures
 from tests.support.members import InMemoryCoop, sign_contact
 from tests.support.network import run_cluster, wait_until
-from tests.support.order_environment import OrderEnvironment, create_environment
-from tests.support.served_members import serve_member
 from tests.support.voting import advance_time, assert_chain_consistent, get_poll, open_poll, run_poll
 
 
 @pytest.fixture
-def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
-    environment = create_environment(tmp_path, others=("carl", "dora"))
-    with closing(environment.net):
-        yield environment
-
-
-@pytest.fixture
-def net(market: OrderEnvironment) -> InMemoryCoop:
-    return market.net
-
-
-@contextmanager
-def failing(owner: Any, name: str, is_affected: Callable[..., bool], error: Exception | None = None) -> Iterator[None]:
-    """Make a function raise for some arguments after it has done its work, which must then be undone."""
-    function = getattr(owner, name)
-
-    def run(*args: Any, **kwargs: Any) -> Any:
-        result = function(*args, **kwargs)
-        if is_affected(*args):
-            raise error or ZeroDivisionError
-        return result
-
-    with patch.object(owner, name, run):
-        yield
-
-
-def get_failures(context: NodeContext) -> set[tuple[str, bytes]]:
-    return {(job.kind, job.member_id) for job in context.database.read(lambda tx: tx.jobs.list_failing(100))}
+def net(net: InMemoryCoop) -> InMemoryCoop:
+    net.create_coop("anna", "bert", "carl", "dora")
+    FakeTransport(net).publish_contacts()
+    return net
 
 
 @pytest.mark.parametrize("sql", ["", "INSERT INTO meta VALUES ('coop_id', NULL)"], ids=["Python", "SQL"])
@@ -144,56 +112,6 @@ def test_final_block_is_kept_through_a_restart_and_retried(net: InMemoryCoop, is
     advance_time(net, 11)
     assert (net["dora"].slot > slot, get_failures(context)) == (True, set())
     assert_chain_consistent(net)
-
-
-def test_message_that_cannot_be_encrypted_delays_no_other(market: OrderEnvironment) -> None:
-    net = market.net
-    calls = iter([True])
-    with failing(outbox, "_encrypt_message", lambda *_: next(calls, False)):
-        stuck = market.buy()
-        later = market.buy()
-    assert market.view_order("bert", later)["status"] == "accepted"
-    assert get_failures(net["bert"].context) == {("outbox", net["anna"].member_id)}
-    net.clock.tick(1)
-    market.post.deliver_all()
-    assert (market.view_order("bert", stuck)["status"], get_failures(net["bert"].context)) == ("accepted", set())
-
-
-def test_failing_thread_delays_no_other_timer(market: OrderEnvironment) -> None:
-    context = market.net["anna"].context
-    threads = [bytes.fromhex(market.buy()) for _ in range(2)]
-    for due_ms, thread_id in enumerate(threads, 1):
-        context.write(lambda tx, *timer: tx.messages.set_timer(*timer), thread_id, "order", due_ms)
-    with failing(handlers, "_index_order", lambda _, thread_id, *__: thread_id == threads[0]):
-        market.post.run_maintenance("anna")
-    assert context.database.read(lambda tx: tx.messages.list_due_timers(context.env.now_ms(), 9)) == []
-    assert get_failures(context) == {("thread", market.net["bert"].member_id)}
-    market.net.clock.tick(11)
-    market.post.run_maintenance("anna")
-    assert get_failures(context) == set()
-
-
-def test_failing_part_of_periodic_work_delays_no_other(market: OrderEnvironment) -> None:
-    market.buy()
-    with (
-        failing(treasury_reporting, "publish_accounts", lambda _: True),
-        patch.object(OrderTable, "list_deferred", return_value=[]) as later,
-    ):
-        market.post.run_maintenance("anna")
-    assert (later.call_count, get_failures(market.net["anna"].context)) == (1, {("thread", b"")})
-
-
-async def test_failing_incoming_message_is_reported_and_not_acknowledged(market: OrderEnvironment) -> None:
-    market.post.is_lost = lambda *_: True
-    stuck = bytes.fromhex(market.buy())
-    _ = market.buy()
-    envelopes = list(dict.fromkeys(data for _, _, data in market.post.sent))
-    async with serve_member(market.net, "anna") as shop:
-        with failing(handlers, "_index_order", lambda _, thread_id, *__: thread_id == stuck):
-            assert [status for status, _ in await shop.node.delivery_loop.receive(envelopes)] == ["failed", "received"]
-        assert get_failures(shop.node.context) == {("inbox", market.net["bert"].member_id)}
-        await shop.node.delivery_loop.receive(envelopes)
-        assert get_failures(shop.node.context) == set()
 
 
 async def test_failing_download_is_reported_until_it_succeeds(tmp_path: Path) -> None:

@@ -24,7 +24,7 @@ from coopnode.node.state.vault import (
     encrypt_with_passphrase,
 )
 from coopnode.protocol.crypto import identity, keys
-from tests.support.members import HYPOTHESIS_SETTINGS, seeded_random_bytes
+from tests.support.randomness import HYPOTHESIS_SETTINGS, seeded_random_bytes
 
 DAMAGED_MESSAGE = "is damaged. Restore it from your backup."
 

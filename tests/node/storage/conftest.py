@@ -17,22 +17,12 @@ SQLITE_ONLY = {
 """Files and tests that check SQLite-specific behavior."""
 SLOW_ON_POSTGRES = {"test_frontier_is_independent_of_arrival_order", "test_small_collections_match_dict_model"}
 """Tests that create 100 databases, which takes a minute on PostgreSQL and adds no coverage there."""
-SELF_MANAGED_ENGINES = {
-    "test_failures.py",
-    "test_upgrades.py",
-    "test_transfer.py",
-    "test_engine_parity.py",
-    "test_dsn.py",
-    "test_connect.py",
-    "test_sharding.py",
-}
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    if (SQLITE_ONLY | SLOW_ON_POSTGRES | SELF_MANAGED_ENGINES).isdisjoint(
-        {metafunc.definition.path.name, metafunc.definition.name}
-    ):
-        metafunc.parametrize("engine", ["sqlite", "postgresql"], indirect=True)
+    if (SQLITE_ONLY | SLOW_ON_POSTGRES).isdisjoint({metafunc.definition.path.name, metafunc.definition.name}):
+        engines = ["sqlite", pytest.param("postgresql", marks=pytest.mark.all_parts)]
+        metafunc.parametrize("engine", engines, indirect=True)
 
 
 @pytest.fixture(autouse=True)

@@ -20,7 +20,7 @@ from coopnode.protocol.governance.secret_ballots.progress import SecretStep
 from coopnode.protocol.governance.secret_ballots.trustees import TrusteeStep
 from coopnode.protocol.governance.statements import SignedStatement
 from tests.protocol.builders import CoopHarness, derive_bytes, make_coop, make_member, raises_rejection
-from tests.support.lying_trustee import falsify
+from tests.support.belenios_attacks import falsify
 
 BAD_ACTION = RejectionReason.BAD_ACTION
 WRONG_COUNT = RejectionReason.WRONG_COUNT

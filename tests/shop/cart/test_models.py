@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from coopnode.common.errors import InvalidInputError
 from coopnode.shop.cart import models as cart_models
 from coopnode.shop.cart.models import MAX_CART_ITEMS, MAX_ITEM_QUANTITY, CartItem, ShoppingCart
-from tests.support.members import HYPOTHESIS_SETTINGS
+from tests.support.randomness import HYPOTHESIS_SETTINGS
 
 ANNA = b"a" * 20
 BERT = b"b" * 20

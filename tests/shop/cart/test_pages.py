@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from pathlib import Path
 from typing import Any
 
 import pytest
 
-from coopnode.modules.pickup_routes.rpc_schemas import SetPickupRoute
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.storage.tables.places import PlaceRow
 from coopnode.shop.buyers import guest_quota
-from coopnode.shop.cart import checkout_service
 from coopnode.shop.orders.rpc_schemas import ListOrders
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from coopnode.shop.site import csrf
@@ -21,8 +18,7 @@ from tests.shop.cart.guest_shop import MILL, shop
 from tests.support.guest_browser import CUSTOMER, GuestBrowser, hidden_fields, input_elements, member_ids
 from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
-from tests.support.sample_coop import create_default_coop
-from tests.support.web_harness import RunningNode, running_node
+from tests.support.web_harness import RunningNode
 
 __all__ = ["shop"]
 
@@ -255,49 +251,6 @@ async def test_lists_and_plans_can_be_added_to_the_cart(shop: RunningNode) -> No
     assert "5" in [field.get("value") for field in input_elements(page) if field.get("name") == "quantity"], (
         "the minimum order quantity"
     )
-
-
-async def test_consolidated_delivery_is_offered_when_cheaper(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
-    coop = create_default_coop(tmp_path)
-    mill, _, corner = coop.shops
-    for seller in (mill, corner):
-        seller.run_operation(rpc(SetShippingMethod), name="Parcel", fee_minor=690, currency="EUR")
-    mill.run_operation(
-        rpc(SetPickupRoute),
-        name="bike",
-        fee_minor=200,
-        per_stop_minor=50,
-        currency="EUR",
-    )
-    coop.sync()
-    async with running_node(mill) as shop:
-        guest = GuestBrowser(shop)
-        members = await member_ids(shop)
-        await guest.add_to_cart((members[MILL], "w1", 1), (members[CORNER], "tin", 1))
-        rows = [(f"{members[MILL]}:1:w1", "1"), (f"{members[CORNER]}:1:tin", "1")]
-        fields = [
-            ("near", "47.01, 8.3"),
-            *(pair for row in rows for pair in zip(("item", "quantity"), row, strict=True)),
-        ]
-        assert "€16.39" in (await guest.page("/cart")).text
-        await guest.post("/cart/update", fields)
-        text = (await guest.page("/cart")).text
-        assert "Get everything in one delivery from The Mill for €3.00" in text
-        assert "Save €10.80" in text
-        await guest.post("/cart/update", [*fields, ("consolidate", "1")])
-        text = (await guest.page("/cart")).text
-        assert "€5.59" in text
-        assert "Delivered by The Mill." in text
-        assert "Picked up and delivered by The Mill." in text
-        assert "shipping_street" in [
-            field.get("id") for tag, field in (await guest.page("/cart/checkout")).tags if tag == "textarea"
-        ]
-        response = await guest.check_out()
-        text = (await guest.page(response.headers["Location"])).text
-        assert "Your 3 orders" in text
-        assert "once all other sellers have confirmed" in text, "the corner shop's node is offline"
-    coop.close()
 
 
 async def test_unreplicated_shop_is_asked_for_a_quote(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -14,7 +14,7 @@ from coopnode.shop.imports.table_sources import UnreadableFileError
 from tests.shop.imports.sample_files import EXAMPLES
 from tests.support.import_files import read_listings
 from tests.support.imported_listings import encode_records
-from tests.support.members import HYPOTHESIS_SETTINGS
+from tests.support.randomness import HYPOTHESIS_SETTINGS
 
 FRAGMENTS = [
     b"9" * 30,

@@ -25,7 +25,6 @@ from coopnode.shop.invoices.models import DocumentTax
 from coopnode.shop.invoices.rpc_schemas import CheckInvoice, IssueInvoice, SetInvoiceSettings, VoidInvoice
 from coopnode.shop.orders import handlers
 from coopnode.shop.orders.rpc_schemas import EraseCustomerData
-from tests.modules.trade_accounts.trade_environment import export_accounting
 from tests.shop.invoices.documents import export_file, update_settings
 from tests.support.order_environment import INVOICE_SETTINGS, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
@@ -184,25 +183,6 @@ def test_address_with_hundreds_of_lines_fits_the_page(shop: OrderEnvironment) ->
     address = SITE | {"street": "x\n" * 249 + "x"}
     order = buy_and_invoice(shop, billing_address=address, shipping_address=address | {"name": "<b>" * 40})
     assert export_file(shop, "bert", order, "invoice", file_format="pdf").startswith(b"%PDF-")
-
-
-def test_accounting_export_has_numbers_tax_by_rate_and_payments(shop: OrderEnvironment) -> None:
-    order = buy_and_invoice(shop)
-    shop.send_event("anna", order, "confirm_payment", method="cash")
-    shop.send_event("anna", order, "cancel", lines=[[1, 1]])
-    shop.send_event("anna", order, "credit_note")
-    shop.send_event("anna", order, "refund")
-    for name, side, party in (("anna", "seller", "Cedar GmbH"), ("bert", "buyer", "Anna's Mill")):
-        rows = export_accounting(shop, name, "sales" if side == "seller" else "purchases")
-        columns = ("type", "number", "invoice", "tax_percent", "net", "tax", "gross", "paid")
-        assert [tuple(row[column] for column in columns) for row in rows] == [
-            ("invoice", "INV-27-00001", "INV-27-00001", "7", "7.01", "0.49", "7.50", ""),
-            ("invoice", "INV-27-00001", "INV-27-00001", "19", "1.68", "0.32", "2.00", ""),
-            ("payment", "", "INV-27-00001", "", "", "", "", "9.50"),
-            ("credit_note", "INV-27-00002", "INV-27-00001", "19", "-0.84", "-0.16", "-1.00", ""),
-            ("refund", "", "INV-27-00001", "", "", "", "", "-1.00"),
-        ]
-        assert {row["party"] for row in rows} == {party}
 
 
 def test_node_does_not_load_the_pdf_library() -> None:

@@ -8,10 +8,8 @@ from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
 import pytest
-from lxml import html
 from msgspec.structs import replace
 
-from coopnode.modules.rfqs.rpc_schemas import QuoteRfq, SendRfq
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -81,23 +79,6 @@ async def test_orders_needing_attention_are_highlighted(anna: AdminSession, orde
     assert [href for href in results.attribute_values("a", "href") if orders[0] in href]
     assert "No matching orders" in parse_page(await anna.get(f"{ORDERS}?q=nobody")).text
     assert "No purchases yet" in parse_page(await anna.get(f"{ORDERS}?side=buyer")).text
-
-
-async def test_member_buys_a_quotes_products_again_at_todays_prices(market: OrderEnvironment) -> None:
-    rfq = market.post.execute("bert", rpc(SendRfq), members=["anna"], title="Spring", items=["10 flour", "Oven setup"])
-    order = rfq["answers"][0]["order"]
-    lines = [{"item": 1, "sku": "flour", "unit_price": "2"}, {"item": 2, "sku": "", "unit_price": "9", "tax_rate": "0"}]
-    market.post.execute("anna", rpc(QuoteRfq), order=order, lines=lines)
-    market.send_event("bert", order, "place_order")
-    market.send_event("anna", order, "accept")
-    async with serve_member(market.net, "bert") as node:
-        bert = await log_in_admin(node)
-        page = html.fromstring((await bert.get(f"{ORDERS}/{order}?side=buyer")).text)
-        (item,) = page.xpath("//form[button='Buy again']/input[@name='add']/@value")
-        assert item == f"{market.net['anna'].member_id.hex()}:10:flour"
-        cookie = (await bert.post_form("/cart", add=item)).headers["Set-Cookie"].partition(";")[0]
-        cart = await node.request("GET", "/cart", headers={"Cookie": f"{bert.cookie}; {cookie}"})
-        assert "€25.00" in parse_page(cart).text
 
 
 async def test_order_is_found_by_its_address_until_that_is_erased(anna: AdminSession, orders: list[str]) -> None:

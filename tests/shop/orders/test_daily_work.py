@@ -10,15 +10,12 @@ from typing import Any
 from zoneinfo import ZoneInfo
 
 import msgpack
-import msgspec
 import pytest
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.inputs import format_period, parse_last_day_ms, parse_period_ms
-from coopnode.demo.shops import POSTAL_AREAS
-from coopnode.modules.places.rpc_schemas import ImportPlaces
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.inventory.rpc_schemas import (
     AddListing,
@@ -28,7 +25,6 @@ from coopnode.node.inventory.rpc_schemas import (
     SaveProduct,
     SetSalePrice,
 )
-from coopnode.node.runtime.rpc_schemas import SetProfile
 from coopnode.node.state import destinations
 from coopnode.node.state.own_records import get_own_records
 from coopnode.node.storage import Transaction
@@ -330,15 +326,3 @@ def test_order_is_found_as_people_quote_it(env: OrderEnvironment) -> None:
     number = enter(env, customer={"name": "Gil Müller", "phone": "+49 761 123456"})["number"]
     for query in ("+49761123456", "0761 123456", "Müller, Gil", "MUELLER", "muller", f"#{number}", "€5.00", "5,00 EUR"):
         assert [order["number"] for order in env.list_orders("anna", query=query)["orders"]] == [number], query
-
-
-def test_seller_does_not_take_the_buyers_coordinates_for_their_address(env: OrderEnvironment) -> None:
-    freiburg = {"lat_e7": 479_950_000, "lon_e7": 78_500_000}
-    run(env, SetProfile, profile={"name": "anna", "place": freiburg})
-    run(env, SetShippingMethod, name="parcel", fee_minor=0, currency="EUR", within_m=10_000)
-    assert env.view_order("anna", env.buy(data={"place": freiburg}))["status"] == "ordered"
-    run(env, ImportPlaces, **msgspec.to_builtins(msgspec.structs.asdict(ImportPlaces(POSTAL_AREAS))))
-    lucerne = CUSTOMER | {"phone": "041 111", "shipping_address": ADDRESS | {"postcode": "6003", "city": "Luzern"}}
-    assert env.view_order("anna", env.buy(data={"place": freiburg}, customer=lucerne))["status"] == "rejected"
-    with pytest.raises(InvalidInputError, match="outside the delivery radius"):
-        enter(env, customer=lucerne, shipping_method="parcel")

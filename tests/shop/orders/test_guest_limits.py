@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import replace
 from itertools import count
-from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -23,29 +20,21 @@ from coopnode.shop.buyers.guests import email_consent
 from coopnode.shop.buyers.guests.email_consent import EmailSubscription
 from coopnode.shop.buyers.guests.rpc_schemas import BlockBuyer, SetGuestLimits
 from coopnode.shop.cart import checkout
-from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel
-from coopnode.shop.orders import notifications, reservations, seller_automation
+from coopnode.shop.orders import notifications, seller_automation
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.filters import explain_status
-from coopnode.shop.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
-from tests.modules.trade_accounts.trade_environment import set_terms
+from tests.shop.orders.limited_stock import LISTING, act, env, get_available, view
 from tests.support.notifications import get_due_notifications
-from tests.support.order_environment import OrderEnvironment, create_environment
+from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 
-LISTING = {"title": "Ten in stock", "price_minor": 500, "currency": "EUR", "tax_bp": 1_900}
+__all__ = ["env"]
+
+
 _TOKENS = map(str, count())
-
-
-@pytest.fixture
-def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
-    env = create_environment(tmp_path)
-    env.net.run_operation("anna", rpc(AddListing), sku="ten", listing=LISTING, quantity_milli=10_000)
-    yield env
-    env.net.close()
 
 
 def order_as_guest(
@@ -63,23 +52,6 @@ def order_as_guest(
         lambda tx, context: checkout.check_out(tx, context, token, [draft], customer, {}, verified_email=signed_in),
     )
     return context.database.read(checkout.list_checkout_orders, token)[0].thread_id.hex()
-
-
-def view(env: OrderEnvironment, order: str) -> Any:
-    return env.net.run_operation("anna", rpc(GetOrder), order=order, side="seller")
-
-
-def act(env: OrderEnvironment, order: str, action: str, **data: Any) -> None:
-    env.post.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action=action, data=data)
-
-
-def get_available(env: OrderEnvironment) -> Any:
-    context = env.net["anna"].context
-    return context.database.read(
-        lambda tx: reservations.get_available_quantity(
-            tx, context, SellerTerms(tx, context, context.member_id), "ten", b""
-        )
-    )
 
 
 def pass_days(env: OrderEnvironment, days: float) -> None:
@@ -235,20 +207,6 @@ def test_buyer_cannot_use_up_the_sellers_messages(env: OrderEnvironment, monkeyp
     for status in ("quoted", "quoted", "rejected"):
         env.post.execute("bert", request_again)
         assert view(env, order)["status"] == status
-
-
-@pytest.mark.parametrize(("credit_limit", "available"), [(None, 10), ("1", 10), ("50", 0)])
-def test_member_takes_all_stock_only_within_agreed_credit(
-    env: OrderEnvironment, credit_limit: str | None, available: int
-) -> None:
-    if credit_limit:
-        set_terms(env, "bert", credit_limit=credit_limit)
-    order = env.buy(("ten", 10))
-    env.send_event("bert", order, "report_payment", amount_minor=5_000)
-    assert get_available(env) == available
-    if available:
-        act(env, order, "accept")
-    assert (view(env, order)["status"], get_available(env)) == ("accepted", 0)
 
 
 def test_quotes_and_orders_of_all_buyers_share_one_limit(env: OrderEnvironment) -> None:

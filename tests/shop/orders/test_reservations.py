@@ -7,18 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.modules.feeds.tables import FeedTable
-from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.node.inventory.rpc_schemas import ListInventory, SetStock
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
-from coopnode.protocol.catalog.records import LISTING
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import buyer_automation, reservations
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.reservations import RESERVATION_COOLDOWN_MS, RESERVATION_TTL_MS
-from coopnode.shop.orders.tables.orders import OrderTable
 from tests.support import order_environment
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
@@ -204,28 +200,3 @@ def test_guest_and_member_cannot_both_get_the_last_unit(order_env: OrderEnvironm
     assert order_env.view_order("anna", guest_order.hex())["status"] == "accepted"
     assert order_env.view_order("bert", member_order)["status"] == "rejected"
     assert get_flour_stock(order_env) == "0"
-
-
-def test_each_sale_is_reported_to_the_source_feed_once(order_env: OrderEnvironment) -> None:
-    set_flour_stock(order_env, 9)
-    context = order_env.net["anna"].context
-
-    def assign_to_feed(tx: Transaction) -> None:
-        tx.table(FeedTable).claim_records("till", LISTING, [b"flour"])
-        tx.table(FeedTable).set_remote_ids("till", {"flour": "product 7"})
-
-    def get_stock_changes() -> list[int]:
-        return [
-            item.quantity_change
-            for item in reversed(context.database.read(lambda tx: tx.table(FeedSaleTable).list_recent("till", 10)))
-        ]
-
-    context.write(assign_to_feed)
-    order = order_env.buy(("flour", 5), ("salt", 1))
-    order_env.send_event("anna", order, "accept")
-    assert get_stock_changes() == [-5]
-    order_env.send_event("bert", order, "cancel", lines=[[0, 2]])
-    order_env.post.run_maintenance()
-    context.write(lambda tx: tx.table(OrderTable).defer(bytes.fromhex(order), 0))
-    order_env.post.run_maintenance()
-    assert get_stock_changes() == [-5, 2]

@@ -2,77 +2,29 @@
 
 from __future__ import annotations
 
-from base64 import b64encode
-from collections.abc import AsyncIterator
 from pathlib import Path
-from typing import Any
 
 import aiohttp
 import pytest
 import segno
 from click.testing import CliRunner
 
-from coopnode.modules.bank.rpc_schemas import ListBankTransactions
-from coopnode.modules.stripe import jobs as stripe_reconciler
 from coopnode.node.cli import main
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
-from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders, OrderView
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod, ListPaymentMethods, PaymentMethodSettings
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
+from tests.shop.payments.paying_shop import IBAN, buy, get_sale, shop
 from tests.support.admin_session import log_in_admin
-from tests.support.bank_files import camt, camt_entry, parse_valid_pain
+from tests.support.bank_files import parse_valid_pain
 from tests.support.guest_browser import GuestBrowser
 from tests.support.html_pages import parse_page
-from tests.support.jobs import run_due_jobs
-from tests.support.stripe_server import (
-    API_KEY,
-    TEST_API_KEY,
-    WEBHOOK_SECRET,
-    StripeServer,
-    running_stripe,
-    sign_webhook,
-)
-from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
+from tests.support.stripe_server import API_KEY
+from tests.support.web_harness import RunningNode
 
-IBAN = "DE89370400440532013000"
+__all__ = ["shop"]
+
+
 PRINTED_IBAN = "DE89 3704 0044 0532 0130 00"
-
-
-@pytest.fixture
-async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
-    coop = LocalCoop(tmp_path)
-    (mill,) = coop.create("The Mill")
-    mill.publish_records([listing_record("flour", "Flour", price_minor=250, currency="EUR", tax_bp=700)])
-    async with running_node(mill) as node:
-        yield node
-    coop.close()
-
-
-@pytest.fixture
-async def stripe(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[StripeServer]:
-    """Stripe as the shop's only method. Polling is too slow to notice a payment during a test."""
-    monkeypatch.setattr(stripe_reconciler, "MIN_INTERVAL_MS", stripe_reconciler.MAX_INTERVAL_MS)
-    async with running_stripe(monkeypatch, shop.node.context.env.now_ms) as server:
-        await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("stripe"), API_KEY, WEBHOOK_SECRET))
-        yield server
-
-
-async def buy(shop: RunningNode, **form: str) -> tuple[GuestBrowser, str]:
-    """Order flour for 5.00 EUR, and return the browser and the page that checkout leads to."""
-    guest = GuestBrowser(shop)
-    await guest.add_to_cart((shop.node.context.member_id.hex(), "flour", 2))
-    response = await guest.check_out(**form)
-    guest.cookies |= dict(cookie.split(";")[0].split("=", 1) for cookie in response.headers.getall("Set-Cookie")[1:])
-    return guest, response.headers["Location"].partition("?")[0]
-
-
-async def get_sale(shop: RunningNode) -> OrderView:
-    return await shop.node.execute(GetOrder((await shop.node.execute(ListOrders())).orders[0].id))
-
-
-async def wait_for_stripe(shop: RunningNode) -> None:
-    """Wait until every requested check with Stripe has finished."""
-    await run_due_jobs(shop.node.jobs)
 
 
 async def test_transfer_shows_account_reference_and_epc_code_at_once(shop: RunningNode) -> None:
@@ -134,64 +86,6 @@ async def test_verification_shows_the_signed_account(shop: RunningNode, tmp_path
     assert f"The Mill, IBAN {IBAN}" in CliRunner().invoke(main, ["verify", str(file), "--coop", coop_id]).output
 
 
-async def test_webhook_cannot_be_forged_or_replayed(shop: RunningNode, stripe: StripeServer) -> None:
-    async def post_webhook(options: Any) -> int:
-        response = await shop.request("POST", "/webhooks/stripe", **options)
-        await wait_for_stripe(shop)
-        return response.status
-
-    await buy(shop)
-    await wait_for_stripe(shop)
-    session = stripe.last_session
-    assert await post_webhook(sign_webhook({**session, "payment_status": "paid"})) == 204, "signed, but not true"
-    stripe.pay(session)
-    genuine = sign_webhook(session)
-    for forged in (
-        sign_webhook(session, secret="whsec_guess"),
-        sign_webhook(session, age_s=3_600),
-        genuine | {"data": genuine["data"] + " "},
-        genuine | {"headers": {"Stripe-Signature": "t=1,v1=é"}},
-        {"data": b"\xff"},
-    ):
-        assert await post_webhook(forged) == 401
-    assert await post_webhook(sign_webhook({"metadata": {"coopnode_order": "0" * 32}})) == 204, "another shop's order"
-    assert (await get_sale(shop)).payment.status == "unpaid"
-    for _ in range(2):
-        assert await post_webhook(sign_webhook(session)) == 204
-        payment = (await get_sale(shop)).payment
-        assert (payment.status, len(payment.transactions)) == ("paid", 1)
-
-
-async def test_access_token_is_kept_from_stripe_and_the_seller(shop: RunningNode, stripe: StripeServer) -> None:
-    guest, path = await buy(shop)
-    await wait_for_stripe(shop)
-    assert path.split("/")[2] not in str(stripe.calls)
-    return_path = stripe.last_session["success_url"].removeprefix(shop.url)
-    assert "You can close this page" in (await GuestBrowser(shop).page(return_path)).text
-    text = (await guest.page((await guest.get(return_path)).headers["Location"])).text
-    assert ("Do not pay again" in text, "checkout.stripe.com" in text) == (True, False)
-
-
-async def test_test_mode_is_shown_everywhere_and_pays_nothing(shop: RunningNode, stripe: StripeServer) -> None:
-    admin = await log_in_admin(shop)
-    assert "test mode" not in (await admin.get("/admin")).text.lower()
-    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("stripe"), TEST_API_KEY))
-    guest, path = await buy(shop)
-    await wait_for_stripe(shop)
-    assert "Test mode" in (await guest.get(path)).text
-    stripe.pay(stripe.last_session)
-    await shop.request("POST", "/webhooks/stripe", **sign_webhook(stripe.last_session))
-    await wait_for_stripe(shop)
-
-    sale = await get_sale(shop)
-    assert (sale.payment.status, sale.payment.transactions) == ("unpaid", ())
-    for page in ("/admin", "/admin/payments", f"/admin/orders/{sale.id}"):
-        assert "test mode" in (await admin.get(page)).text.lower(), page
-    returned = (await guest.get(f"{path}?paid={sale.id}")).text
-    assert ("Test mode" in returned, "Do not pay again" in returned) == (True, False)
-    assert "A test payment has succeeded" in (await guest.get(path.removesuffix("/pay"))).text
-
-
 @pytest.mark.parametrize(
     ("url", "is_test"),
     [
@@ -205,22 +99,6 @@ async def test_fixed_payment_page_in_a_sandbox_is_marked(shop: RunningNode, url:
     guest, path = await buy(shop)
     assert ("Test mode" in (await guest.get(path)).text) is is_test
     assert bool((await shop.node.execute(ListPaymentMethods())).test_methods) is is_test
-
-
-async def test_seller_refunds_a_card_payment_once(shop: RunningNode, stripe: StripeServer) -> None:
-    await buy(shop)
-    await wait_for_stripe(shop)
-    stripe.pay(stripe.last_session)
-    await shop.request("POST", "/webhooks/stripe", **sign_webhook(stripe.last_session))
-    await wait_for_stripe(shop)
-    admin = await log_in_admin(shop)
-    order = await get_sale(shop)
-    assert "Refund through Stripe" in (await admin.get(f"/admin/orders/{order.id}")).text
-    for status in (303, 400):
-        form = {"amount": "1.50", "currency": "EUR", "version": str(order.version)}
-        assert (await admin.post_form(f"/admin/orders/{order.id}/refund", **form)).status == status
-        await wait_for_stripe(shop)
-    assert [entry.amount.minor for entry in (await get_sale(shop)).payment.transactions] == [500, -150]
 
 
 async def test_seller_manages_methods_without_seeing_secrets_again(shop: RunningNode) -> None:
@@ -265,25 +143,3 @@ async def test_transfer_file_from_the_page_and_the_api(shop: RunningNode) -> Non
     rejected = await guest.post(path, account | {"iban": "NL92ABNA0417164300"})
     assert (rejected.status, "check digits" in rejected.text, PRINTED_IBAN in rejected.text) == (400, True, True)
     assert (await shop.request("POST", api_path.replace("/transfers", "x/transfers"), json=account)).status == 404
-
-
-async def test_bank_page_imports_and_decides(shop: RunningNode) -> None:
-    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("transfer", iban=IBAN)))
-    await buy(shop)
-    admin = await log_in_admin(shop)
-    sale = await get_sale(shop)
-    data = camt(camt_entry(700, "&lt;b&gt;Flour"), *[camt_entry(-1, "x" * 100_000)] * 3, balances=(0, 1))
-    content = b64encode(data).decode()  # larger than other forms may be
-    assert (await admin.post_form("/admin/bank", form="forged", content=content)).status == 403
-    assert "Choose a file first" in (await admin.post_form("/admin/bank")).text
-    assert "Import anyway" in (await admin.post_form("/admin/bank", content=content)).text
-    page = (await admin.post_form("/admin/bank", content=content, ignore_balances="1")).text
-    assert ("Debits unrelated to orders" in page, "<b>" in page) == (True, False)
-    transaction = (await shop.node.execute(ListBankTransactions())).transactions[0].id
-    assert "does not exist" in (await admin.post_form("/admin/bank/assign", transaction=transaction, order="x")).text
-    await admin.post_form("/admin/bank/assign", transaction=transaction, order=sale.number, amount="5")
-    assert "Not assigned: €2.00" in parse_page(await admin.get("/admin/bank")).text
-    await admin.post_form("/admin/bank/ignore", transaction=transaction)
-    assert "The order is paid" in (await admin.get("/admin/bank?status=ignored")).text
-    await admin.post_form("/admin/bank/reopen", transaction=transaction)
-    assert (await get_sale(shop)).payment.status == "unpaid"

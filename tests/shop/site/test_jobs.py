@@ -3,10 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
-from contextlib import closing
-from dataclasses import replace
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -15,50 +11,19 @@ from coopnode.common.features import get_index
 from coopnode.node.runtime import job_runner
 from coopnode.node.runtime.doctor.data_directory_checks import run_checks
 from coopnode.node.runtime.registry import get_job_kind
-from coopnode.node.runtime.rpc_schemas import GetStatus, ListFailedJobs
+from coopnode.node.runtime.rpc_schemas import ListFailedJobs
 from coopnode.node.state.isolation import MAX_SET_ASIDE_PER_MEMBER, set_aside
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
 from coopnode.shop.buyers.guests.emails import QueuedEmail, erase_emails, queue_email
-from coopnode.shop.cart import checkout_service
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
-from coopnode.shop.orders import notifications
 from coopnode.shop.orders.rpc_schemas import EraseCustomerData
-from tests.modules.companies.company_shop import ADA, DETAILS, PATH
+from tests.shop.site.mailing_shop import check_out, list_recipients, queue, shop
 from tests.support.admin_session import log_in_admin
-from tests.support.buyer_browser import BuyerBrowser, find_path
-from tests.support.jobs import run_due_jobs
-from tests.support.sample_coop import create_default_coop
-from tests.support.smtp import FakeSmtpServer, mail_settings, smtp
-from tests.support.web_harness import RunningNode, running_node, wait_until
+from tests.support.smtp import FakeSmtpServer, smtp
+from tests.support.web_harness import RunningNode, wait_until
 
-__all__ = ["smtp"]
-
-
-@pytest.fixture
-async def shop(tmp_path: Path, smtp: FakeSmtpServer, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
-    monkeypatch.setattr(checkout_service, "SELLER_WAIT_MS", 0)
-    monkeypatch.setattr(notifications, "FIRST_EMAIL_WAIT_MS", 0)
-    with closing(create_default_coop(tmp_path)) as coop:
-        async with running_node(coop.shops[0]) as node:
-            node.node.context.config = replace(node.node.context.config, **mail_settings(smtp))
-            yield node
-
-
-async def queue(shop: RunningNode, address: str, sender: str = "") -> None:
-    email = QueuedEmail(address, "en", "=?utf-8?q?=0ABcc:_x@y.org?=", "Hello", "", EmailPurpose.INVITATION, sender)
-    await shop.node.write(queue_email, shop.node.context, email)
-
-
-async def check_out(shop: RunningNode, address: str, client: str = "198.51.100.1") -> int:
-    order = {"member": shop.node.context.member_id.hex(), "items": [{"sku": "w1", "quantity": 1}]}
-    body = {"orders": [order], "customer": {"name": "Gil", "email": address, "phone": "030 123456"}}
-    return (await shop.request("POST", "/api/v1/checkout", json=body, headers={"X-Forwarded-For": client})).status
-
-
-async def list_recipients(shop: RunningNode, smtp: FakeSmtpServer) -> list[str]:
-    await run_due_jobs(shop.node.jobs)
-    return [email["To"] for email in smtp.received]
+__all__ = ["shop", "smtp"]
 
 
 def test_every_registered_kind_is_declared() -> None:
@@ -133,26 +98,6 @@ async def test_operator_sees_retries_and_discards_failed_jobs(shop: RunningNode,
         assert (await admin.post_form(f"/admin/jobs/{action}", job=job)).status == status
     assert await list_recipients(shop, smtp) == ["a@example.org"]
     assert "No failed jobs." in (await admin.get("/admin/jobs")).text
-
-
-async def test_invitations_are_limited_and_stop_no_order_confirmation(shop: RunningNode, smtp: FakeSmtpServer) -> None:
-    ada = BuyerBrowser(shop)
-    await ada.post("/account/sign-in", {"email": ADA})
-    await run_due_jobs(shop.node.jobs)
-    await ada.post(find_path(smtp.received.pop(), "/account/sign-in/"), {})
-    await ada.submit(f"{PATH}/register", **DETAILS)
-    responses = [await ada.submit(f"{PATH}/users", email=f"{number}@example.org", roles="1") for number in range(21)]
-    assert "Too many emails" in responses[-1].text
-    assert len(await list_recipients(shop, smtp)) == 20
-    for number in range(5):
-        await queue(shop, f"G.il+{number}@example.org", f"sender {number}")
-    assert len(await list_recipients(shop, smtp)) == 23
-    for number in range(80):
-        await queue(shop, f"{number}@example.com", f"sender {number}")
-    assert len(await list_recipients(shop, smtp)) == 100
-    assert [alert.code for alert in (await shop.node.execute(GetStatus())).alerts] == ["emails_held_back"]
-    await check_out(shop, "gil@example.org")
-    assert (await list_recipients(shop, smtp))[100:] == ["gil@example.org"]
 
 
 async def test_orders_in_a_buyers_name_lose_no_confirmation(

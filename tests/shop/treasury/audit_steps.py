@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.node.governance.members.rpc_schemas import LeaveCoop
+from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.shop.orders.rpc_schemas import BuyItems, SubmitOrderAction
 from coopnode.shop.treasury.rpc_schemas import GetStatement, RequestProof
 from tests.node.p2p.messaging.fake_transport import FakeTransport
-from tests.shop.treasury.treasury_coop import appoint_treasurer
+from tests.shop.treasury.treasury_coop import appoint_treasurer, set_policy
+from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
 
@@ -50,3 +54,15 @@ def leave(transport: FakeTransport, name: str, treasurer: str = "cara") -> None:
 def list_outstanding(transport: FakeTransport, name: str = "cara") -> list[int]:
     [summary] = transport.net.run_operation(name, rpc(GetStatement), period=MONTH)["currencies"]
     return [row["outstanding"]["minor"] for row in summary["members"]]
+
+
+@pytest.fixture
+def transport(net: InMemoryCoop) -> FakeTransport:
+    """Return a co-op with a fee of 1 %, in which anna sells anvils for 1,000 EUR net and cara is the treasurer."""
+    net.create_coop("anna", "bert", "cara")
+    transport = FakeTransport(net)
+    transport.publish_contacts()
+    net.run_operation("anna", rpc(AddListing), sku="anvil", listing=ANVIL, quantity_milli=100_000)
+    set_policy(net, "fee_bp", 100)
+    appoint_treasurer(net, "cara")
+    return transport

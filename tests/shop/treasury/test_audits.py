@@ -7,8 +7,6 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.modules.bank.direct_debits.rpc_schemas import GetCollectionPlan
-from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
@@ -19,11 +17,10 @@ from coopnode.protocol.treasury import audits
 from coopnode.shop.orders import buyer_automation, treasury_reporting
 from coopnode.shop.orders.buyer_automation import GUEST_SEAT, PriceLimit
 from coopnode.shop.orders.rpc_schemas import GetOrder
-from coopnode.shop.treasury.rpc_schemas import GetStatement, GetTreasuryReport, MarkStatementPaid
+from coopnode.shop.treasury.rpc_schemas import GetStatement, GetTreasuryReport
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.shop.treasury.audit_steps import (
-    ANVIL,
     MONTH,
     buy_anvil,
     leave,
@@ -31,22 +28,12 @@ from tests.shop.treasury.audit_steps import (
     pass_days,
     request_proof,
     send_as_seller,
+    transport,
 )
 from tests.shop.treasury.treasury_coop import appoint_treasurer, publish_all_accounts, set_policy
-from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 
-
-@pytest.fixture
-def transport(net: InMemoryCoop) -> FakeTransport:
-    """Return a co-op with a fee of 1 %, in which anna sells anvils for 1,000 EUR net and cara is the treasurer."""
-    net.create_coop("anna", "bert", "cara")
-    transport = FakeTransport(net)
-    transport.publish_contacts()
-    net.run_operation("anna", rpc(AddListing), sku="anvil", listing=ANVIL, quantity_milli=100_000)
-    set_policy(net, "fee_bp", 100)
-    appoint_treasurer(net, "cara")
-    return transport
+__all__ = ["transport"]
 
 
 def drop_sales(transport: FakeTransport, name: str, order: str) -> None:
@@ -200,23 +187,3 @@ def test_leaving_cancels_no_debt(transport: FakeTransport, name: str) -> None:
     publish_all_accounts(transport)
     leave(transport, name)
     assert list_outstanding(transport) == [118_000, -119_000]
-
-
-def test_withdrawing_a_paid_purchase_and_leaving_brings_nothing_back(transport: FakeTransport) -> None:
-    set_policy(transport.net, "central_billing", "yes")
-    buy_anvil(transport, "shipment", "complete")
-    publish_all_accounts(transport)
-    members = [transport.net[name].member_id.hex() for name in ("anna", "bert")]
-    for member in members:
-        transport.execute("cara", rpc(MarkStatementPaid), member=member, period=MONTH)
-    row = "account", f"202701/EUR/{members[0]}".encode(), None
-    transport.net.run_operation("bert", lambda tx, context: own_records.publish_records(tx, context, [row]))
-    publish_all_accounts(transport)
-    leave(transport, "bert")
-    for member in members:
-        with pytest.raises(InvalidInputError, match="discrepancy"):
-            transport.execute("cara", rpc(MarkStatementPaid), member=member, period=MONTH)
-    assert transport.execute("cara", rpc(GetCollectionPlan), period=MONTH)["lines"] == []
-    request_proof(transport)
-    pass_days(transport, 8)
-    assert list_outstanding(transport) == [0, 0]

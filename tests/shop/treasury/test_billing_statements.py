@@ -2,19 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
-from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.modules.storefronts.rpc_schemas import GrantLicense, ListCommissions, MarkCommissionsPaid
-from coopnode.node.inventory.rpc_schemas import AddListing
-from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.state.context import NodeContext
-from coopnode.node.storage import Transaction
 from coopnode.protocol.governance.versions import SUPPORTED_VERSION
 from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument, SetInvoiceSettings
-from coopnode.shop.orders import buyer_automation
 from coopnode.shop.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.shop.treasury.rpc_schemas import (
     ExportJournal,
@@ -28,33 +21,16 @@ from coopnode.shop.treasury.rpc_schemas import (
 )
 from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.shop.treasury.audit_steps import pass_days
-from tests.shop.treasury.billed_orders import MONTH, complete_order
-from tests.shop.treasury.treasury_coop import FLOUR, appoint_treasurer, publish_all_accounts, set_policy, write_accounts
+from tests.shop.treasury.billed_orders import MONTH, complete_order, get_balances, transport
+from tests.shop.treasury.treasury_coop import appoint_treasurer, publish_all_accounts, set_policy, write_accounts
 from tests.support.dashboard import get_tasks
-from tests.support.members import InMemoryCoop
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
 
+__all__ = ["transport"]
+
+
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
-
-
-@pytest.fixture
-def transport(net: InMemoryCoop) -> FakeTransport:
-    """Return three flour sellers that use central billing with a 2 % fee."""
-    net.create_coop("anna", "bert", "cara")
-    transport = FakeTransport(net)
-    transport.publish_contacts()
-    set_policy(net, "central_billing", "yes")
-    set_policy(net, "fee_bp", 200)
-    for name in ("anna", "bert", "cara"):
-        net.run_operation(name, rpc(AddListing), sku="flour", listing=FLOUR, quantity_milli=100_000)
-    return transport
-
-
-def get_balances(transport: FakeTransport, name: str = "cara", field: str = "balance") -> dict[str, int]:
-    """Return one field of every member's statement, as computed by the named node."""
-    (euros,) = transport.net.run_operation(name, rpc(GetStatement), period=MONTH)["currencies"]
-    return {row["member_name"]: row[field]["minor"] for row in euros["members"]}
 
 
 def test_all_nodes_compute_the_same_balanced_statements(transport: FakeTransport) -> None:
@@ -178,40 +154,6 @@ def test_partial_payment_requires_member_and_month(transport: FakeTransport, kin
         transport.net.run_operation(
             "cara", rpc(RecordJournalEntry), **fields, member=transport.net["anna"].member_id.hex()
         )
-
-
-@pytest.mark.parametrize("by_guest", [False, True])
-def test_storefront_commission_appears_on_both_statements(transport: FakeTransport, by_guest: bool) -> None:
-    """Anna's flour is sold through bert's storefront, to cara or to a guest on bert's node."""
-    net = transport.net
-    bert = transport.net["bert"].member_id
-    transport.execute("anna", rpc(GrantLicense), commission_bp=1_000)
-    via = {"referrer": {"member": bert, "storefront": "corner"}}
-
-    def place_order(tx: Transaction, context: NodeContext) -> Any:
-        box = MessageBox(tx, context)
-        agreed = buyer_automation.PriceLimit(10_000, "EUR")
-        seat = buyer_automation.GUEST_SEAT if by_guest else buyer_automation.MEMBER_SEAT
-        thread_id = buyer_automation.request_quote(
-            box, net["anna"].member_id, [("flour", 2)], via, {}, bytes(16), seat=seat, price_limit=agreed
-        )
-        return thread_id.hex()
-
-    order = transport.execute("bert" if by_guest else "cara", place_order)
-    transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="shipment")
-    transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="complete")
-    if by_guest:
-        transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="confirm_payment")
-    publish_all_accounts(transport)
-    bought = 0 if by_guest else 2_140
-    balances_by_member = get_balances(transport)
-    assert balances_by_member == {"anna": bought - 200 - 40, "bert": 200, **({} if by_guest else {"cara": -bought})}
-    assert not net.run_operation("cara", rpc(GetStatement), period=MONTH)["discrepancies"]
-    (owed,) = net.run_operation("anna", rpc(ListCommissions))["owed"]
-    assert (owed["due"]["minor"], owed["on_statement"]["minor"], owed["outstanding"]["minor"]) == (200, 200, 0)
-    with pytest.raises(NotFoundError, match="No commission is due"):
-        net.run_operation("anna", rpc(MarkCommissionsPaid), member="bert", owed=True)
-    assert net.run_operation("cara", rpc(GetTreasuryReport))["discrepancies"] == []
 
 
 def test_unpaid_statement_awaits_its_debtor_and_the_treasurer(transport: FakeTransport) -> None:

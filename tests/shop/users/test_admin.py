@@ -13,8 +13,6 @@ import pytest
 
 from coopnode.common.errors import NotFoundError
 from coopnode.common.permissions import Role
-from coopnode.modules.goal_rooms.pages import NEW_GOAL_PATH
-from coopnode.node.governance.rpc_schemas import CreateProposal
 from coopnode.node.runtime import audit
 from coopnode.node.runtime.audit_schemas import ListAuditEntries
 from coopnode.node.runtime.rpc_schemas import LoginLink
@@ -40,7 +38,6 @@ from tests.support.admin_session import (
     submit_login,
 )
 from tests.support.html_pages import parse_page
-from tests.support.rpc import rpc
 from tests.support.web_harness import HttpResponse, LocalCoop, RunningNode
 
 __all__ = ["coop", "node", "owner"]
@@ -385,20 +382,6 @@ async def test_read_access_does_not_reveal_a_guests_private_link(node: RunningNo
     assert (await ida.get("/admin/rooms")).status == 200
     assert is_denied(await ida.get("/admin/rooms?link=abcd-1"))
     assert is_denied(await ida.get("/admin/rooms/abcd?link=1"))
-
-
-async def test_public_pages_offer_only_what_the_user_may_do(node: RunningNode) -> None:
-    proposal = await node.perform(rpc(CreateProposal), title="Open on Sundays?")
-    await node.node.execute(AddUser("ben", Role.MANAGER))
-    await node.node.execute(AddUser("ida", Role.CATALOG, can_vote=True))
-    ben = await start_session(node, "ben")
-    ida = await start_session(node, "ida")
-    assert ['action="/admin/votes/' in (await user.get(f"/votes/{proposal['id']}")).text for user in (ben, ida)] == [
-        False,
-        True,
-    ]
-    assert [(await user.get(NEW_GOAL_PATH)).status for user in (ben, ida)] == [303, 200]
-    assert is_denied(await ida.post_form("/cart/checkout"))
 
 
 @pytest.mark.parametrize(

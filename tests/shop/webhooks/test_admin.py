@@ -7,15 +7,11 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS
-from coopnode.modules.admin_api.rpc_schemas import ListApiTokens
-from coopnode.node.server.api.endpoints import list_endpoints
 from coopnode.node.storage.tables.jobs import JobStatus
-from coopnode.shop.webhooks.rpc_schemas import ListWebhooks
 from tests.shop.site.admin_shop import coop, member, node
 from tests.shop.webhooks.deliveries import wait_for_attempts
 from tests.support.admin_session import AdminSession
-from tests.support.web_harness import LocalCoop, RunningNode
+from tests.support.web_harness import RunningNode
 from tests.support.webhooks import WebhookInbox, inbox
 
 pytestmark = pytest.mark.slow
@@ -38,14 +34,6 @@ async def test_token_is_shown_once_and_can_be_revoked(member: AdminSession, node
     assert ("Last used" in page, secret in page) == (True, False)
     assert (await member.post_form("/admin/tokens/revoke", name="Till")).status == 303
     assert (await node.get("/api/v1/admin/stock", headers=headers)).status == 401
-
-
-async def test_secrets_need_fresh_authentication(member: AdminSession, node: RunningNode, coop: LocalCoop) -> None:
-    coop.clock.ahead_ms += 3_600_000
-    await member.post_form("/admin/tokens", name="Thief", scopes="orders:read")
-    await member.post_form("/admin/webhooks", name="Thief", url="https://evil.example", events="order.*")
-    assert (await node.node.execute(ListApiTokens())).tokens == []
-    assert (await node.node.execute(ListWebhooks())).endpoints == []
 
 
 @pytest.mark.self_hosted  # a hosted member's webhooks may not call the host's machine
@@ -76,11 +64,3 @@ async def test_webhook_is_managed_in_the_browser(member: AdminSession, node: Run
     assert "Paused" not in await submit("/resume")
     assert "whsec_" in await submit("/rotate")
     assert "Delivery log" not in await submit("/remove")
-
-
-async def test_reference_lists_every_endpoint_without_dead_links(node: RunningNode) -> None:
-    page = (await node.get("/api-reference")).text
-    for endpoint in (*list_endpoints(), *ADMIN_ENDPOINTS):
-        assert f"<code>{endpoint.method} {endpoint.openapi_path}</code></h3>" in page
-    assert set(re.findall('href="#([^"]+)"', page)) <= set(re.findall('id="([^"]+)"', page))
-    assert not re.search('(src|href)="(https?:)?//', page)

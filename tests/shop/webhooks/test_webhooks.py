@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
-from datetime import datetime
 from typing import Any
 
 import pytest
@@ -20,8 +19,9 @@ from coopnode.shop.webhooks.rpc_schemas import (
     SetWebhook,
 )
 from tests.shop.webhooks.deliveries import add_endpoint, share_clock, wait_for_attempts
-from tests.shop.webhooks.shop import read_database, serve_shop
+from tests.shop.webhooks.shop import read_database
 from tests.support.order_environment import OrderEnvironment
+from tests.support.served_members import serve_member
 from tests.support.web_harness import wait_until
 from tests.support.webhooks import ReceivedWebhook, WebhookInbox
 
@@ -32,29 +32,6 @@ def verify(secret: str, request: ReceivedWebhook) -> Any:
     return Webhook(secret).verify(request.body, request.headers)
 
 
-async def test_deliveries_verify_and_carry_the_order(market: OrderEnvironment, inbox: WebhookInbox) -> None:
-    earlier = market.buy()
-    secret = add_endpoint(market, inbox.url)
-    market.buy(price_limit=None)  # only a quote
-    order = market.buy()
-    market.send_event("bert", earlier, "comment", text="Hello")
-    async with serve_shop(market) as shop:
-        for action in ("accept", "shipments", "payments", "invoices"):
-            latest = await shop.json(f"POST /orders/{order}/{action}", {})
-        await wait_for_attempts(shop.server.node, 6)
-    payloads = [verify(secret, request) for request in inbox.received]
-    assert [(payload["type"], payload["data"]["id"]) for payload in payloads] == [
-        ("order.placed", order),
-        ("order.updated", earlier),
-        *((f"order.{name}", order) for name in ("accepted", "shipment_updated", "payment_recorded", "invoice_issued")),
-    ]
-    assert payloads[-1]["data"] == latest
-    assert datetime.fromisoformat(payloads[-1]["timestamp"]).timestamp() * 1_000 == latest["updated_at_ms"]
-    assert len({request.headers["webhook-id"] for request in inbox.received}) == 6
-    with pytest.raises(WebhookVerificationError):
-        verify(secret, replace(inbox.received[0], body=inbox.received[1].body))
-
-
 async def test_filters_apply_and_a_hanging_endpoint_delays_no_other(
     market: OrderEnvironment, inbox: WebhookInbox
 ) -> None:
@@ -63,7 +40,7 @@ async def test_filters_apply_and_a_hanging_endpoint_delays_no_other(
         add_endpoint(market, f"http://127.0.0.1:{silent.sockets[0].getsockname()[1]}/", name="a")
         secret = add_endpoint(market, inbox.url, "order.accepted")
         market.send_event("anna", market.buy(), "accept")
-        async with serve_shop(market):
+        async with serve_member(market.net):
             await wait_until(lambda: bool(inbox.received and connections))
         for writer in connections:
             writer.close()
@@ -74,12 +51,12 @@ async def test_retries_back_off_survive_a_restart_and_end(market: OrderEnvironme
     inbox.statuses = [500] * 10
     secret = add_endpoint(market, inbox.url)
     market.buy()
-    async with serve_shop(market) as shop:
-        (delivery,) = await wait_for_attempts(shop.server.node, 1)
+    async with serve_member(market.net) as shop:
+        (delivery,) = await wait_for_attempts(shop.node, 1)
     market.net["anna"].lock.release()
     market.net.start("anna")
-    async with serve_shop(market, "again") as shop:
-        node = shop.server.node
+    async with serve_member(market.net) as shop:
+        node = shop.node
         delays_s = []
         while delivery.next_attempt_ms is not None:
             delays_s.append((delivery.next_attempt_ms - node.context.env.now_ms()) // 1_000)
@@ -100,8 +77,8 @@ async def test_redirect_is_not_followed_and_gone_pauses(market: OrderEnvironment
     inbox.headers = {"Location": inbox.url, "Retry-After": "60"}
     inbox.statuses = [307, 410]
     add_endpoint(market, inbox.url)
-    async with serve_shop(market) as shop:
-        node = shop.server.node
+    async with serve_member(market.net) as shop:
+        node = shop.node
         await node.execute(SendTestWebhook("erp"))
         (delivery,) = await wait_for_attempts(node, 1)
         assert (delivery.error, len(inbox.received)) == ("Status 307. Redirects are not followed.", 1)
@@ -117,8 +94,8 @@ async def test_redirect_is_not_followed_and_gone_pauses(market: OrderEnvironment
 
 async def test_old_secret_signs_for_a_day_after_rotation(market: OrderEnvironment, inbox: WebhookInbox) -> None:
     old = add_endpoint(market, inbox.url)
-    async with serve_shop(market) as shop:
-        node = shop.server.node
+    async with serve_member(market.net) as shop:
+        node = shop.node
         new = (await node.execute(RotateWebhookSecret("erp"))).secret
         await node.execute(SendTestWebhook("erp"))
         await wait_for_attempts(node, 1)
@@ -138,8 +115,8 @@ async def test_erased_customer_is_in_no_queued_or_logged_delivery(
     add_endpoint(market, inbox.url)
     order = market.buy()
     market.send_event("anna", order, "accept")
-    async with serve_shop(market) as shop:
-        node = shop.server.node
+    async with serve_member(market.net) as shop:
+        node = shop.node
         _queued, logged = await wait_for_attempts(node, 2)
         await node.execute(EraseCustomerData(order, force=True))
         assert "Clara" not in read_database(market)
@@ -178,7 +155,7 @@ async def test_hosted_seller_cannot_reach_the_hosts_network(market: OrderEnviron
     market.buy()
     context = market.net["anna"].context
     context.config = replace(context.config, hosted_by="https://host.example")
-    async with serve_shop(market) as shop:
-        log = await wait_for_attempts(shop.server.node, 2)
+    async with serve_member(market.net) as shop:
+        log = await wait_for_attempts(shop.node, 2)
     assert {delivery.error for delivery in log} == {"The address is not allowed. A public address needs https://."}
     assert not inbox.received

@@ -12,7 +12,8 @@ from coopnode.node.state import fork_report, keystore
 from coopnode.node.state.publisher import RECOVER_SINCE_KEY, PublisherPhase
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.key_recovery import start_recovery
-from tests.support.members import InMemoryCoop, create_data_dir, seeded_random_bytes
+from tests.support.members import InMemoryCoop, create_data_dir
+from tests.support.randomness import seeded_random_bytes
 from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,

@@ -17,7 +17,8 @@ from coopnode.node.runtime.doctor.repair import repair_data_directory
 from coopnode.node.state import keystore
 from coopnode.node.storage.image_store import ImageStore, get_image_path
 from tests.node.inventory.images import make_image
-from tests.support.members import FakeClock, InMemoryCoop, make_environment, seeded_random_bytes
+from tests.support.members import FakeClock, InMemoryCoop, make_environment
+from tests.support.randomness import seeded_random_bytes
 from tests.support.rpc import rpc
 
 pytestmark = pytest.mark.slow

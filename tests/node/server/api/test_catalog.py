@@ -4,34 +4,24 @@ from __future__ import annotations
 
 import asyncio
 import json
-import re
-from collections.abc import AsyncIterator, Iterator
-from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
-from urllib.parse import quote
 
 import aiohttp
 import msgspec
 import pytest
 
 import coopnode
-from coopnode.common.config import NodeConfig
-from coopnode.common.schemas import MAX_LIMIT, MAX_OFFSET, MAX_ROWS
 from coopnode.node.catalog import queries as catalog_queries
 from coopnode.node.catalog.queries import LISTING_FIELDS, PROFILE_FIELDS
-from coopnode.node.governance.rpc_schemas import CastBallot, CommentOnProposal, CreateProposal
 from coopnode.node.inventory.rpc_schemas import RemoveListing, SetStock
 from coopnode.node.p2p.connection import PeerConnection
 from coopnode.node.p2p.secure_socket import dial_channel
 from coopnode.node.runtime.rpc_schemas import SetProfile
-from coopnode.node.server import app, request_bodies
-from coopnode.node.server.api import catalog, chain_and_joining
+from coopnode.node.server import request_bodies
 from coopnode.node.server.control_operations import ControlOperations
-from coopnode.node.server.middleware import responses
 from coopnode.node.server.monitoring.peer_status import list_peers
 from coopnode.node.server.shutdown import ShutdownController
-from coopnode.node.state import rpc as core_rpc
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, STOCK
@@ -39,6 +29,7 @@ from coopnode.protocol.encoding import encode
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI, STREAM_PUBLIC
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
+from tests.node.server.api.sample_catalog import READ_PATHS, coop, own_id, solo_node
 from tests.support.api_requests import assert_problem, post_application
 from tests.support.rpc import rpc
 from tests.support.web_harness import (
@@ -50,40 +41,11 @@ from tests.support.web_harness import (
     stock_record,
     wait_until,
 )
-from tests.tools.reference_pages import render_http_api
+
+__all__ = ["coop", "solo_node"]
+
 
 DAY_MS = 24 * 3600 * 1000
-READ_PATHS = (
-    "/api/v1/listings",
-    "/api/v1/members",
-    "/api/v1/proposals",
-    "/api/v1/minutes",
-    "/api/v1/policy",
-    "/api/v1/policy/fee_bp",
-    "/api/v1/charter",
-    "/api/v1/roster",
-    "/api/v1/tellers",
-    "/api/v1/status",
-)
-
-
-@pytest.fixture
-def coop(tmp_path: Path) -> Iterator[LocalCoop]:
-    local_coop = LocalCoop(tmp_path)
-    yield local_coop
-    local_coop.close()
-
-
-@pytest.fixture
-async def solo_node(coop: LocalCoop) -> AsyncIterator[RunningNode]:
-    """The running node of a one-member co-op."""
-    (shop,) = coop.create("Anna's Tools")
-    async with running_node(shop) as node:
-        yield node
-
-
-def own_id(node: RunningNode) -> str:
-    return node.node.context.member_id.hex()
 
 
 # Listings
@@ -160,39 +122,6 @@ async def test_unreplicated_member_counts_as_incomplete(coop: LocalCoop) -> None
         None,
         None,
     )
-
-
-SKUS = (
-    "plain",
-    "a/b",
-    "/",
-    "//x/../y",
-    ".",
-    "..",
-    "50 %",
-    "%2F",
-    "%252F",
-    "a+b",
-    "a?b#c",
-    "ünïcödé",
-    "قلم",
-    "🔨",
-    "a;b=c&d",
-    "'\"<>\\",
-    "{}|^`~",
-)
-
-
-async def test_any_sku_is_reachable_in_api_and_page(solo_node: RunningNode) -> None:
-    await solo_node.publish(*(listing_record(sku, f"Article {number}") for number, sku in enumerate(SKUS)))
-    for number, sku in enumerate(SKUS):
-        rest = f"?sku={sku}" if sku in (".", "..") else quote(sku, safe="")
-        for base in ("/api/v1/listings/", "/listing/"):
-            response = await solo_node.get(f"{base}{own_id(solo_node)}/{rest}")
-            assert response.status == 200, (sku, response.text)
-            assert f"Article {number}" in response.text
-    # Proxies may decode %2F in transit.
-    assert (await solo_node.json(f"/api/v1/listings/{own_id(solo_node)}/a/b"))["sku"] == "a/b"
 
 
 async def test_pagination_returns_each_listing_once(solo_node: RunningNode) -> None:
@@ -401,15 +330,6 @@ async def test_other_statement_id_is_not_a_proposal(solo_node: RunningNode) -> N
     assert_problem(await solo_node.get(f"/api/v1/proposals/{items[0].item_id.hex()}"), 404, "not_found")
 
 
-@pytest.mark.parametrize("method", ["POST", "PUT", "PATCH", "DELETE"])
-async def test_write_methods_are_not_allowed(solo_node: RunningNode, method: str) -> None:
-    for path in (*READ_PATHS, f"/api/v1/members/{own_id(solo_node)}"):
-        response = await solo_node.request(method, path, data=b"x")
-        assert_problem(response, 405, "method_not_allowed")
-        assert response.headers["Allow"] == "GET,HEAD,OPTIONS"
-    assert (await solo_node.request(method, "/")).status == 405
-
-
 async def test_oversized_or_malformed_body_is_rejected(solo_node: RunningNode) -> None:
     oversized = b"x" * (request_bodies.MAX_BODY_BYTES + 1)
     assert_problem(await post_application(solo_node, oversized, "application/msgpack"), 413, "too_large")
@@ -420,19 +340,6 @@ async def test_applications_reject_cross_site_content_types(solo_node: RunningNo
     for kind in ("text/plain", "application/x-www-form-urlencoded", "multipart/form-data; boundary=x"):
         assert_problem(await post_application(solo_node, b"x", kind), 415, "unsupported_type")
     assert (await solo_node.request("OPTIONS", "/coop/v1/applications")).status == 405
-
-
-async def test_internal_error_leaks_no_details(solo_node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    def fail(*_: Any) -> None:
-        raise RuntimeError("the secret is hunter2")
-
-    monkeypatch.setattr(solo_node.node.indexer, "search", fail)
-    monkeypatch.setattr(solo_node.node.indexer.index, "search_products", fail)
-    for path in ("/api/v1/listings", "/"):
-        response = await solo_node.get(path)
-        assert response.status == 500
-        assert "hunter2" not in response.text
-    assert_problem(await solo_node.get("/api/v1/listings"), 500, "internal")
 
 
 # HTTP
@@ -533,78 +440,6 @@ async def test_failed_peer_connection_closes_only_its_socket(
 
 
 # Documentation
-
-
-def raised_problem_types() -> set[str]:
-    sources = (Path(str(module.__file__)) for module in (catalog, app, chain_and_joining, core_rpc, responses))
-    return {kind for source in sources for kind in re.findall(r'\bcode="([a-z_]+)"', source.read_text("utf-8"))}
-
-
-def api_docs() -> str:
-    guide = Path(coopnode.__file__).parents[1] / "docs" / "reference" / "using-the-api.md"
-    return guide.read_text("utf-8") + render_http_api()
-
-
-async def test_routes_match_the_documentation(solo_node: RunningNode) -> None:
-    application = app.create_app(solo_node.node)
-    served = {
-        (route.method, re.sub(r":[^}]*", "", route.resource.canonical))
-        for route in application.router.routes()
-        if route.resource is not None and route.method not in ("HEAD", "OPTIONS")
-    }
-    documented_routes = {
-        (method, path)
-        for method, path in re.findall(r"^(?:#+|-) `(GET|POST|PUT|PATCH|DELETE) ([^`?]+)", api_docs(), re.MULTILINE)
-    }
-    assert documented_routes == served
-
-
-async def test_every_field_and_problem_type_is_documented(solo_node: RunningNode) -> None:
-    await solo_node.publish(
-        listing_record("s", "Saw", price_minor=1, currency="EUR"), stock_record("s", updated_at_ms=1, quantity_milli=1)
-    )
-    poll = await solo_node.perform(rpc(CreateProposal), title="Fee", window_ms=60_000)
-    await solo_node.perform(rpc(CommentOnProposal), proposal=poll["id"], text="Too low.")
-    await wait_until_open(solo_node, poll["id"])
-    await solo_node.perform(rpc(CastBallot), proposal=poll["id"], choice="yes")
-    names = {*LISTING_FIELDS, *PROFILE_FIELDS, *json_keys(await solo_node.json(f"/api/v1/proposals/{poll['id']}"))}
-    for path in READ_PATHS:
-        names |= json_keys(await solo_node.json(path))
-    text = api_docs()
-    assert [name for name in sorted(names) if f"`{name}`" not in text] == []
-    kinds = raised_problem_types() | {kind for kind, _ in responses.HTTP_PROBLEMS.values()}
-    kinds |= {"internal", "storage", "search_index", "bad_input", "conflict", "bad_request"}
-    kinds |= {"too_many_requests"}
-    assert [kind for kind in sorted(kinds) if f"`{kind}`" not in text] == []
-
-
-async def wait_until_open(node: RunningNode, poll: str) -> None:
-    """Let the only member finalize the block that opens a poll."""
-    for _ in range(5):
-        await node.node.run_action(lambda tx: node.node.context.process_pending(tx))
-    assert (await node.json(f"/api/v1/proposals/{poll}"))["state"] == "open"
-
-
-def json_keys(value: Any) -> set[str]:
-    """Return all keys in a JSON value, recursively."""
-    if isinstance(value, dict):
-        return set(value).union(*(json_keys(child) for child in value.values()))
-    if isinstance(value, list):
-        return set().union(*(json_keys(child) for child in value))
-    return set()
-
-
-async def test_documented_limits_match_the_code() -> None:
-    text = api_docs()
-    for number in (
-        NodeConfig().requests_per_minute,
-        responses.MAX_URL_BYTES,
-        MAX_LIMIT,
-        MAX_OFFSET,
-        MAX_ROWS,
-        request_bodies.MAX_BODY_BYTES,
-    ):
-        assert f"{number:,}" in text, number
 
 
 # Control socket

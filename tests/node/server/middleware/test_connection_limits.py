@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
-from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
 
@@ -17,7 +15,6 @@ from coopnode.common.config import parse_networks
 from coopnode.node.server.middleware import connection_limits
 from coopnode.node.server.middleware.connection_limits import MIN_PROGRESS_BYTES, STALL_TIMEOUT_MS, ConnectionLimiter
 from tests.support.members import FakeClock, make_environment
-from tests.support.web_harness import LocalCoop, running_node
 
 PUBLIC_IP = "11.0.0.1"
 """An address outside all private ranges."""
@@ -147,24 +144,6 @@ async def test_server_is_checked_periodically(monkeypatch: pytest.MonkeyPatch) -
     with pytest.raises(RuntimeError):  # the iterator of servers is exhausted
         await listener.connections.run_sweeper(lambda: cast(Any, next(servers)))
     assert listener.clients[0].is_closed
-
-
-async def test_incomplete_request_times_out(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(connection_limits, "SWEEP_INTERVAL_S", 0.01)
-    monkeypatch.setattr(connection_limits, "STALL_TIMEOUT_MS", 50)
-    coop = LocalCoop(tmp_path)
-    (shop,) = coop.create("Anna")
-    async with running_node(shop) as node:
-        host, port_text = node.url.removeprefix("http://").split(":")
-        reader, writer = await asyncio.open_connection(host, int(port_text))
-        head = "POST /api/v1/cart/estimate HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
-        writer.write(f"{head}Content-Length: 1000\r\n\r\nhalf".encode())
-        with contextlib.suppress(ConnectionResetError):
-            assert await reader.read() == b""  # closed without a response
-        writer.close()
-        monkeypatch.undo()  # the next request must not race the short timeout
-        assert (await node.get("/api/v1/status")).status == 200
-    coop.close()
 
 
 async def test_trusted_proxy_is_exempt_from_per_client_limit() -> None:

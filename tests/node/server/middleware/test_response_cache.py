@@ -3,74 +3,17 @@
 from __future__ import annotations
 
 import copy
-import re
-from collections.abc import AsyncIterator
-from pathlib import Path
 
 import msgspec
-import pytest
 
-from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.inventory.rpc_schemas import SetStock
 from coopnode.node.server.middleware import response_cache
 from coopnode.node.server.middleware.response_cache import CachedResponse, ResponseCache
+from tests.node.server.middleware.cached_searches import node
 from tests.support.rpc import rpc
-from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
+from tests.support.web_harness import RunningNode
 
-
-@pytest.fixture
-async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
-    coop = LocalCoop(tmp_path)
-    (anna,) = coop.create("Anna")
-    anna.publish_records([listing_record("a", "Claw hammer"), stock_record("a", updated_at_ms=1, quantity_milli=1_000)])
-    async with running_node(anna) as server:
-        await wait_until(lambda: len(server.node.indexer.stock) > 0)
-        yield server
-    coop.close()
-
-
-@pytest.fixture
-def searches(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """The search texts that the catalog has answered, in order. One that moves to a thread counts once."""
-    texts: list[str] = []
-    original = SearchService.search
-
-    def answer(self: SearchService, tx: object, query: object) -> object:
-        result = original(self, tx, query)  # type: ignore[arg-type]
-        texts.append(query.text)  # type: ignore[attr-defined]
-        return result
-
-    monkeypatch.setattr(SearchService, "search", answer)
-    return texts
-
-
-async def wait_until_idle(node: RunningNode) -> None:
-    """Wait for startup work to finish, because any change would invalidate the cache."""
-    before: object = None
-    while before != (before := response_cache.get_data_version(node.node)):
-        await node.get("/api/v1/status")
-
-
-@pytest.mark.parametrize("path", ["/api/v1/products?q=hammer&near=47,8", "/?q=hammer&near=47,8"])
-async def test_requests_with_location_are_not_cached(node: RunningNode, searches: list[str], path: str) -> None:
-    await wait_until_idle(node)
-    first = await node.get(path)
-    second = await node.get(path)
-    assert searches == ["hammer", "hammer"]
-    assert first.status == second.status == 200
-
-
-@pytest.mark.parametrize("path", ["/api/v1/products?q=hammer", "/?q=hammer"])
-async def test_identical_search_is_computed_once(node: RunningNode, searches: list[str], path: str) -> None:
-    await wait_until_idle(node)
-    first = await node.get(path)
-    second = await node.get(path)
-    assert searches == ["hammer"]
-    ages = re.compile(r'"age_s":\d+')  # they go on counting in a cached response
-    assert (first.status, ages.sub("", first.text)) == (second.status, ages.sub("", second.text))
-    assert first.headers["ETag"] == second.headers["ETag"]
-    again = await node.get(path, headers={"If-None-Match": first.headers["ETag"]})
-    assert (again.status, again.text, searches) == (304, "", ["hammer"])
+__all__ = ["node"]
 
 
 async def test_change_invalidates_the_cache(node: RunningNode) -> None:
@@ -81,13 +24,6 @@ async def test_change_invalidates_the_cache(node: RunningNode) -> None:
     before = await quantity()
     await node.perform(rpc(SetStock), sku="a", quantity_milli=7_000)
     assert (before, await quantity()) == ("1", "7")
-
-
-async def test_requests_with_cookies_bypass_the_cache(node: RunningNode, searches: list[str]) -> None:
-    await wait_until_idle(node)
-    for _ in range(2):
-        await node.get("/?q=hammer", headers={"Cookie": "whatever=1"})
-    assert searches == ["hammer", "hammer"]
 
 
 def make_cached(value: object, created_ms: int) -> CachedResponse:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import gc
 import gzip
-import threading
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
@@ -16,10 +15,8 @@ from aiohttp.compression_utils import ZLibDecompressor
 from aiohttp.test_utils import make_mocked_request
 from yarl import URL
 
-from coopnode.node.server.middleware import rate_limit, responses
+from coopnode.node.server.middleware import responses
 from coopnode.node.storage import StaleDatabaseError, StorageUnavailableError
-from coopnode.protocol.catalog.quota import TokenBucket
-from coopnode.shop.site import rendering
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
 
 
@@ -74,17 +71,6 @@ async def test_no_next_link_beyond_the_maximum_offset(node: RunningNode) -> None
     assert last.headers["Link"].count("rel=") == 1
 
 
-@pytest.mark.parametrize(
-    "path", ["/coop/v1/genesis", "/coop/v1/roster", "/api/v1/votes.ics", "/api/v1/openapi.json", "/static/style.css"]
-)
-async def test_matching_etag_returns_304(node: RunningNode, path: str) -> None:
-    first = await node.get(path)
-    for tag in (first.headers["ETag"], "*"):
-        again = await node.get(path, headers={"If-None-Match": tag})
-        assert (again.status, again.text, again.headers["ETag"]) == (304, "", first.headers["ETag"])
-    assert (await node.get(path, headers={"If-None-Match": '"other"'})).status == 200
-
-
 async def test_wildcard_etag_matches_only_existing_resources(node: RunningNode) -> None:
     assert (await node.get("/api/v1/status", headers={"If-None-Match": "*"})).status == 304
     missing = await node.get("/api/v1/minutes/1C", headers={"If-None-Match": "*"})
@@ -137,17 +123,6 @@ async def test_unacceptable_media_type_returns_406(node: RunningNode, accept: st
         assert response.headers["Content-Type"].startswith(
             "application/json" if is_acceptable else "application/problem+json"
         )
-
-
-async def test_client_over_rate_limit_gets_429(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(rate_limit, "TokenBucket", lambda _, __, now_ms: TokenBucket(1, 2, now_ms))
-    for path in ("/api/v1/status", "/"):
-        headers = {"X-Forwarded-For": f"192.{len(path)}.2.1"}
-        responses = [await node.get(path, headers=headers) for _ in range(3)]
-        assert [response.status for response in responses] == [200, 200, 429]
-        assert int(responses[-1].headers["Retry-After"]) > 0
-        assert all('"caller";r=' in response.headers["RateLimit"] for response in responses)
-    assert "RateLimit" not in (await node.get("/api/v1/status")).headers
 
 
 @pytest.mark.parametrize(("per_minute", "statuses"), [(1, [200, 429]), (0, [200, 200])])
@@ -206,28 +181,3 @@ async def test_unrouted_request_is_freed_without_the_garbage_collector(
         async with node.client.request(method, node.url + path) as response:
             assert response.status == status
     assert count_requests() <= 1, "only an open connection's last request may remain"
-
-
-async def test_error_page_is_loaded_off_the_event_loop(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    threads = []
-    render = rendering._render_html
-
-    def record_thread(*arguments: Any, **values: Any) -> web.Response:
-        threads.append(threading.current_thread())
-        return render(*arguments, **values)
-
-    rendering._render_error_page.cache_clear()
-    monkeypatch.setattr(responses._error_page_renderer, "_value", None)
-    monkeypatch.setattr(rendering, "_render_html", record_thread)
-    assert (await node.get("/nothing")).status == 404
-    (thread,) = threads
-    assert thread is not threading.current_thread()
-
-
-async def test_error_page_is_rendered_once_per_language(node: RunningNode) -> None:
-    rendering._render_error_page.cache_clear()
-    for language, heading in 3 * [("en", "Page not found"), ("de", "Seite nicht gefunden")]:
-        async with node.client.get(f"{node.url}/nothing", headers={"Accept-Language": language}) as response:
-            assert (response.status, response.content_type, response.charset) == (404, "text/html", "utf-8")
-            assert f"<h1>{heading}</h1>" in await response.text()
-    assert rendering._render_error_page.cache_info().misses == 2

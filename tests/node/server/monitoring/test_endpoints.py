@@ -14,9 +14,8 @@ from coopnode.node.server.monitoring import readiness
 from coopnode.node.server.monitoring.metrics import MetricsCollector
 from coopnode.node.server.monitoring.readiness import ReadinessChecker
 from coopnode.node.server.monitoring.request_metrics import RequestMetrics
-from coopnode.node.state.publisher import HaltReason, PublisherPhase
 from coopnode.node.storage import StorageUnavailableError
-from tests.support.monitoring import node, read_metrics, request_from
+from tests.support.monitoring import node, request_from
 from tests.support.web_harness import RunningNode
 
 __all__ = ["node"]
@@ -26,19 +25,6 @@ async def test_healthy_node_is_live_and_ready(node: RunningNode) -> None:
     for path, expected in (("/healthz", "ok\n"), ("/readyz", "ready\n")):
         response = await node.get(path)
         assert (response.status, response.text) == (200, expected)
-
-
-async def test_readiness_lists_failure_reasons(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(node.node.context.publisher.state, "phase", PublisherPhase.HALTED)
-    node.node.context.publisher.state.halt_reason = HaltReason.DUPLICATE_NODE
-    monkeypatch.setattr(node.node.context.database, "write_error", "The disk is full: free some space for /home/anna.")
-    monkeypatch.setattr(node.node.indexer, "_is_broken", True)
-    response = await node.get("/readyz")
-    assert response.status == 503
-    for text in ("is not writable", "search index", "stopped publishing"):
-        assert text in response.text
-    assert "anna" not in response.text
-    assert (await read_metrics(node))["coopnode_ready"] == 0
 
 
 async def test_write_failure_names_disk_or_database(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -108,10 +94,3 @@ async def test_untrusted_proxy_is_reported_to_the_operator(node: RunningNode) ->
     (reason,) = await MetricsCollector(node.node, traffic, probe).list_warnings()
     assert "proxy at 10.88.0.1" in reason
     assert await probe.get_unready_reasons() == [], "the public readiness check does not mention it"
-
-
-async def test_event_loop_lag_is_measured(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("coopnode.node.server.monitoring.request_metrics.LAG_SAMPLE_INTERVAL_S", 0.001)
-    while not (await read_metrics(node))["coopnode_event_loop_lag_seconds_count"]:
-        pass  # each request yields to the event loop
-    assert (await read_metrics(node))["coopnode_event_loop_lag_seconds_sum"] >= 0

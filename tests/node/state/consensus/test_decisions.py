@@ -19,7 +19,14 @@ from coopnode.protocol.governance.state import ACTIVE, DORMANT, EXPELLED, LEFT, 
 from coopnode.protocol.governance.statements import FINAL
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.protocol.p2p.items import ItemKind
-from tests.support.dashboard import get_tasks
+from tests.node.state.consensus.deciding_coop import (
+    FIVE,
+    NAMES,
+    YES,
+    five_members,
+    get_parameter_versions,
+    get_statuses,
+)
 from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.rpc import rpc
 from tests.support.voting import (
@@ -37,31 +44,12 @@ from tests.support.voting import (
     sync_all,
 )
 
+__all__ = ["five_members"]
+
+
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 
-NAMES = ("anna", "bert", "cora", "dora", "emil", "fine", "gina", "hans")
-FIVE = NAMES[:5]
-YES = dict.fromkeys(FIVE, "yes")
 HOUR_MS = 3_600_000
-
-
-@pytest.fixture
-def five_members(net: InMemoryCoop) -> InMemoryCoop:
-    net.create_coop(*FIVE)
-    return net
-
-
-def get_statuses(net: InMemoryCoop, name: str) -> set[str]:
-    """Return the distinct statuses that online nodes report for a member."""
-    return {get_coop_state(net, observer).members[net[name].member_id].status for observer in net.get_online_names()}
-
-
-def get_parameter_versions(net: InMemoryCoop, value: str) -> set[tuple[object, int]]:
-    """Return the distinct (value, slot) pairs that online nodes have for a policy parameter."""
-    return {
-        (parameter.value, parameter.slot)
-        for parameter in (get_coop_state(net, name).policy_entries[value] for name in net.get_online_names())
-    }
 
 
 # Policy parameters
@@ -307,31 +295,3 @@ def test_double_vote_of_a_finalized_slot_survives_a_restart(net: InMemoryCoop, m
 
 
 # Long absence
-
-
-def test_member_offline_for_a_year_catches_up_from_blocks(five_members: InMemoryCoop) -> None:
-    five_members.publish_listings("emil", {"rye": "Rye bread"})
-    five_members.stop("emil")
-    others = {name: "yes" for name in FIVE if name != "emil"}
-    for month in range(12):
-        run_poll(
-            five_members,
-            others,
-            title=f"Month {month}",
-            effect={"kind": "set_parameter", "name": "fee_bp", "value": 10 + month},
-        )
-        five_members.clock.tick(30 * 24 * 60)
-    five_members.run_operation("bert", rpc(RotateKey))
-    advance_time(five_members, 2)
-    five_members.start("emil")
-    sync_all(five_members)
-    assert get_parameter_versions(five_members, "fee_bp") == {
-        (21, get_coop_state(five_members).policy_entries["fee_bp"].slot)
-    }
-    assert (five_members["emil"].phase, get_statuses(five_members, "emil")) == (PublisherPhase.READY, {DORMANT})
-    assert "Restore my voting rights" in get_tasks(five_members["emil"].context)
-    five_members.run_operation("emil", rpc(ReactivateMembership))
-    run_poll(five_members, YES)
-    assert five_members["anna"].get_titles(five_members["emil"]) == {"rye": "Rye bread"}
-    assert_chain_consistent(five_members)
-    assert_quiescent(five_members)

@@ -6,36 +6,18 @@ from typing import Any
 
 import pytest
 
-from coopnode.common.errors import NodeError
-from coopnode.modules.succession import operations as succession
-from coopnode.modules.succession.rpc_schemas import CreateSuccessor
 from coopnode.node.governance.operator_alerts import get_alerts
-from coopnode.node.state.context import NodeContext
-from coopnode.protocol.governance import invitation, statements, versions
+from coopnode.protocol.governance import statements, versions
 from coopnode.protocol.p2p.items import ItemKind
-from tests.support.members import InMemoryCoop, decode_statement, set_initial_policy
+from tests.node.state.consensus.activation import ACTIVATION, outdated
+from tests.support.members import InMemoryCoop, decode_statement
 from tests.support.reconvening import NAMES, call_reconvene
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, heal_network, open_poll, run_poll
 
+__all__ = ["outdated"]
+
+
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
-
-ACTIVATION = {"kind": "set_parameter", "name": "rules_version", "value": 2}
-
-
-@pytest.fixture
-def outdated(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> set[str]:
-    """Found the co-op, and return the names of the nodes with the old software."""
-    names = {"emil"}
-    commit = NodeContext.commit
-
-    def commit_with_version(context: NodeContext, *args: Any, **options: Any) -> Any:
-        monkeypatch.setattr(versions, "SUPPORTED_VERSION", 1 if context.config.name in names else 2)
-        return commit(context, *args, **options)
-
-    monkeypatch.setattr(NodeContext, "commit", commit_with_version)
-    set_initial_policy(monkeypatch, {"decryption_ms": 20_000, "rules_version": 1})
-    net.create_coop(*NAMES[:5])
-    return names
 
 
 def restart_emil(net: InMemoryCoop) -> None:
@@ -111,18 +93,3 @@ def test_node_left_behind_follows_suspension_and_expulsion(net: InMemoryCoop) ->
     assert get_standing() == (True, True)
     run_poll(net, ballots, effect={"kind": "expel", "member": dora.hex()})
     assert get_standing() == (False, False)
-
-
-@pytest.mark.usefixtures("outdated")
-def test_node_left_behind_cannot_move_to_a_successor_with_the_new_rules(
-    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    run_poll(net, {"anna": "yes"}, effect=ACTIVATION)
-    code = invitation.parse_invitation(net.create_invitation("anna"))
-    scheduled = []
-    monkeypatch.setattr(
-        "coopnode.modules.succession.handover.schedule_handover", lambda _, genesis, __: scheduled.append(genesis)
-    )
-    net.run_operation("anna", succession.create_successor, CreateSuccessor())
-    with pytest.raises(NodeError, match="rules version 2"):
-        net.run_operation("emil", succession.join_successor, scheduled[0], code)

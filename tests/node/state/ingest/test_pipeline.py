@@ -32,11 +32,11 @@ from tests.support.members import (
     InMemoryCoop,
     MemberNode,
     corrupt_signature,
-    seeded_random_bytes,
     sign_contact,
     sign_head,
     sign_statement,
 )
+from tests.support.randomness import seeded_random_bytes
 from tests.support.rpc import rpc
 
 HEAD = ItemKind.HEAD

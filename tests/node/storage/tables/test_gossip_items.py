@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from coopnode.node.storage import Database, Transaction, open_database
 from coopnode.protocol.p2p.items import ItemKind
-from tests.support.members import HYPOTHESIS_SETTINGS
+from tests.support.randomness import HYPOTHESIS_SETTINGS
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 

@@ -19,7 +19,7 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY, SubtreeSummary
 from coopnode.protocol.limits import CHUNK_ENTRIES, MAX_CHUNK_BYTES, MAX_VALUE_BYTES
 from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement
-from tests.support.members import HYPOTHESIS_SETTINGS
+from tests.support.randomness import HYPOTHESIS_SETTINGS
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch]
 

@@ -23,7 +23,7 @@ from coopnode.shop.imports.formats.exporters.google_merchant import is_in_stock
 from coopnode.shop.imports.models import ImportedListing, ImportedStockLevel
 from tests.support.import_files import read_listings
 from tests.support.imported_listings import encode_records
-from tests.support.members import HYPOTHESIS_SETTINGS
+from tests.support.randomness import HYPOTHESIS_SETTINGS
 
 SHOP = ExportSeller("Mill & Söhne", "ab" * 20, "http://mill.example", 1_800_000_000_000)
 SPECIAL_CHARACTERS = "=+-@'\\,;|>:<&\"\t\n\r%#{}[]éß€漢＝. 0aB"

@@ -32,7 +32,7 @@ from coopnode.shop.invoices.settings import load_confirmed_settings, save_invoic
 from tests.support.companies import create_company
 from tests.support.web_harness import LocalCoop
 
-SOURCE_DIR = Path(__file__).parents[3] / "coopnode"
+SOURCE_DIR = Path(__file__).parents[2] / "coopnode"
 CONNECTS = re.compile(
     r"ClientSession\(|(?<![.\w])(?<!def )open_client\(|post_request\(|aiosmtplib\.send\(|Minio\(|StripeClient\("
     r"|(create|open)_connection\(|HTTPS?Connection\(|urlopen\(|ClientNetwork\("

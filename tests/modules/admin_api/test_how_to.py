@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from coopnode.shop.webhooks.webhooks import EVENT_TYPES
+from tests.modules.admin_api.api_shop import serve_shop
 from tests.shop.webhooks.deliveries import add_endpoint, share_clock
-from tests.shop.webhooks.shop import serve_shop
 from tests.support.order_environment import OrderEnvironment
 from tests.support.web_harness import wait_until
 from tests.support.webhooks import WebhookInbox

@@ -33,8 +33,9 @@ from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.support.backups import get_sheet, write_file, write_old_file
-from tests.support.members import seeded_random_bytes, sign_head
+from tests.support.members import sign_head
 from tests.support.order_environment import CUSTOMER, FLOUR, OrderEnvironment, create_environment
+from tests.support.randomness import seeded_random_bytes
 from tests.support.rpc import rpc
 
 pytestmark = [pytest.mark.slow, pytest.mark.batch, pytest.mark.on_file]

@@ -25,7 +25,7 @@ from coopnode.node.server.control_operations import ControlOperations
 from coopnode.node.server.shutdown import ShutdownController
 from coopnode.node.state.rpc import mutation
 from coopnode.shop.taxes.rpc_schemas import ListTaxRates, SetTaxRate, TaxRateRow
-from tests.shop.webhooks.shop import serve_shop
+from tests.modules.admin_api.api_shop import serve_shop
 from tests.support.admin_session import start_session
 from tests.support.order_environment import OrderEnvironment, create_environment
 

@@ -12,7 +12,7 @@ import pytest
 
 from tests.support.web_harness import LocalCoop, running_node
 
-MONITORING = Path(__file__).resolve().parents[4] / "examples" / "monitoring"
+MONITORING = Path(__file__).resolve().parents[3] / "examples" / "monitoring"
 MONITORING_DOCS = MONITORING.parents[1] / "docs" / "operators" / "monitoring.md"
 DASHBOARD = json.loads((MONITORING / "dashboard.json").read_text("utf-8"))
 

@@ -13,8 +13,8 @@ from coopnode.node.runtime import node_runtime
 from coopnode.node.storage import Transaction
 from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.shop.webhooks.rpc_schemas import AddWebhook
+from tests.modules.admin_api.api_shop import ApiShop
 from tests.shop.moderation.reports import REPORT
-from tests.shop.webhooks.shop import ApiShop
 from tests.support.admin_session import log_in_admin
 from tests.support.guest_browser import GuestBrowser, member_ids
 from tests.support.jobs import run_due_jobs

@@ -11,6 +11,10 @@ import pytest
 from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.feeds.writeback.tables import RETENTION_MS, FeedSaleStatus, FeedSaleTable
 from coopnode.node.storage import Database, Transaction, open_database
+from tests.node.storage.conftest import engine
+
+__all__ = ["engine"]
+pytestmark = pytest.mark.parametrize("engine", ["sqlite", "postgresql"], indirect=True)
 
 
 @pytest.fixture

@@ -1,0 +1,37 @@
+"""The admin pages for API tokens, and the API reference."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS
+from coopnode.modules.admin_api.rpc_schemas import ListApiTokens
+from coopnode.node.server.api.endpoints import list_endpoints
+from coopnode.shop.webhooks.rpc_schemas import ListWebhooks
+from tests.shop.site.admin_shop import coop, member, node
+from tests.support.admin_session import AdminSession
+from tests.support.web_harness import LocalCoop, RunningNode
+from tests.support.webhooks import inbox
+
+__all__ = ["coop", "inbox", "member", "node"]
+
+
+pytestmark = pytest.mark.slow
+
+
+async def test_secrets_need_fresh_authentication(member: AdminSession, node: RunningNode, coop: LocalCoop) -> None:
+    coop.clock.ahead_ms += 3_600_000
+    await member.post_form("/admin/tokens", name="Thief", scopes="orders:read")
+    await member.post_form("/admin/webhooks", name="Thief", url="https://evil.example", events="order.*")
+    assert (await node.node.execute(ListApiTokens())).tokens == []
+    assert (await node.node.execute(ListWebhooks())).endpoints == []
+
+
+async def test_reference_lists_every_endpoint_without_dead_links(node: RunningNode) -> None:
+    page = (await node.get("/api-reference")).text
+    for endpoint in (*list_endpoints(), *ADMIN_ENDPOINTS):
+        assert f"<code>{endpoint.method} {endpoint.openapi_path}</code></h3>" in page
+    assert set(re.findall('href="#([^"]+)"', page)) <= set(re.findall('id="([^"]+)"', page))
+    assert not re.search('(src|href)="(https?:)?//', page)

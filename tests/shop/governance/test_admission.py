@@ -1,0 +1,60 @@
+"""An admission by vote, from the command line to the dashboard."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.support.dashboard import get_tasks
+from tests.support.members import InMemoryCoop
+from tests.support.network_runner import NetworkCliRunner, create_cli_runners
+from tests.support.voting import advance_time, run_poll
+
+pytestmark = pytest.mark.slow
+NAMES = ("anna", "bert", "carl")
+YES = dict.fromkeys(NAMES, "yes")
+
+
+@pytest.fixture
+def members(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> dict[str, NetworkCliRunner]:
+    return dict(zip(NAMES, create_cli_runners(net, monkeypatch, *NAMES), strict=True))
+
+
+def submit_application(net: InMemoryCoop, name: str) -> None:
+    """Add an applicant who is not admitted automatically."""
+    net.create_member(name)
+    net.join(name, net.create_invitation("anna"))
+    advance_time(net, 2)
+
+
+def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
+    anna, bert, _ = members.values()
+    assert anna.run_ok("coop", "applications") == "0 applications.\n"
+    assert "Unknown criterion" in anna.run_failing("coop", "attest", "bert", "local")
+    for name, value in (("criterion_local", "Is it near?"), ("attesters", 1), ("admission", "vote")):
+        run_poll(net, YES, effect={"kind": "set_parameter", "name": name, "value": value})
+    submit_application(net, "dora")
+    assert get_tasks(net["anna"].context)["Applicants"] == 1
+    output = anna.run_ok("coop", "applications")
+    assert "dora" in output
+    assert "local" in output
+    assert "--admit" in output
+    assert "You cannot attest for yourself" in anna.run_failing(
+        "coop", "attest", anna.run_json("status")["member"], "local"
+    )
+    assert "Adopted criteria: local" in anna.run_failing("coop", "attest", "dora", "fresh")
+    confirmation = bert.run_ok("coop", "attest", "dora", "local", "--reason", "I know the place")
+    assert confirmation.startswith("Attested for dora until ")
+    assert confirmation.endswith(": Is it near?\n")
+    advance_time(net, 2)
+    assert anna.run_json("coop", "applications")["applications"][0]["unmet_criteria"] == []
+    poll = anna.run_ok("vote", "propose", "Admit Dora", "--admit", "dora", "--closes", "3s").splitlines()[-1]
+    advance_time(net, 1)
+    for member in members.values():
+        member.run_ok("vote", "cast", poll, "yes")
+    advance_time(net)
+    assert anna.run_ok("coop", "applications") == "0 applications.\n"
+    assert [entry["criteria"] for entry in anna.run_json("coop", "roster")["members"]][-1] == ["local"]
+    assert "Applicants" not in get_tasks(net["anna"].context)
+    assert "Revoked your attestation for" in bert.run_ok(
+        "coop", "attest", net["dora"].member_id.hex(), "local", "--until", "0"
+    )
