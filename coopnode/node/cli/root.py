@@ -76,8 +76,9 @@ class RootGroup(click.Group):
         owners = find_owners([name for names in topics.values() for name in names])
         width = max(map(len, owners))
         for topic, names in topics.items():
+            installed = [name for name in names if name in owners]  # the shop may be absent
             with formatter.section(topic):
-                formatter.write_dl([(name.ljust(width), owners[name].commands[name].summary) for name in names])
+                formatter.write_dl([(name.ljust(width), owners[name].commands[name].summary) for name in installed])
         if topics is EVERYDAY_COMMANDS:
             formatter.write_paragraph()
             formatter.write_text("`coopnode help --all` lists all commands.")
