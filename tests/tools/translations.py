@@ -106,6 +106,7 @@ ERROR_SOURCES = (
     "coopnode/node/p2p/reconnect.py",
     "coopnode/shop",
     "coopnode/node/server/api/catalog.py",
+    "coopnode/node/server/api/images.py",
     "coopnode/node/server/middleware",
     "coopnode/node/server/services",
 )

@@ -18,11 +18,12 @@ from coopnode.modules.guides.brands import operations as brands
 from coopnode.modules.guides.rpc_schemas import GetGuide, ListGuides
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.server.api import catalog
+from coopnode.node.server.api.images import NOT_FOUND_MESSAGE, YEAR_S
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.office_records import EDITOR
 from coopnode.protocol.durations import HOUR_S
-from coopnode.shop.products.image_proxy import NOT_FOUND_MESSAGE, YEAR_S, ImageProxy
+from coopnode.shop.products.image_proxy import ImageProxy
 from coopnode.shop.site.admin.auth import AdminAuth
 from coopnode.shop.site.rendering import render_page
 

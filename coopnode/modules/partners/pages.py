@@ -16,6 +16,7 @@ from coopnode.modules.partners.rpc_schemas import PartnerView
 from coopnode.modules.partners.service import DEADLINE_S, MAX_RESULTS, PartnerService, TextQuery, list_active_partners
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.server.api.catalog import parse_listing_path
+from coopnode.node.server.api.images import NOT_FOUND_MESSAGE, create_image_response
 from coopnode.node.server.headers import mark_private
 from coopnode.node.server.middleware import fair_queue
 from coopnode.node.server.middleware.rate_limit import ClientRateLimiter, get_client_key
@@ -23,7 +24,7 @@ from coopnode.node.server.request_bodies import read_posted_form
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.server.services.listing_lookup import require_listing
 from coopnode.protocol.durations import HOUR_S
-from coopnode.shop.products.image_proxy import NOT_FOUND_MESSAGE, ImageProxy, create_image_response
+from coopnode.shop.products.image_proxy import ImageProxy
 from coopnode.shop.site import csrf
 from coopnode.shop.site.rendering import render_page
 

@@ -14,10 +14,10 @@ from yarl import URL
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.image_processing import resize_image
 from coopnode.node.runtime import map_servers
+from coopnode.node.server.api.images import create_image_response
 from coopnode.node.server.middleware.rate_limit import ClientRateLimiter, get_client_key
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage.image_store import MB, ImageStore
-from coopnode.shop.products.image_proxy import create_image_response
 from coopnode.shop.products.maps import MAX_ZOOM, TILE_PX
 
 REFRESH_INTERVAL_MS = 30 * 86_400_000

@@ -9,11 +9,12 @@ from aiohttp import web
 from coopnode.common.image_processing import LARGE_SIZE_PX, THUMBNAIL_SIZE_PX
 from coopnode.modules.storefronts import views
 from coopnode.node.governance import guide_markup
+from coopnode.node.server.api.images import YEAR_S
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import HOUR_S
-from coopnode.shop.products.image_proxy import YEAR_S, ImageProxy
+from coopnode.shop.products.image_proxy import ImageProxy
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:

@@ -6,6 +6,7 @@ MANIFEST = Manifest(
     "coopnode.node.server",
     routes={
         "api.catalog": ["/api/v1/listings", "/api/v1/members", "/api/v1/proved", "/api/v1/rfqs", "/api/v1/status"],
+        "api.images": ["/images"],
         "api.products": ["/api/v1/categories", "/api/v1/products", "/api/v1/suggestions"],
         "api.streams": ["/api/v1/changes", "/api/v1/export"],
         "api.governance": [
@@ -19,5 +20,5 @@ MANIFEST = Manifest(
             "/api/v1/votes.ics",
         ],
     },
-    tunnel_routes=["api.catalog", "api.products"],
+    tunnel_routes=["api.catalog", "api.images", "api.products"],
 )

@@ -11,7 +11,6 @@ MANIFEST = Manifest(
         "pages.sitemap": ["/opensearch.xml", "/robots.txt", "/sitemap"],
         "image_proxy": ["/image", "/logo"],
     },
-    tunnel_routes=["image_proxy"],
     admin_routes={
         "admin.inventory": ["/admin/stock"],
         "admin.product_editor": ["/admin/stock"],

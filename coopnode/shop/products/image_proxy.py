@@ -24,26 +24,19 @@ from coopnode.common.image_processing import (
     get_image_version,
     resize_image,
 )
-from coopnode.node.catalog.visibility import load_visibility
 from coopnode.node.p2p.image_fetcher import ImageFetcher
 from coopnode.node.server.api import catalog
+from coopnode.node.server.api.images import NOT_FOUND_MESSAGE, YEAR_S, create_image_response, find_original
 from coopnode.node.server.services.container import WebServices
-from coopnode.node.state import own_records
 from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.image_store import MB, ImageStore
-from coopnode.protocol.catalog.head import StreamId
-from coopnode.protocol.catalog.records import LISTING
-from coopnode.protocol.durations import DAY_S, HOUR_S
-from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.protocol.durations import HOUR_S
 
 SIZES = {"small": THUMBNAIL_SIZE_PX, "medium": CARD_SIZE_PX, "large": LARGE_SIZE_PX}
-YEAR_S = 365 * DAY_S
-IMAGE_CONTENT_TYPE = "image/webp"
 MAX_CONCURRENT_RESIZES = 2
 """Decoding takes tens of milliseconds of CPU time, and large images use a lot of memory."""
 MAX_IMAGE_INDEX = 31
-NOT_FOUND_MESSAGE = "Image not found."
 OriginalFetcher = Callable[[bytes, str], Awaitable[bytes | None]]
 """Replaces `ImageProxy.fetch_original`. It must check the hash, because the cache is shared."""
 _HASH = re.compile(r"[0-9a-f]{64}")
@@ -73,15 +66,6 @@ class ImageProxy:
         if not source:
             raise NotFoundError(NOT_FOUND_MESSAGE)
         return create_image_response(await self._get_resized(member_id, source, size_px, fetch), max_age_s)
-
-    def find_original(self, digest: str) -> tuple[bytes, bytes | None]:
-        """Return the member on this machine who has an image, and the image, or None."""
-        if (data := self._store.get_own_image(digest)) is None:
-            for service in self._node.services:
-                for member_id, data_dir in service.list_hosted_members().items():
-                    if (data := ImageStore(data_dir.images).get_own_image(digest)) is not None:
-                        return member_id, data
-        return self._node.context.member_id, data
 
     async def _get_resized(self, member_id: bytes, source: str, size_px: int, fetch: OriginalFetcher | None) -> bytes:
         """Return a resized image, from the cache if possible. Raises NotFoundError."""
@@ -121,7 +105,7 @@ class ImageProxy:
             return await self._fetcher.fetch_from_url(member_id, source, MAX_IMAGE_BYTES)
         if not _HASH.fullmatch(source):
             return None
-        _, local = await asyncio.to_thread(self.find_original, source)
+        _, local = await asyncio.to_thread(find_original, self._node, source)
         return local or await self._fetcher.fetch_from_member(member_id, source)
 
 
@@ -129,28 +113,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the image routes."""
     node = services.node
     images = services.get(ImageProxy)
-
-    async def get_original(request: web.Request) -> web.Response:
-        """Return an image of this member or one of its tenants by SHA-256. Used by other nodes."""
-        digest = request.match_info["hash"]
-        member_id, data = await asyncio.to_thread(images.find_original, digest)
-        if data is None or await node.read(is_on_hold, member_id, bytes.fromhex(digest)):
-            raise NotFoundError(NOT_FOUND_MESSAGE)
-        return create_image_response(data, YEAR_S)
-
-    def is_on_hold(tx: Transaction, member_id: bytes, digest: bytes) -> bool:
-        """Return whether a member is not shown, or the encoded record of a held listing contains the hash."""
-        context = node.context
-        visibility = load_visibility(tx, node.context)
-
-        def read_listing(key: bytes) -> bytes | None:
-            if member_id == context.member_id:
-                return own_records.get_own_record(tx, context, LISTING, key)
-            return tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), LISTING, key)
-
-        return not visibility.shows_member(member_id) or any(
-            digest in (read_listing(sku.encode()) or b"") for sku in visibility.list_hidden_skus(member_id)
-        )
 
     async def get_listing_image(request: web.Request) -> web.Response:
         """Return a listing's image number `n`, counted from 0, in size `small`, `medium` or `large`."""
@@ -176,13 +138,5 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             raise NotFoundError(NOT_FOUND_MESSAGE)
         return await images.respond(member_id, digest, THUMBNAIL_SIZE_PX, YEAR_S)
 
-    yield web.get("/images/{hash}", get_original)
     yield web.get("/image/{member}/{sku:.*}", get_listing_image)
     yield web.get("/logo/{member}/{hash}", get_logo)
-
-
-def create_image_response(data: bytes, max_age_s: int) -> web.Response:
-    """Return a WebP image that anyone may cache for `max_age_s` seconds."""
-    cache_control = f"public, max-age={max_age_s}" + (", immutable" if max_age_s == YEAR_S else "")
-    headers = {"Cache-Control": cache_control, "Content-Security-Policy": "default-src 'none'; sandbox"}
-    return web.Response(body=data, content_type=IMAGE_CONTENT_TYPE, headers=headers)
