@@ -24,15 +24,26 @@ PARALLEL := --numprocesses=$(WORKERS) --dist=worksteal $(if $(CI),--durations=25
 # A test that runs at low priority may get no CPU time for minutes.
 BATCH_TIMEOUT := --timeout=1500
 PROTOCOL_TESTS := tests/protocol tests/conformance/vectors
+# What `make test` runs. Each test file declares its marks; pyproject.toml explains them.
+QUICK := quick and not (slow or batch or long or all_parts)
+# Every test that CI runs is one of these two.
+BATCH := batch and not asyncio and not long
+REALTIME := (asyncio or not batch) and not long
+
+EVERYDAY_TARGETS := demo run test check format translations docs test-all bench clean
+DESCRIBE_TARGETS := sed -n 's/^\([a-z0-9-]*\):.*\#\# \(.*\)/  make \1 \t\2/p' $(firstword $(MAKEFILE_LIST)) | expand -t 28
 
 .PHONY: help
-help: ## list the targets
-	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(firstword $(MAKEFILE_LIST)) | expand -t 28
+help:
+	@echo 'Everyday targets:'
+	@for target in $(EVERYDAY_TARGETS); do $(DESCRIBE_TARGETS) | grep "^  make $$target "; done
+	@printf '\nOther targets:\n'
+	@$(DESCRIBE_TARGETS) | grep -v $(foreach target,$(EVERYDAY_TARGETS),-e '^  make $(target) ')
 
 # Setup
 
 .PHONY: venv
-venv: $(VENV)/installed-test ## create .venv with coopnode and the development tools
+venv: $(VENV)/installed-test $(VENV)/installed-dev ## create .venv with coopnode and the development tools
 
 # The suffix is `runtime` or the name of an extra. Each stamp is a copy of the setup.cfg that was installed, so a
 # changed modification time alone does not reinstall anything. Modules are compiled when first imported, which
@@ -66,28 +77,41 @@ demo: $(VENV)/installed-runtime ## run a local co-op of five shops until Ctrl-C 
 run: $(VENV)/installed-runtime ## run your own node (ARGS='--port 8421')
 	@$(BIN)/coopnode run $(ARGS)
 
-# Checks that CI runs. Each test file declares its marks; pyproject.toml explains them.
+# Checks that CI runs
 
 .PHONY: test
-test: lint typecheck ## lint, types, test vectors and tests of every layer (under five minutes)
-	$(PYTEST) $(PARALLEL) -m 'not slow and not batch and not long' $(ARGS)
+test: $(VENV)/installed-test ## quick tests of every part, and an order between real nodes (a few minutes)
+	$(PYTEST) $(PARALLEL) --files-marked=quick -m '$(QUICK)' $(ARGS)
+
+.PHONY: check
+check: lint typecheck ## run the linters and the type checker
 
 # Tests of real processes mostly wait. The batch tests use that idle time, at a priority too low to delay them.
 .PHONY: test-all
-test-all: venv ## the tests that `make test` leaves out, including protocol coverage (half an hour)
+test-all: venv ## the tests that `make test` leaves out, including protocol coverage (up to an hour)
 	@mkdir -p build
-	@nice -n 15 $(MAKE) --no-print-directory coverage test-batch >build/test-batch.log 2>&1 & \
-	$(MAKE) --no-print-directory --keep-going test-realtime test-stories test-wheel; status=$$?; \
+	@nice -n 15 $(MAKE) --no-print-directory coverage test-node-batch test-batch >build/test-batch.log 2>&1 & \
+	$(MAKE) --no-print-directory --keep-going test-node test-realtime test-stories test-wheel; status=$$?; \
 	wait $$! || status=$$?; cat build/test-batch.log; exit $$status
 
 .PHONY: test-realtime
-test-realtime: venv ## the slow tests that use real timers, sockets or processes
-	$(PYTEST) $(PARALLEL) -m 'slow and (asyncio or not batch) and not long' $(PROTOCOL_TESTS:%=--ignore=%) \
-		-o cache_dir=.pytest_cache/realtime $(ARGS)
+test-realtime: venv ## the tests that may use real timers, sockets or processes
+	$(PYTEST) $(PARALLEL) -m '$(REALTIME) and not standalone and not ($(QUICK))' $(PROTOCOL_TESTS:%=--ignore=%) \
+		-o cache_dir=.pytest_cache/$@ $(ARGS)
 
 .PHONY: test-batch
 test-batch: venv ## the slow tests that only compute
-	$(PYTEST) $(PARALLEL) $(BATCH_TIMEOUT) -m 'batch and not asyncio and not long' $(ARGS)
+	$(PYTEST) $(PARALLEL) $(BATCH_TIMEOUT) -m '$(BATCH) and not standalone' $(ARGS)
+
+STANDALONE_PYTEST = .ci/without-shop "$(abspath $(BIN))/python" -m pytest -o cache_dir="$(CURDIR)/.pytest_cache/$@"
+
+.PHONY: test-node
+test-node: venv ## the node's real-time tests and the README's example, without the shop and the modules
+	$(STANDALONE_PYTEST) $(PARALLEL) -m '$(REALTIME) and not all_parts' tests/e2e/test_readme.py tests/node $(ARGS)
+
+.PHONY: test-node-batch
+test-node-batch: venv ## the node's batch tests, without the shop and the modules
+	$(STANDALONE_PYTEST) $(PARALLEL) $(BATCH_TIMEOUT) -m '$(BATCH) and not all_parts' tests/node $(ARGS)
 
 .PHONY: test-stories
 test-stories: venv ## buy and sell on PostgreSQL and as a hosted member
@@ -97,6 +121,7 @@ test-stories: venv ## buy and sell on PostgreSQL and as a hosted member
 .PHONY: test-wheel
 test-wheel: ## rehearse `make release` in build/wheel
 	@$(PYTHON) -m tests.tools.release build/wheel
+
 .PHONY: lint
 lint: venv ## check style, formatting and import contracts
 	$(BIN)/ruff check --quiet .
@@ -138,12 +163,11 @@ test-long: venv ## large simulations and exhaustive variants of unit tests (a qu
 
 .PHONY: test-postgres
 test-postgres: venv ## the unit, end-to-end and browser tests on PostgreSQL (an hour and a half)
-	$(PYTEST) $(PARALLEL) --postgresql -m 'not long' tests/node tests/shop tests/modules tests/e2e tests/browser $(ARGS)
+	$(PYTEST) $(PARALLEL) --postgresql -m 'not long' tests/common tests/node tests/shop tests/modules tests/e2e tests/browser $(ARGS)
 
 .PHONY: test-hosted
 test-hosted: venv ## the admin's tests as a hosted member (five minutes)
-	$(PYTEST) $(PARALLEL) --hosted -m 'not long' tests/shop/*/test_admin.py \
-		$(patsubst %,tests/shop/site/test_%.py,access_control admin_pages features forms page_states settings terminal_parity) $(ARGS)
+	$(PYTEST) $(PARALLEL) --hosted --files-marked=also_hosted -m 'also_hosted and not long' $(ARGS)
 
 .PHONY: test-image
 test-image: venv ## build and smoke-test the container image (requires root, debootstrap and buildah)

@@ -33,7 +33,7 @@ def test_every_extra_for_operators_is_locked() -> None:
     parser = configparser.ConfigParser()
     parser.read(dependencies.ROOT / "setup.cfg", "utf-8")
     extras = {**parser["options.extras_require"], "build": "setuptools>=77"}
-    for extra in extras.keys() - {"docs", "fuzz", "test"}:
+    for extra in extras.keys() - {"dev", "docs", "fuzz", "test"}:
         packages = dependencies.read_lock_file(dependencies.ROOT / "requirements" / f"{extra}.lock")
         assert all(package.hashes for package in packages), extra
         pinned = {package.name: package.version for package in packages}
