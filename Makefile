@@ -116,7 +116,8 @@ test-node-batch: venv ## the node's batch tests, without the shop and the module
 .PHONY: test-stories
 test-stories: venv ## buy and sell on PostgreSQL and as a hosted member
 	$(PYTEST) $(PARALLEL) --postgresql tests/e2e/test_checkout.py tests/browser/test_company_story.py $(ARGS)
-	$(PYTEST) $(PARALLEL) --hosted tests/shop/orders/test_admin.py tests/shop/invoices/test_admin.py $(ARGS)
+	$(PYTEST) $(PARALLEL) --hosted tests/shop/orders/test_admin.py tests/shop/invoices/test_admin.py \
+		tests/modules/rfqs/test_buy_again.py $(ARGS)
 
 .PHONY: test-wheel
 test-wheel: ## rehearse `make release` in build/wheel

@@ -5,7 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 
 import aiohttp
-import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.node.governance.rpc_schemas import CreateProposal
@@ -14,8 +13,6 @@ from tests.browser.page_checks import check_page
 from tests.support.liveness import create_settled_coop, wait_for_connections
 from tests.support.network import run_cluster
 from tests.support.web_harness import RunningNode
-
-pytestmark = pytest.mark.slow
 
 
 async def test_member_is_led_from_the_warning_to_the_way_on(page: Page, tmp_path: Path) -> None:

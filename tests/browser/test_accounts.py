@@ -19,8 +19,6 @@ from tests.browser.page_checks import check_page
 from tests.support.admin_session import new_login_token
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def coop(tmp_path: Path) -> Iterator[LocalCoop]:

@@ -16,7 +16,7 @@ from tests.e2e.shop_process import ShopProcess, create_coop, start_all
 from tests.e2e.web_forms import launch_new_node
 from tests.system.network import find_free_port
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 
 async def log_in(browser: Browser, shop: ShopProcess) -> Person:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from urllib.parse import parse_qsl
 
-import pytest
 from playwright.async_api import Page, expect
 
 from tests.browser.login import AUTHENTICATOR
@@ -13,8 +12,6 @@ from tests.shop.buyers.account_shop import GIL, coop, shop
 from tests.shop.notifications.parcel_order import order_by_parcel, set_up_seller
 from tests.support.buyer_browser import BuyerBrowser, find_path, take_emails
 from tests.support.web_harness import RunningNode
-
-pytestmark = pytest.mark.slow
 
 __all__ = ["coop", "shop"]
 

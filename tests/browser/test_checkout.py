@@ -23,8 +23,6 @@ from tests.support.rpc import rpc
 from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, wait_until
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 async def shops(tmp_path: Path) -> AsyncIterator[list[RunningNode]]:

@@ -34,8 +34,6 @@ from tests.support.rpc import rpc
 from tests.support.sample_coop import product_records, profile_record
 from tests.support.web_harness import LocalCoop, MemberNode, RunningNode
 
-pytestmark = pytest.mark.slow
-
 ADA = "ada@canteen.example"
 RITA = "rita@canteen.example"
 COMPANY = "Harbor Canteen GmbH"

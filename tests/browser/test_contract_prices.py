@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
 from playwright.async_api import Page, expect
 
 from tests.browser.login import log_in
@@ -12,8 +11,6 @@ from tests.browser.page_checks import check_page, expand_details
 from tests.modules.trade_accounts.contract_shop import GTIN, shop, sign_in_company
 from tests.support.spreadsheets import write_ods
 from tests.support.web_harness import RunningNode
-
-pytestmark = pytest.mark.slow
 
 __all__ = ["shop"]
 

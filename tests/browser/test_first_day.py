@@ -16,7 +16,7 @@ from tests.browser.setup_steps import Person, enter_details, finish_setup
 from tests.e2e.servers import MailServer
 from tests.support.photos import get_phone_photo
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 
 async def open_task(baker: Person, name: str) -> None:

@@ -16,8 +16,6 @@ from tests.modules.goal_rooms.room_environment import RoomEnvironment, create_en
 from tests.support.admin_session import log_in_as
 from tests.support.served_members import serve_member
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def room_coop(tmp_path: Path) -> Iterator[RoomEnvironment]:

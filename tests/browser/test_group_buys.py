@@ -19,7 +19,7 @@ from tests.browser.shop_network import ShopNetwork
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 MEMBERS = ("Wholesale", "Corner Shop", "Bakery", "Cafe", "Canteen", "Deli")
 PRODUCTS = ("Olive oil", "Rice", "Lentils", "Pasta", "Oats", "Sugar", "Salt", "Tea", "Coffee", "Soap")
 """Sold in cases of ten. A piece of the first costs 1.00, of the second 2.00, and so on."""

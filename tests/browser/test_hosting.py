@@ -14,7 +14,7 @@ from tests.browser.page_checks import check_page
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_until
 from tests.support.photos import make_image
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 
 
 @pytest.fixture

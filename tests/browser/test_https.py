@@ -16,7 +16,7 @@ from tests.browser.conftest import CHROMIUM, OFFLINE_FLAGS
 from tests.e2e.shop_process import ShopProcess, wait_until, write_stock_csv
 from tests.support.pebble import TERMS_URL, PebbleAuthority, running_pebble
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.timeout(300)
 
 
 @pytest.fixture

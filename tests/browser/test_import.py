@@ -4,15 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
 from playwright.async_api import Page, expect
 
 from tests.browser.login import log_in
 from tests.browser.page_checks import check_page
 from tests.modules.trade_accounts.contract_shop import shop
 from tests.support.web_harness import RunningNode
-
-pytestmark = pytest.mark.slow
 
 __all__ = ["shop"]
 

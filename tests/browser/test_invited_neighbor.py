@@ -13,7 +13,7 @@ from tests.browser.setup_steps import Person, enter_details, finish_setup
 from tests.e2e.servers import MailServer
 from tests.support.web_harness import wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 PASSWORD = "kiln walnut harbor violet"
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
 from playwright.async_api import Browser, Page, expect
 
 from coopnode.shop.legal.rpc_schemas import SetLegalText
@@ -12,8 +11,6 @@ from tests.browser.page_checks import PHONE, check_page
 from tests.shop.cart.guest_shop import shop as shop
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode
-
-pytestmark = pytest.mark.slow
 
 ENTRIES = {
     "Name": "Gil Guest",

@@ -16,8 +16,6 @@ from tests.support.order_environment import OrderEnvironment
 from tests.support.photos import make_png
 from tests.support.served_members import serve_member
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def market(tmp_path: Path) -> Iterator[OrderEnvironment]:

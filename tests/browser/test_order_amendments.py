@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.shop.cart import checkout
@@ -15,8 +14,6 @@ from tests.browser.page_checks import check_page
 from tests.shop.orders.amending import stock_shop
 from tests.support.order_environment import ADDRESS, create_environment
 from tests.support.served_members import serve_member
-
-pytestmark = pytest.mark.slow
 
 TOKEN = "t" * 28
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.node.state import own_records
@@ -14,8 +13,6 @@ from tests.browser.page_checks import check_page
 from tests.shop.treasury.treasury_coop import appoint_treasurer
 from tests.support.order_environment import create_environment
 from tests.support.served_members import serve_member
-
-pytestmark = pytest.mark.slow
 
 
 async def test_treasurer_divides_a_rebate(page: Page, tmp_path: Path) -> None:

@@ -29,8 +29,6 @@ from tests.support.web_harness import RunningNode, wait_until
 __all__ = ["coop", "peer_node", "shop"]
 
 
-pytestmark = pytest.mark.slow
-
 MAX_PAGE_BYTES = 100_000
 """Maximum uncompressed size of a page with all its resources."""
 MAX_ADMIN_PAGE_BYTES = 150_000

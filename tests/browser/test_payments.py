@@ -34,8 +34,6 @@ from tests.support.sample_coop import create_default_coop
 from tests.support.stripe_server import API_KEY, StripeServer, running_stripe
 from tests.support.web_harness import RunningNode, wait_until
 
-pytestmark = pytest.mark.slow
-
 IBAN = "DE89370400440532013000"
 
 

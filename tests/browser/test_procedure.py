@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
-import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.node.governance.procedure.rpc_schemas import AmendProposal
@@ -15,8 +14,6 @@ from tests.browser.page_checks import check_layout, check_page
 from tests.browser.sample_shop import coop, peer_node, shop
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode, wait_until
-
-pytestmark = pytest.mark.slow
 
 __all__ = ["coop", "peer_node", "shop"]
 

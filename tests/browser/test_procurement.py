@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qs
 
-import pytest
 from aiohttp import web
 from playwright.async_api import Page, expect
 
@@ -20,8 +19,6 @@ from tests.support.buyer_browser import BuyerBrowser, enable_email
 from tests.support.companies import create_company
 from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node
-
-pytestmark = pytest.mark.slow
 
 
 async def sign_in_to_company(page: Page, shop: RunningNode) -> None:

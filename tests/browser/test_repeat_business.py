@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 
-import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.node.inventory.rpc_schemas import AddListing
@@ -19,8 +18,6 @@ from tests.support.buyer_browser import find_path, take_emails
 from tests.support.guest_browser import member_ids
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode
-
-pytestmark = pytest.mark.slow
 
 __all__ = ["coop", "shop"]
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
 from playwright.async_api import Browser, Page, expect
 
 from coopnode.modules.rfqs.rpc_schemas import AddRfq, ListRfqs
@@ -14,8 +13,6 @@ from tests.browser.login import log_in_seller
 from tests.browser.page_checks import PHONE, check_layout, check_page, expand_details
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
-
-pytestmark = pytest.mark.slow
 
 
 async def test_member_posts_and_responds_to_requests_on_a_phone(browser: Browser, tmp_path: Path) -> None:

@@ -15,8 +15,6 @@ from tests.browser.page_checks import PHONE, check_layout, check_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
-pytestmark = pytest.mark.slow
-
 MAX_TAPS = 7
 MAX_TAB_PRESSES = 40
 GUEST = {

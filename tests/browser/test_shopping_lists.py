@@ -13,8 +13,6 @@ from tests.browser.page_checks import PHONE, check_page, expand_details
 from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import RunningNode, running_node
 
-pytestmark = pytest.mark.slow
-
 SHOPPING_LIST = "2 kg wheat flour\nM8x40 bolts x 60\nprinter toner"
 
 

@@ -19,7 +19,7 @@ from tests.browser.page_checks import check_page
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
 from tests.support.cli_runner import NodeCli
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600), pytest.mark.on_file]
+pytestmark = [pytest.mark.timeout(600), pytest.mark.on_file]
 THIEFS_IBAN = "DE02120300000000202051"
 
 

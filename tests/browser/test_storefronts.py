@@ -22,8 +22,6 @@ from tests.support.sample_coop import create_default_coop
 from tests.support.served_members import serve_member
 from tests.support.web_harness import RunningNode
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 async def network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:

@@ -31,7 +31,6 @@ from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop
 
 pytestmark = [
-    pytest.mark.slow,
     pytest.mark.timeout(600),
     pytest.mark.skipif(not shutil.which("hledger"), reason="hledger is not installed"),
 ]

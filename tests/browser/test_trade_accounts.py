@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
@@ -12,8 +11,6 @@ from tests.browser.page_checks import check_page
 from tests.modules.companies.company_shop import ADA, PATH, coop, open_checkout, set_up_company, shop
 from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.web_harness import RunningNode
-
-pytestmark = pytest.mark.slow
 
 __all__ = ["coop", "shop"]
 

@@ -18,7 +18,7 @@ from tests.browser.page_checks import check_page, expand_details
 from tests.browser.setup_steps import ROOT, Person, enter_details, finish_setup
 from tests.e2e.web_forms import launch_new_node
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 
 @pytest.fixture

@@ -19,8 +19,6 @@ from tests.browser.conftest import INSECURE_HOST
 from tests.protocol.offer_cases import OfferCase, offer_cases
 from tests.support.web_harness import LocalCoop, Record, RunningNode, listing_record, running_node, stock_record
 
-pytestmark = pytest.mark.slow
-
 ROOT = Path(__file__).resolve().parents[2]
 BREAD = "rye/1 kg"
 CASES = {case.name: case for case in offer_cases()}

@@ -14,7 +14,7 @@ from tests.browser.page_checks import DESKTOP, PHONE, check_page
 from tests.support.cli_runner import wait_for_exit
 from tests.support.demo import start_demo
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 WANTED = (
     *("wheat flour", "rye flour", "bread", "oats"),
     *("bolt", "wood screw", "washer"),

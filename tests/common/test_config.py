@@ -13,6 +13,8 @@ from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
 from tests.support.randomness import HYPOTHESIS_SETTINGS
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture(autouse=True)
 def _clear_environment(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -13,6 +13,8 @@ import pytest
 from coopnode.common.data_dir import DataDirectory, get_default_data_dir, read_runtime_info, write_durably
 from coopnode.common.errors import NodeError
 
+pytestmark = pytest.mark.quick
+
 
 def test_wrong_account_error_names_the_right_account(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "service").mkdir()

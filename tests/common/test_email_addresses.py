@@ -6,6 +6,8 @@ import pytest
 
 from coopnode.common.email_addresses import normalize_email
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("text", "expected"),

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.common.environment import Environment
 from tests.support.randomness import seeded_random_bytes
+
+pytestmark = pytest.mark.quick
 
 
 def test_random_integer_covers_inclusive_range() -> None:

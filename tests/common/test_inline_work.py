@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import asyncio
 
+import pytest
+
 from coopnode.common.inline_work import InlineRunner, require_thread
 from tests.support.inline_work import runs_inline
+
+pytestmark = pytest.mark.quick
 
 
 async def test_slow_work_moves_to_threads_for_a_while() -> None:

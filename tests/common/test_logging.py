@@ -10,6 +10,8 @@ import pytest
 
 from coopnode.common import logging as logging_module
 
+pytestmark = pytest.mark.quick
+
 
 def make_error_record(text: str) -> logging.LogRecord:
     """Return a log record for an exception caused by user input."""

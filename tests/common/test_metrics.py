@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.common.metrics import HistogramMetric, MetricFamily, render_metrics
+
+pytestmark = pytest.mark.quick
 
 
 def test_series_renders_help_type_and_escaped_values() -> None:

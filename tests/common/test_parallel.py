@@ -9,6 +9,8 @@ import pytest
 
 from coopnode.common.parallel import check_in_parallel
 
+pytestmark = pytest.mark.quick
+
 
 def test_one_check_runs_on_each_core(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 3)

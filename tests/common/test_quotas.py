@@ -12,6 +12,9 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.quotas import ClientUsage, Quota, RecentUsage
 
+pytestmark = pytest.mark.quick
+
+
 QUOTA = Quota(total=2_000, per_client=100)
 HOUSEHOLD = [f"2001:0db8:0001:01{subnet:02x}" for subnet in range(256)]
 

@@ -9,6 +9,8 @@ import pytest
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("parse", "codes", "invalid"),

@@ -12,6 +12,9 @@ from coopnode.protocol.catalog.records import LISTING, PROFILE, STOCK
 from coopnode.protocol.catalog.replica_modes import ReplicaMode, accept_all_collections
 from coopnode.protocol.catalog.trie import SubtreeSummary
 
+pytestmark = pytest.mark.quick
+
+
 ME = bytes(20)
 ANNA = b"a" * 20
 BERT = b"b" * 20

@@ -5,8 +5,12 @@ from __future__ import annotations
 import unicodedata
 from pathlib import Path
 
+import pytest
+
 import coopnode
 from coopnode.common.unicode import normalize_unicode
+
+pytestmark = pytest.mark.quick
 
 
 def test_long_ordinary_text_is_normalized_as_usual() -> None:

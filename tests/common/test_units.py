@@ -10,6 +10,8 @@ from coopnode.common import units
 from coopnode.common.units import BaseUnit
 from coopnode.protocol import fields
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("word", "code", "factor"),

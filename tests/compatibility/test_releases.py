@@ -23,7 +23,7 @@ from tests.compatibility.contract import ContractComparison, build_contracts, dr
 from tests.compatibility.freeze import PASSPHRASE, RELEASES
 from tests.support.cli_runner import NodeCli
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 every_release = pytest.mark.parametrize("release", sorted(RELEASES.iterdir()), ids=lambda path: path.name)
 
 

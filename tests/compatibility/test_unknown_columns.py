@@ -27,7 +27,7 @@ from tests.support.backups import get_sheet, restore_file, write_file
 from tests.support.migrations import pending_migrations
 from tests.support.order_environment import OrderEnvironment, create_environment
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 SAVE_SCENTED_ORDER = """
 from pathlib import Path
 from coopnode.node.storage import open_database

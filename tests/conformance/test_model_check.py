@@ -9,7 +9,7 @@ import pytest
 
 from tests.conformance import model_check
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 RUNS = model_check.read_model_runs()
 FAST_RUNS = [run for run in RUNS if run.seconds < 1]

@@ -18,7 +18,7 @@ from coopnode.node.cli import main
 from tests.support.cli_runner import wait_for_exit, wait_until
 from tests.support.demo import start_demo
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e]
+pytestmark = pytest.mark.e2e
 
 
 def read_node_pids(directory: Path) -> list[int]:

@@ -31,7 +31,7 @@ from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for
 from tests.e2e.web_forms import FormClient
 from tests.system.network import find_free_port
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
 def start_hub_coop(make_shop: ShopMaker, hub: ShopProcess | None = None) -> list[ShopProcess]:

@@ -20,7 +20,7 @@ from tests.browser.page_checks import check_page
 from tests.e2e.proposals import pass_proposals, policy_change
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(600)]
 PRODUCTS = {  # seller: title, gross price, tax rate, commission rate
     "mill": ("Bread flour", 1_070, 700, 1_000),
     "tools": ("Baking pan", 11_900, 1_900, 1_000),

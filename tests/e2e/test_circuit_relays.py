@@ -19,7 +19,7 @@ from tests.e2e.orders import INITIAL_STOCK, add_stock, get_stock_quantity, place
 from tests.e2e.proposals import wait_for_proposal_state
 from tests.e2e.shop_process import ShopProcess, start_all, wait_for_sync, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
 PORT = 8420
 CUT_OFF_TEXT = "has been cut off from the co-op since"
 ADMIN_PAGE_SCRIPT = """

@@ -23,7 +23,7 @@ import pytest
 from tests.e2e.nginx import find_free_port
 from tests.e2e.shop_process import wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(900)]
 ROOT = Path(__file__).resolve().parents[2]
 IMAGE_DIRECTORIES = ("/source", "/opt/coopnode", "/data")
 """Paths in the image, remapped under the test's temporary directory."""

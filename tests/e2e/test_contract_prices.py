@@ -21,7 +21,7 @@ from tests.support.network import wait_until
 from tests.support.partial_replicas import NAILS, get, run_shops
 from tests.support.web_harness import RunningNode
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 
 async def test_buyer_only_member_on_a_light_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -11,7 +11,7 @@ import pytest
 
 from tests.faults.attacks import MAX_EXTRA_MB, run_attacks
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 
 @pytest.mark.on_file  # polls the database files to time replication

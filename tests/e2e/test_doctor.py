@@ -9,7 +9,7 @@ import pytest
 
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_same_roots
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 
 @pytest.mark.on_file

@@ -18,7 +18,7 @@ import pytest
 from tests.e2e.fault_proxy import LinkConditions, PartitionMode, ProxyNetwork, find_connection_owner
 from tests.e2e.shop_process import wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 
 class EchoServer:

@@ -13,7 +13,7 @@ from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state,
 from tests.e2e.web_forms import log_in
 from tests.support import interop
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
 StartShop = Callable[[str], ShopProcess]
 
 

@@ -15,7 +15,7 @@ from tests.faults.full_disk import (
     unblock_writes,
 )
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.on_file]
+pytestmark = [pytest.mark.e2e, pytest.mark.on_file]
 
 
 def test_node_recovers_from_file_size_limit(tmp_path: Path) -> None:

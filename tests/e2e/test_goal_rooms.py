@@ -19,7 +19,7 @@ from tests.browser.conftest import browser as browser  # Shared with the browser
 from tests.e2e.orders import wait_for_relays
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 CANARY = "the key lies under the seventh flour sack"
 GOODS = {"solar": ("Solar panel 430 W", 20_000), "heat": ("Heat pump for hot water", 90_000)}
 StartShops = Callable[..., list[ShopProcess]]

@@ -11,7 +11,7 @@ from tests.e2e.fault_proxy import PartitionMode, ProxyNetwork
 from tests.e2e.proposals import open_proposal, pass_proposal, wait_for_proposal_state
 from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
 
 
 def wait_for_same_state(shops: list[ShopProcess]) -> dict[str, Any]:

@@ -9,7 +9,7 @@ import pytest
 from tests.e2e.orders import wait_for_relays
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_for_sync, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 OIL = {"title": "Olive oil, 12 bottles", "price_minor": 6_100, "currency": "EUR", "tax_bp": 700}
 BOTTLES = {"cora": 4, "dora": 3, "emil": 2}
 

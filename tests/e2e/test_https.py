@@ -18,7 +18,7 @@ from tests.e2e.servers import MailServer
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_until, write_stock_csv
 from tests.support.pebble import DOWNLOAD_SCRIPT, LOCALHOST, TERMS_URL, PebbleAuthority, running_pebble
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
 @pytest.fixture

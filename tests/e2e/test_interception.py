@@ -25,7 +25,7 @@ from tests.e2e.network_checks import add_listing, assert_no_misbehavior, count_s
 from tests.e2e.orders import add_stock, wait_for_order_sync
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
 ROOT = Path(__file__).resolve().parents[2]
 PORT = 8420
 DISCOUNT = "harvest-rebate"

@@ -9,7 +9,7 @@ import pytest
 
 from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_for_sync, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 
 
 @pytest.mark.parametrize("has_disk", [False, True])

@@ -12,7 +12,7 @@ import pytest
 
 from tests.support.cli_runner import NodeCli
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 DEFERRED_MODULES = (
     *("jinja2", "sqlite_utils", "segno", "stdnum", "aiosmtplib", "opening_hours", "prometheus_client"),

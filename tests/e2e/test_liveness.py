@@ -11,7 +11,7 @@ import pytest
 from tests.e2e.proposals import open_proposal, pass_proposal, wait_for_proposal_state
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
 StartShop = Callable[[str], ShopProcess]
 
 

@@ -31,7 +31,7 @@ from tests.e2e.network_checks import (
 )
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 PORT = 8420
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples" / "proxy"
 StartOnHosts = Callable[..., tuple[list[ShopProcess], list[VirtualHost]]]

@@ -16,7 +16,7 @@ from tests.e2e.network_checks import (
 )
 from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_for_sync, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 LOSSY_LINK = LinkConditions(delay_s=0.2, loss=0.05, retransmit_s=0.4)
 """5% packet loss and 200 ms each way. The sender detects a loss after one round trip."""
 

@@ -14,7 +14,7 @@ from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.node.storage.engines import open_read_only
 from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_for_same_roots, wait_until, write_stock_csv
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
 def find_free_port() -> int:

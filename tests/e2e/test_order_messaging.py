@@ -20,7 +20,7 @@ from tests.e2e.orders import (
 )
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
 def test_order_reaches_offline_seller_and_survives_buyer_crash(

@@ -10,7 +10,7 @@ import pytest
 
 from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_until, write_stock_csv
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 StartShop = Callable[[str], ShopProcess]
 
 

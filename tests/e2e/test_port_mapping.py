@@ -16,7 +16,7 @@ from coopnode.protocol.governance import statements
 from tests.e2e.namespaces import MINIUPNPD, MINIUPNPD_SKIP_REASON, VirtualBridge, VirtualHost, get_skip_reason
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 PORT = 8420
 TIMEOUT_S = 120
 MappingProtocol = Literal["pcp", "nat-pmp", "upnp"]

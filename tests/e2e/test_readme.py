@@ -14,7 +14,7 @@ import pytest
 
 from benchmarks.coop_builder import find_free_ports
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 README = Path(__file__).parents[2] / "README.md"
 CONDITIONS = (
     "curl -f http://127.0.0.1:8420/healthz",

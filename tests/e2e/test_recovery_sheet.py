@@ -12,7 +12,7 @@ import pytest
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_for_sync, wait_until
 from tests.support.cli_runner import NodeCli
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 INIT = ("init", "--name", "anna", "--port", "0")
 
 

@@ -21,7 +21,7 @@ from tests.e2e.shop_process import (
     write_stock_csv,
 )
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 StartShop = Callable[[str], ShopProcess]
 
 

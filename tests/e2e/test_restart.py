@@ -13,7 +13,7 @@ from tests.e2e.background_load import background_load, wait_for_responses
 from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_until, write_stock_csv
 from tests.e2e.socket_activation import SocketActivatedShop
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
 def set_up_catalog(shop: ShopProcess, tmp_path: Path) -> None:

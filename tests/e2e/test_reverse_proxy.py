@@ -30,7 +30,7 @@ from tests.e2e import nginx
 from tests.e2e.nginx import LOCALHOST, find_free_port
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples" / "proxy"
 HOSTNAMES = ("shop.example", "bakery.example")
 REQUESTS_PER_MINUTE = 12

@@ -14,7 +14,7 @@ from tests.e2e.versioned_shop import VersionedShop, hold_vote, search_and_order
 from tests.support.cli_runner import NodeCli
 from tests.support.next_release import NEXT_RULES, build_next_release
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from tests.support import lying_trustee
 from tests.support.belenios import assert_belenios_accepts
 from tests.support.secret_coop import start_teller_coop, wait_for_state
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(900)]
 NAMES = ("anna", "bert", "carl", "dora", "emil", "fred", "gina")
 
 

@@ -11,7 +11,7 @@ import pytest
 from coopnode.common.data_dir import DataDirectory
 from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
 def sell(shop: ShopProcess, quantity: int) -> str:

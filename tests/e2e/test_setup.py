@@ -13,7 +13,7 @@ from coopnode.common.config import load_config
 from tests.e2e.shop_process import ShopProcess, wait_until
 from tests.e2e.web_forms import FormClient, launch_new_node
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = pytest.mark.e2e
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ from tests.e2e.servers import pebble as pebble
 from tests.e2e.shop_process import ShopProcess, wait_until
 from tests.support.pebble import LOCALHOST, TERMS_URL, PebbleAuthority
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
 def fetch(pebble: PebbleAuthority, domain: str, path: str = "/") -> tuple[int, str]:

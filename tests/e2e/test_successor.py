@@ -18,7 +18,7 @@ from tests.e2e.orders import INITIAL_STOCK, add_stock, get_stock_quantity, place
 from tests.e2e.proposals import pass_proposal
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_for_sync, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(420)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(420)]
 
 
 def count_voters(shop: ShopProcess) -> int:

@@ -19,7 +19,7 @@ from tests.e2e.orders import wait_for_relays
 from tests.e2e.proposals import pass_proposals, policy_change
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 SPONSOR = "Harbour Bank"
 
 

@@ -9,7 +9,7 @@ import pytest
 from tests.e2e.orders import INITIAL_STOCK, add_stock, get_stock_quantity, place_order, wait_for_order_sync
 from tests.e2e.shop_process import ShopProcess, count_yes_no, create_coop, get_proposal_state, wait_for_sync, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.quick]
 
 
 def test_listing_order_and_ballot_reach_the_other_node(start_shop: Callable[[str], ShopProcess]) -> None:

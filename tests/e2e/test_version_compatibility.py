@@ -17,7 +17,7 @@ from tests.e2e.versioned_shop import VersionedShop, hold_vote, search_and_order
 from tests.support.cli_runner import NodeCli
 from tests.support.next_release import FUTURE_COLLECTION, build_next_release
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
 @pytest.fixture(scope="module")

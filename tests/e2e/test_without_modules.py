@@ -21,7 +21,7 @@ from tests.support import interop
 from tests.support.order_environment import INVOICE_SETTINGS
 
 ROOT = Path(__file__).resolve().parents[2]
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(400), pytest.mark.on_file]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), pytest.mark.on_file]
 StartShops = Callable[..., list[ShopProcess]]
 
 

@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-import pytest
-
 from tests.faults.availability import OutageRecord, RequestSample, summarize_outages
-
-pytestmark = pytest.mark.slow
 
 
 def test_summary_reports_worst_of_several_outages() -> None:

@@ -21,8 +21,6 @@ from tests.support.fork_server import run_forked
 from tests.support.monitoring import read_metrics
 from tests.support.web_harness import wait_until
 
-pytestmark = pytest.mark.slow
-
 ESSENTIAL_TASKS = {"gossip ingest", "search index", "message delivery", "jobs", "notifications"}
 """Those that `HonestNode.check` depends on."""
 SUPERVISORS = {"serve", "rerun_on_change"}

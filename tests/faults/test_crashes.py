@@ -16,10 +16,7 @@ from tests.faults.suite import SuiteBudget
 from tests.faults.workloads import PublishedHeads
 from tests.support.members import InMemoryCoop, sign_head
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif(shutil.which("gcc") is None, reason="gcc is required to build the I/O recorder"),
-]
+pytestmark = pytest.mark.skipif(shutil.which("gcc") is None, reason="gcc is required to build the I/O recorder")
 BUDGET_SECONDS = 150
 """Generous, so that the point limit ends the run."""
 

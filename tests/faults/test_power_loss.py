@@ -11,7 +11,6 @@ from tests.faults.power_loss import run_power_cuts
 from tests.faults.suite import SuiteBudget
 
 pytestmark = [
-    pytest.mark.slow,
     pytest.mark.batch,
     pytest.mark.skipif(shutil.which("gcc") is None, reason="gcc is required to build the I/O recorder"),
 ]

@@ -18,7 +18,7 @@ from coopnode.node.storage import StorageError, Transaction, integrity
 from tests.faults.disk_corruption import CORRUPTIONS, VICTIM, CoopSnapshot, Rng, diagnose, run_trial
 from tests.support.members import InMemoryCoop, make_environment, make_listing_row, open_member
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 
 
 @pytest.fixture(scope="module")

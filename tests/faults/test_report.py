@@ -11,8 +11,6 @@ import pytest
 from tests.faults import __main__
 from tests.faults.suite import GuaranteeResult, RegisteredSuite, SuiteBudget
 
-pytestmark = pytest.mark.slow
-
 
 def make_suite(*results: GuaranteeResult) -> RegisteredSuite:
     return RegisteredSuite("some", lambda _: list(results), 1)

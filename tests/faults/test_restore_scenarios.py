@@ -11,7 +11,7 @@ from coopnode.node.state import catalog_history
 from tests.faults import restores
 from tests.support.voting import assert_chain_consistent
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def test_members_recover_from_old_backups_and_clones(tmp_path: Path) -> None:

@@ -8,8 +8,6 @@ from benchmarks.simulator.parameters import apply_overrides
 from benchmarks.simulator.scenarios import chaos
 from tests.faults.simulation import build_chaos_parameters, run_scenario, summarize_convergence
 
-pytestmark = pytest.mark.slow
-
 
 def test_failed_scenario_reports_reproduction_command(monkeypatch: pytest.MonkeyPatch) -> None:
     parameters = apply_overrides(build_chaos_parameters(5), {"minutes": 0.1, "items": 5, "warmup_items": 5})

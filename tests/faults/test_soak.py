@@ -11,10 +11,7 @@ import pytest
 from tests.faults import soak
 from tests.faults.soak import RESTART_EVERY, ResourceHistory, SoakWorkload, find_leaks, sample_resources, start_coop
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif(sys.platform != "linux", reason="requires Linux /proc to count open files"),
-]
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="requires Linux /proc to count open files")
 
 
 LEAKY_SCRIPT = """

@@ -11,8 +11,6 @@ from tests.fuzz import runner
 from tests.fuzz.protocol_targets import FuzzCase, FuzzTarget, accept_all_signatures
 from tests.fuzz.runner import FUZZ_TARGETS, FuzzStats
 
-pytestmark = pytest.mark.slow
-
 
 def list_crashes(stats: FuzzStats) -> list[str]:
     """Return the failures other than slowness, which depends on machine load."""

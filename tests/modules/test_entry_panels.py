@@ -5,10 +5,14 @@ from __future__ import annotations
 from contextlib import closing
 from pathlib import Path
 
+import pytest
+
 from coopnode.node.inventory.rpc_schemas import AddListing
 from tests.support.admin_session import log_in_admin
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, running_node
+
+pytestmark = pytest.mark.quick
 
 
 async def test_pages_offer_unused_modules(tmp_path: Path) -> None:

@@ -21,7 +21,7 @@ from tests.shop.site.admin_shop import coop, member, node
 from tests.support.admin_session import AdminSession
 from tests.support.web_harness import RunningNode
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 
 __all__ = ["coop", "member", "node"]
 

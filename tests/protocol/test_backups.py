@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.protocol import backups
 from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
 from tests.conformance.reference.backups import op_backup_read
+
+pytestmark = pytest.mark.quick
 
 
 def test_reference_reads_a_wrapped_key() -> None:

@@ -11,6 +11,8 @@ from coopnode.protocol import decimals
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from tests.protocol.builders import raises_rejection
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("number", "encoded"), [("2.000", 2), ("1E+2", 100), ("0.350", "0.35"), ("1E-8", "0.00000001")]

@@ -34,6 +34,9 @@ from tests.protocol.messaging.sample_envelopes import SAMPLES
 from tests.protocol.messaging.sample_messages import PRIVATE_PART, make_message
 from tests.protocol.p2p.sample_messages import EXAMPLES
 
+pytestmark = pytest.mark.quick
+
+
 AUTHOR = make_member(1)
 CATALOG = MemoryCatalog({"listing": make_listings(40), "stock": {b"sku-1\0": b"\x80"}})
 HEAD = CATALOG.sign_head(AUTHOR)

@@ -40,6 +40,9 @@ from tests.protocol.builders import (
 from tests.protocol.governance.member_statements import make_attestation
 from tests.protocol.order_harness import BUYER, OrderHarness
 
+pytestmark = pytest.mark.quick
+
+
 AUTHOR = make_member(1)
 
 

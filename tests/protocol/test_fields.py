@@ -11,6 +11,9 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.validation import FieldValidator
 from tests.protocol.builders import raises_rejection
 
+pytestmark = pytest.mark.quick
+
+
 SHAPE = RejectionReason.WRONG_SHAPE
 RANGE = RejectionReason.OUT_OF_RANGE
 

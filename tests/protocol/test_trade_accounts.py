@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.protocol.errors import ProtocolError
 from tests.conformance.adapters.orders import op_trade_message
 from tests.conformance.vectors.trade_accounts import build_trade_account_vectors
+
+pytestmark = pytest.mark.quick
 
 
 def test_vectors() -> None:

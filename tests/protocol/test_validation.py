@@ -10,6 +10,9 @@ from coopnode.protocol import validation
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from tests.protocol.builders import raises_rejection
 
+pytestmark = pytest.mark.quick
+
+
 SHAPE = RejectionReason.WRONG_SHAPE
 RANGE = RejectionReason.OUT_OF_RANGE
 

@@ -19,7 +19,7 @@ from benchmarks.simulator.scheduler import SECOND
 from coopnode.protocol.p2p.messages import PongMessage
 from tests.support.scenario_checks import check_scenario
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 SEEDS = range(20)
 

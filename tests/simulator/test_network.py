@@ -13,7 +13,7 @@ from benchmarks.simulator.scheduler import SECOND, EventScheduler
 from coopnode.protocol.p2p import messages
 from coopnode.protocol.p2p.messages import PingMessage, PruneMessage
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 @dataclass

@@ -25,7 +25,7 @@ from coopnode.protocol.p2p.session import PeerSession
 from tests.simulator.violations.scenario import ALL_SCENARIOS
 from tests.support.scenario_checks import check_scenario
 
-pytestmark = [pytest.mark.long, pytest.mark.slow, pytest.mark.batch]
+pytestmark = [pytest.mark.long, pytest.mark.batch]
 
 Result = dict[str, Any]
 

@@ -6,7 +6,7 @@ import pytest
 
 from benchmarks.simulator.scheduler import LIVELOCK_EVENTS, MS, SECOND, EventScheduler, LivelockError
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def test_events_run_by_time_then_insertion_order() -> None:

@@ -13,7 +13,7 @@ from benchmarks.simulator.storage import MemoryTransaction, SharedItems, create_
 from coopnode.node.storage import Database, Transaction, open_database
 from coopnode.protocol.p2p.items import ItemKind
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 NONCE = b"8 bytes."
 

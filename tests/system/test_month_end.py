@@ -33,7 +33,7 @@ from tests.modules.trade_accounts.trade_environment import set_terms
 from tests.shop.orders.amending import amend
 from tests.support.order_environment import ADDRESS, OrderEnvironment, run
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 CUSTOMERS: list[dict[str, Any]] = [
     *({"shipping_address": address} for address in (BERLIN, PARIS, PARIS | ADDRESS)),

@@ -10,8 +10,6 @@ import pytest
 from tests.system.scenario import run_seed
 from tests.system.world import Accident, Hours, draw_world
 
-pytestmark = pytest.mark.slow
-
 SEED = 1595
 SHIFTS = 5
 

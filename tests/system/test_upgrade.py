@@ -8,8 +8,6 @@ import pytest
 
 from tests.system.upgrades import run_upgrade
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.e2e
 @pytest.mark.timeout(900)

@@ -14,7 +14,7 @@ from tests.conformance.einvoices import schematron
 from tests.modules.bills.billing_coop import PARTY, download, get_bill, issue, open_coop, pay, sell
 from tests.shop.treasury.treasury_coop import publish_all_accounts, set_policy
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 FRENCH = PARTY | {"country": "FR", "vat_id": "FR40303265045"}
 GERMAN = PARTY | {"vat_id": "DE811907980"}

@@ -13,7 +13,7 @@ from tests.modules.trade_accounts.trade_environment import load_invoice_file, se
 from tests.support.order_environment import create_environment
 from tests.support.rpc import rpc
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def test_monthly_invoice_with_mixed_rates_shipping_and_prepaid_credit(tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ import pytest
 from tests.conformance.einvoices import generator, schematron
 from tests.conformance.einvoices.generator import ORDER_COUNT
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 FEATURES = (
     *(f"<cbc:ID>{category}</cbc:ID>" for category in ("S", "Z", "E", "O", "AE", "K", "G")),

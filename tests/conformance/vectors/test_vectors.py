@@ -19,6 +19,9 @@ from tests.conformance import adapters, reference, spec
 from tests.conformance.vectors import builders, generate
 from tests.protocol import reference_tally
 
+pytestmark = pytest.mark.quick
+
+
 Vector = dict[str, Any]
 
 FILES: dict[str, dict[str, Any]] = {

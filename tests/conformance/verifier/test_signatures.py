@@ -24,8 +24,6 @@ from tests.protocol.crypto.ed25519_vectors import (
     load_published_vectors,
 )
 
-pytestmark = pytest.mark.slow
-
 KEY_VECTORS_FILE = Path(__file__).parents[3] / "protocol" / "vectors" / "keys.json"
 SignatureCase = tuple[str, str, str]
 

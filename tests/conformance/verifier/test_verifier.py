@@ -24,8 +24,6 @@ from tests.protocol.offer_cases import OfferCase, offer_cases
 __all__ = ["create_chain"]
 
 
-pytestmark = pytest.mark.slow
-
 VECTORS = HERE.parents[2] / "protocol" / "vectors"
 
 

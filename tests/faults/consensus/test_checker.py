@@ -15,7 +15,7 @@ from tests.faults.consensus.cluster import RunConfig
 from tests.faults.consensus.mutants import MUTANTS, ConsensusMutant, find_violation
 from tests.faults.consensus.reconvening import COVERAGE, ReconveneMutation, run_reconvene_batch
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 ROOT = Path(__file__).resolve().parents[3]
 FAST_MUTANTS = tuple(mutant for mutant in MUTANTS if mutant.runs < 10_000)

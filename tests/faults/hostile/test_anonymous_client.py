@@ -6,14 +6,11 @@ import asyncio
 import time
 from pathlib import Path
 
-import pytest
 from aiohttp import web
 
 from tests.faults.hostile.anonymous_client import AttackReport, HostileClient, attack
 from tests.faults.hostile.http_mutations import HttpInput
 from tests.modules.feeds.harness import serve_http
-
-pytestmark = pytest.mark.slow
 
 
 async def test_no_anonymous_request_stops_the_node(tmp_path: Path) -> None:

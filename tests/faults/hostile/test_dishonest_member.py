@@ -24,8 +24,6 @@ from tests.faults.hostile.member_attacks import SEARCHES
 from tests.faults.hostile.value_mutations import mutate
 from tests.support.partial_replicas import get, run_shops
 
-pytestmark = pytest.mark.slow
-
 ANSWER_ROUNDS = 40
 
 

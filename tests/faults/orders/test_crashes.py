@@ -14,7 +14,7 @@ from coopnode.node.storage import Database
 from coopnode.protocol.orders.transitions import OrderStatus
 from tests.faults.orders.market import SimulatedMarket, remove_templates
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 CRASH_POINT_STRIDE = 3
 """Each crash mode tests a different third of the transactions; testing all would take a minute."""

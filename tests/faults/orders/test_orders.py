@@ -16,7 +16,7 @@ from tests.faults.orders import __main__
 from tests.faults.orders.market import MarketInvariantError, SimulatedMarket, remove_templates
 from tests.faults.orders.state_machine import EVENT_COUNTS, OrderFaultMachine
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 @pytest.fixture(autouse=True, scope="module")

@@ -58,7 +58,7 @@ from tests.support.network import run_cluster, wait_until
 __all__ = ["patient_rounds", "shop"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 MARKED_BUYER = "Marked Buyer 4711"
 
 

@@ -47,7 +47,7 @@ from tests.support.network import LiveCluster, LiveNode, run_canary, run_cluster
 from tests.support.randomness import seeded_random_bytes
 from tests.support.stripe_server import API_KEY, running_stripe
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 
 SHEET = keystore.format_recovery_key(keystore.generate_keys(seeded_random_bytes("keys of anna"))[1])
 BUYER = {"name": "Marked Buyer 7f3a", "email": "marked-7f3a@buyer.example"}

@@ -41,8 +41,6 @@ from tests.support.sample_coop import create_default_coop
 from tests.support.smtp import FakeSmtpServer, mail_settings, smtp
 from tests.support.web_harness import HttpResponse, RunningNode, running_node
 
-pytestmark = pytest.mark.slow
-
 __all__ = ["coop", "harness", "node", "owner", "smtp"]
 
 HOUSEHOLD = [f"2001:db8:1:1{subnet:02x}::1" for subnet in range(256)]

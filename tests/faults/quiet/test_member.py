@@ -26,8 +26,6 @@ from tests.support.network import LiveCluster, wait_until
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, get_coop_state, get_sent_statements, sync_all
 
-pytestmark = pytest.mark.slow
-
 MEMBERS = ("anna", "bert", "mallory")
 
 

@@ -12,8 +12,6 @@ import pytest
 
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
 
-pytestmark = pytest.mark.slow
-
 EXAMPLES_DIR = Path(__file__).resolve().parents[3] / "examples" / "api"
 INTERPRETERS = {".sh": "sh", ".py": sys.executable, ".mjs": "node"}
 

@@ -8,8 +8,6 @@ from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS
 from coopnode.node.server.api.endpoints import list_endpoints
 from tests.fuzz.api.runner import EXCLUDED_OPERATIONS, fuzz_admin_api, run_schemathesis
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.slow
 async def test_api_conforms_to_openapi_schema(tmp_path: Path) -> None:

@@ -18,7 +18,7 @@ from tests.support.webhooks import inbox
 __all__ = ["coop", "inbox", "member", "node"]
 
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 
 
 async def test_secrets_need_fresh_authentication(member: AdminSession, node: RunningNode, coop: LocalCoop) -> None:

@@ -7,6 +7,8 @@ from decimal import Decimal
 from typing import Any
 from urllib.parse import quote
 
+import pytest
+
 from coopnode.modules.admin_api import schemas
 from coopnode.node.inventory.rpc_schemas import AddListing, GetInventoryItem, UpdateProducts
 from coopnode.protocol.catalog import records
@@ -15,6 +17,8 @@ from coopnode.shop.orders.rpc_schemas import EraseCustomerData
 from tests.modules.admin_api.api_shop import ApiShop, serve_shop
 from tests.shop.webhooks.shop import read_database
 from tests.support.order_environment import OrderEnvironment
+
+pytestmark = pytest.mark.quick
 
 
 async def get_quantities(shop: ApiShop) -> dict[str, Any]:

@@ -29,8 +29,6 @@ from tests.modules.admin_api.api_shop import serve_shop
 from tests.support.admin_session import start_session
 from tests.support.order_environment import OrderEnvironment, create_environment
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def market(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[OrderEnvironment]:

@@ -12,8 +12,6 @@ from tests.support.bank_files import ACCOUNT, camt, camt_entry, parse_valid_pain
 from tests.support.offline_cli import open_offline_cli
 from tests.support.order_environment import OrderEnvironment, create_environment
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def market(tmp_path: Path) -> Iterator[OrderEnvironment]:

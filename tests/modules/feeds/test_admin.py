@@ -17,8 +17,6 @@ from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def coop(tmp_path: Path) -> Iterator[LocalCoop]:

@@ -19,6 +19,9 @@ from tests.modules.feeds.harness import serve_http
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
+pytestmark = pytest.mark.quick
+
+
 BODY = b'{"id": 1, "name": "Bread"}'
 
 

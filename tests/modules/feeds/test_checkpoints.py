@@ -14,6 +14,9 @@ from coopnode.modules.feeds.checkpoints import (
 )
 from coopnode.modules.feeds.connector_protocol import FeedResponse
 
+pytestmark = pytest.mark.quick
+
+
 NOON_S = 1_767_268_800
 NOON = {"date": "Thu, 01 Jan 2026 12:00:00 GMT"}
 

@@ -15,8 +15,6 @@ from tests.modules.feeds.fake_woocommerce import KEYS, FakeWooCommerce, make_pro
 from tests.modules.feeds.harness import serve_http
 from tests.support.cli_runner import CSV_HEADER, VALID_CSV, NodeCli, wait_until
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

@@ -6,6 +6,11 @@ import re
 from pathlib import Path
 from typing import Any
 
+import pytest
+
+pytestmark = pytest.mark.quick
+
+
 PAGE = (Path(__file__).parents[3] / "docs" / "development" / "integrations.md").read_text("utf-8")
 
 

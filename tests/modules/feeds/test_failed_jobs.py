@@ -14,8 +14,6 @@ from coopnode.node.state.isolation import set_aside
 from coopnode.node.storage import open_database
 from tests.support.cli_runner import NodeCli
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.on_file
 def test_failed_job_is_listed_retried_and_discarded(tmp_path: Path) -> None:

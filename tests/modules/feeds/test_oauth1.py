@@ -4,7 +4,12 @@ from __future__ import annotations
 
 from urllib.parse import parse_qs
 
+import pytest
+
 from coopnode.modules.feeds.oauth1 import build_oauth_query
+
+pytestmark = pytest.mark.quick
+
 
 ADDRESS = "http://shop.test/wp-json/wc/v3/products?_fields=id,sku&search=caf%C3%A9+noir&per_page=1"
 

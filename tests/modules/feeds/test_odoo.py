@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.modules.feeds import odoo
 from coopnode.node.inventory.rpc_schemas import GetInventoryItem
 from tests.modules.feeds.fake_odoo import INITIAL_DATE, KEY, FakeOdoo, make_product, make_quant
 from tests.modules.feeds.harness import FeedHarness, serve_http
 from tests.support.rpc import rpc
+
+pytestmark = pytest.mark.quick
 
 
 async def test_products_are_read_with_free_quantity(member: FeedHarness) -> None:

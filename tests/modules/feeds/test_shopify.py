@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 from pathlib import Path
 
+import pytest
 from aiohttp import web
 
 from coopnode.modules.feeds.operations import build_feed_config
@@ -14,6 +15,9 @@ from coopnode.shop.imports.models import ImportedListing
 from tests.modules.feeds.fake_shopify import CLIENT_CREDENTIALS, MAIN, NORTH, FakeShopify, make_level, make_variant
 from tests.modules.feeds.harness import FeedHarness, run_conversation, serve_http
 from tests.support.import_files import read_listings
+
+pytestmark = pytest.mark.quick
+
 
 SHIRT = {"id": "gid://shopify/Product/1", "handle": "shirt", "title": "Shirt", "variantsCount": {"count": 2}}
 VARIANTS = [

@@ -16,6 +16,8 @@ from tests.support import interop
 from tests.support.shop_setup import priced
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node, stock_record
 
+pytestmark = pytest.mark.quick
+
 
 def get_path(farm: RunningNode) -> str:
     return f"/api/dfc/Enterprises/{farm.node.context.member_id.hex()}/SuppliedProducts"

@@ -29,8 +29,6 @@ from tests.support.rpc import rpc
 from tests.support.served_members import serve_member
 from tests.support.web_harness import RunningNode
 
-pytestmark = pytest.mark.slow
-
 ROOMS = "/admin/rooms"
 
 

@@ -16,6 +16,8 @@ from tests.support.calendars import parse_events
 from tests.support.rpc import rpc
 from tests.support.voting import open_poll
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture
 def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:

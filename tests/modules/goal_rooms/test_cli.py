@@ -12,8 +12,6 @@ from coopnode.modules.goal_rooms.operations import ROOM_ACTIONS
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 from tests.support.cli_runner import NodeCli
 
-pytestmark = pytest.mark.slow
-
 GUIDE_PATH = Path(__file__).parents[3] / "docs" / "buyers" / "goal-rooms.md"
 
 

@@ -16,7 +16,7 @@ from tests.modules.goal_rooms.room_environment import RoomEnvironment
 from tests.support.randomness import HYPOTHESIS_SETTINGS
 from tests.support.rpc import rpc
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 NAMES = ("bakery", "solar", "heat", "expert")
 MEMBERS = st.sampled_from(NAMES)

@@ -30,8 +30,6 @@ from tests.support.smtp import FakeSmtpServer, mail_settings, smtp
 from tests.support.web_harness import RunningNode, wait_until
 from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
 
-pytestmark = pytest.mark.slow
-
 __all__ = ["inbox", "smtp"]
 SECRETS = ("bakery", "Energy", "Halve", "price", "Gil")
 

@@ -13,6 +13,9 @@ from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from tests.modules.goal_rooms.room_environment import RoomEnvironment
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
+
 CANARY = "the margin is 41 percent"
 CONTENT = b"%PDF-1.7 " + CANARY.encode() + random.Random(0).randbytes(600_000)
 

@@ -12,6 +12,9 @@ from coopnode.modules.goal_rooms import parsing as room_parsing
 from coopnode.protocol.durations import DAY_MS
 from coopnode.shop.site.filters import FILTERS
 
+pytestmark = pytest.mark.quick
+
+
 DAY_MS = DAY_MS
 
 

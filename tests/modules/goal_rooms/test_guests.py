@@ -14,6 +14,8 @@ from coopnode.shop.notifications.tables.notifications import NotificationTable
 from tests.modules.goal_rooms.room_environment import RoomEnvironment, create_guest_room
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
 
 def open_guest_room(room_env: RoomEnvironment, **overrides: Any) -> Any:
     """Open a room between a guest of bakery and solar. Bakery itself is not a participant."""

@@ -27,7 +27,7 @@ from tests.modules.goal_rooms.raw_entries import get_chat, get_tips, send_entrie
 from tests.modules.goal_rooms.room_environment import RoomEnvironment, create_guest_room
 from tests.support.rpc import rpc
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 CANARY = "the oven is made of chocolate"
 

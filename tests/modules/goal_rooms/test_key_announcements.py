@@ -14,6 +14,8 @@ from tests.modules.goal_rooms.room_environment import RoomEnvironment
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
 
+pytestmark = pytest.mark.quick
+
 
 def get_announced_epochs(room_env: RoomEnvironment, name: str, room: str, member: str) -> Any:
     """Return the key rotations that a member has announced in a room, as seen by the named node."""

@@ -18,6 +18,8 @@ from tests.modules.goal_rooms.raw_entries import get_tips, send_entries
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_guest_room
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
 
 def test_goal_life_cycle_from_proposal_to_closing(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery", "solar", "heat", goal=GOAL)

@@ -11,6 +11,9 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import parse_money, parse_price_input, parse_quantity_input
 from coopnode.modules.goal_rooms import parsing, what_if_tables
 
+pytestmark = pytest.mark.quick
+
+
 NOW_MS = 1_798_804_800_000
 """2027-01-01 12:00 UTC."""
 

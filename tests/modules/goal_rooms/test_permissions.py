@@ -16,7 +16,7 @@ from tests.support.web_harness import RunningNode
 __all__ = ["coop", "node", "owner"]
 
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 
 
 async def test_public_pages_offer_only_what_the_user_may_do(node: RunningNode) -> None:

@@ -19,8 +19,6 @@ from coopnode.node.cli.context import CliContext
 from coopnode.node.runtime.registry import get_operation
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.modules.goal_rooms.rpc_schemas import WriteTestimonial
 from tests.modules.goal_rooms.room_environment import GOAL, create_environment
 from tests.modules.goal_rooms.testimonial_builders import make_testimonial_record, sign_testimonial
@@ -10,6 +12,8 @@ from tests.support.html_pages import HOSTILE_TEXT, parse_page
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.web_harness import MemberNode, running_node
+
+pytestmark = pytest.mark.quick
 
 
 async def test_published_testimonials_are_public(net: InMemoryCoop) -> None:

@@ -11,6 +11,9 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.modules.goal_rooms.what_if_tables import RowResult, evaluate_table
 from tests.modules.goal_rooms.room_environment import RoomEnvironment
 
+pytestmark = pytest.mark.quick
+
+
 ESTIMATES = (("x", "-2 | 1 | 3"), ("price", "10 | 20 | 90"), ("y", "1 | 2 | 4"), ("demand", "1000 - 10 * price"))
 
 

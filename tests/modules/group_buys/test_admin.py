@@ -17,8 +17,6 @@ from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, MemberNode, RunningNode, running_node
 
-pytestmark = pytest.mark.slow
-
 PATH = "/admin/group-buys"
 OIL = {"title": "Olive oil, case", "price_minor": 6_000, "currency": "EUR"}
 

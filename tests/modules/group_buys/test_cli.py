@@ -11,8 +11,6 @@ from tests.modules.group_buys import group_buy_environment
 from tests.modules.group_buys.group_buy_environment import GroupBuyEnvironment
 from tests.support.offline_cli import open_offline_cli
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def environment(tmp_path: Path) -> Iterator[GroupBuyEnvironment]:

@@ -44,7 +44,7 @@ from tests.support.module_hooks import list_obligations, without_hooks
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, get_coop_state, run_poll
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 DAY_MINUTES = 24 * 60
 

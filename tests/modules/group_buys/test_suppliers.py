@@ -33,7 +33,7 @@ from tests.support.offline_cli import open_offline_cli
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 NET = {"currency": "EUR", "tax_bp": 1_000, "tax_included": False}
 GOUDA = {"title": "Gouda", "price_minor": 2_000, "unit": "KGM", "quantity_step": 4, "weight_tolerance_bp": 1_000, **NET}

@@ -20,7 +20,7 @@ from coopnode.node.inventory.rpc_schemas import AddListing
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 LOAF = {"title": "Loaf", "brand": "valley bread", "category": ["Food", "Bread"]}
 

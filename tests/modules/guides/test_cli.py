@@ -9,8 +9,6 @@ import pytest
 from coopnode.node.governance import offices
 from tests.support.cli_runner import NodeCli
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

@@ -22,7 +22,7 @@ from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import run_poll
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 ELECT_EDITOR: dict[str, Any] = {"kind": "elect", "office": "editor", "candidates": ["anna"], "term_ms": 30 * DAY_MS}
 

@@ -17,6 +17,9 @@ from tests.support.html_pages import HOSTILE_TEXT, parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
+pytestmark = pytest.mark.quick
+
+
 PATH = "/admin/guides"
 TEXT = "Come in.\n\n## Boxes\n- [Sizes](https://boxes.example/a.pdf)\n![A box](https://boxes.example/b.png)"
 

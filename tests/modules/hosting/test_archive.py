@@ -22,8 +22,6 @@ from coopnode.shop.users.tables.sessions import SessionTable
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop
 
-pytestmark = pytest.mark.slow
-
 ENV = Environment()
 IMAGE_HASH = "0a" * 32
 

@@ -11,8 +11,6 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.runtime.archives.archive_encryption import ArchiveDecryptor, format_code, open_encryptor, parse_code
 
-pytestmark = pytest.mark.slow
-
 CODE = bytes(range(17))
 CHUNK_BYTES = 64 * 1024
 """Fixed by the age format."""

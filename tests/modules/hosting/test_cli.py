@@ -18,8 +18,6 @@ from coopnode.modules.hosting.tenants import (
 from coopnode.node.runtime.archives import archive
 from tests.support.cli_runner import NodeCli
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def host(tmp_path: Path) -> NodeCli:

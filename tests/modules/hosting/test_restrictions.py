@@ -25,7 +25,7 @@ from tests.modules.feeds.harness import serve_http
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, MemberNode, running_node
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 CSV = "sku,title,price\ns1,Salary,1.00\n"
 
 

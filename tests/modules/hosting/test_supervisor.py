@@ -21,8 +21,6 @@ from coopnode.modules.hosting.tenants import HostedTenant, TenantStatus
 from coopnode.node.state import keystore
 from tests.support.members import create_data_dir
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def supervisor(tmp_path: Path) -> TenantSupervisor:

@@ -20,8 +20,6 @@ from tests.support.imports import finish_import
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, MemberNode, listing_record
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def shop(tmp_path: Path) -> Iterator[MemberNode]:

@@ -10,8 +10,6 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.modules.hosting.tenants import HostedTenant, TenantRegistry, TenantStatus
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def registry(tmp_path: Path) -> TenantRegistry:

@@ -11,8 +11,6 @@ from coopnode.modules.hub.postgres import dsn
 from tests.support import postgres
 from tests.support.cli_runner import VALID_CSV, NodeCli
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

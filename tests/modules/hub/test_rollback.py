@@ -16,7 +16,7 @@ from tests.support import postgres
 __all__ = ["url"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 
 
 def test_newer_tables_survive_rollback_and_backup(tmp_path: Path, url: str) -> None:

@@ -36,8 +36,6 @@ from tests.support.admin_session import log_in_admin
 from tests.support.shop_setup import priced, set_config
 from tests.support.web_harness import LocalCoop, OffsetClock, running_node, wait_until
 
-pytestmark = pytest.mark.slow
-
 FAILED = "cannot be searched"
 
 

@@ -18,7 +18,6 @@ from tests.support.web_harness import running_node
 __all__ = ["shop"]
 
 
-pytestmark = pytest.mark.slow
 CORNER = "Corner Shop"
 
 

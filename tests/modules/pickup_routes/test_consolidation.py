@@ -34,7 +34,7 @@ from tests.support.module_hooks import list_obligations, without_hooks
 from tests.support.order_environment import CUSTOMER
 from tests.support.rpc import rpc
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 SHIPPING_TERMS = {"fee_minor": 590, "currency": "EUR"}
 BIKE = {"fee_minor": 200, "per_stop_minor": 100, "per_km_minor": 50, "currency": "EUR", "within_m": 10_000}

@@ -28,8 +28,6 @@ from tests.support.order_environment import CUSTOMER
 from tests.support.randomness import HYPOTHESIS_SETTINGS
 from tests.support.rpc import rpc
 
-pytestmark = pytest.mark.slow
-
 HUB_LOCATION = GeoPointE7(520_000_000, 130_000_000)
 ROUTE_POLICY = {
     "kind": "pickup_route",

@@ -17,6 +17,9 @@ from tests.support.members import InMemoryCoop
 from tests.support.places import PLACES_FILE, make_file
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
+
 LUCERNE = (470_500_000, 83_000_000)
 INNSBRUCK = (472_600_000, 114_000_000)
 

@@ -5,11 +5,15 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
+import pytest
 from aiohttp import HttpVersion10
 
 from coopnode.modules.prometheus.api import can_read_metrics
 from tests.support.monitoring import node, read_metrics, request_from
 from tests.support.web_harness import RunningNode
+
+pytestmark = pytest.mark.quick
+
 
 __all__ = ["node"]
 

@@ -16,8 +16,6 @@ from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 async def bakery(tmp_path: Path) -> AsyncIterator[RunningNode]:

@@ -16,7 +16,7 @@ from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 from tests.support.served_members import serve_member
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 ORDERS = "/admin/orders"
 
 

@@ -4,11 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from tests.support.cli_runner import NodeCli
-
-pytestmark = pytest.mark.slow
 
 
 def test_request_is_posted_updated_and_withdrawn(tmp_path: Path) -> None:

@@ -20,6 +20,9 @@ from tests.support.module_hooks import list_obligations
 from tests.support.order_environment import ADDRESS
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
+
 ITEMS = ["10 kg flour", "Oven setup"]
 FLOUR_LINE = {"item": 1, "sku": "flour", "unit_price": "2.14"}
 SETUP_LINE = {"item": 2, "sku": "", "unit_price": "50", "tax_rate": "19"}

@@ -5,6 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from coopnode.modules.rfqs import postings as rfqs
 from coopnode.modules.rfqs.rpc_schemas import AddRfq
 from coopnode.node.catalog.queries import CatalogReader
@@ -15,6 +17,8 @@ from coopnode.protocol.catalog.records import RFQ
 from coopnode.protocol.encoding import encode
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop
+
+pytestmark = pytest.mark.quick
 
 
 def visible_rfqs(context: NodeContext) -> list[tuple[str, str]]:

@@ -31,7 +31,7 @@ from tests.modules.goal_rooms.room_environment import RoomEnvironment, create_en
 from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 DAY_MS = 86_400_000
 RFQ = {

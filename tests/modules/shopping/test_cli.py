@@ -10,8 +10,6 @@ from coopnode.modules.shopping.planner.cp_sat import is_solver_available
 from tests.support.cli_runner import NodeCli, wait_until
 from tests.support.sample_coop import create_default_coop
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

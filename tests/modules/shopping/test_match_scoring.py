@@ -9,6 +9,8 @@ import pytest
 from coopnode.modules.shopping.match_scoring import MatchScore, rank_listings, score_listing
 from coopnode.node.catalog.listing_views import ListingView
 
+pytestmark = pytest.mark.quick
+
 
 def score_title(text: str, title: str, /, **fields: Any) -> MatchScore:
     return score_listing([text], cast(ListingView, {"title": title, **fields}))

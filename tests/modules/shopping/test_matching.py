@@ -9,6 +9,8 @@ from coopnode.modules.shopping.match_models import LineMatch, LinePreference, Ma
 from coopnode.modules.shopping.parser.models import LineQuantity
 from tests.modules.shopping.builders import ShoppingScenario
 
+pytestmark = pytest.mark.quick
+
 
 def kilos(number: int) -> LineQuantity:
     return LineQuantity(number * 1_000, "KGM")

@@ -14,6 +14,8 @@ from coopnode.modules.shopping.match_models import LinePreference
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.parser.models import ShoppingListLine
 
+pytestmark = pytest.mark.quick
+
 
 def make_line(words: str, code: str = "") -> ShoppingListLine:
     return ShoppingListLine(words, words, code=code)

@@ -13,6 +13,9 @@ from coopnode.modules.shopping.planner.plan import DemandShortfall, PurchasePlan
 from coopnode.modules.shopping.planner.problem import ItemDemand, PlanningMode, PurchaserProblem
 from coopnode.modules.shopping.problem_builder import TripOptions, TripProblem
 
+pytestmark = pytest.mark.quick
+
+
 NOON = datetime(2027, 3, 12, 12)  # noqa: DTZ001 - (local time)
 TRIP_PROBLEM = TripProblem(
     PurchaserProblem((ItemDemand(4, 8_000),), (), ()), TripOptions(), NOON, "EUR", (), (), (), (), (), ()

@@ -11,6 +11,8 @@ from coopnode.modules.shopping import pack_counts
 from coopnode.modules.shopping.pack_counts import PackSizeSource, RequiredAmount
 from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
 
+pytestmark = pytest.mark.quick
+
 
 def make_listing(title: str, **fields: Any) -> Any:
     """Build a catalog listing priced at 2.00 EUR per pack."""

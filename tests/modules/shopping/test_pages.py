@@ -20,8 +20,6 @@ from tests.support.html_pages import HtmlPage, parse_page
 from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import HttpResponse, RunningNode, running_node
 
-pytestmark = pytest.mark.slow
-
 SHOPPING_LIST = "2 kg wheat flour\nM8x40 bolts x 60\nprinter toner"
 
 

@@ -24,6 +24,9 @@ from coopnode.node.catalog.models import SearchLocation
 from coopnode.node.catalog.shipping_terms import ShippingTerms
 from tests.modules.shopping.builders import ShoppingScenario
 
+pytestmark = pytest.mark.quick
+
+
 FRIDAY = datetime(2027, 3, 12, 19, 0)  # noqa: DTZ001 - (local time)
 HOME = SearchLocation(470_050_000, 83_050_000)
 PARCEL = ShippingTerms(b"shipping/parcel", "parcel", 500, "EUR")

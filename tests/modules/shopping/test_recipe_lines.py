@@ -8,6 +8,8 @@ from coopnode.modules.shopping.parser.models import LineQuantity
 from coopnode.modules.shopping.parser.parse import parse_line
 from coopnode.modules.shopping.recipe_lines import list_readings, to_product_line
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("text", "words", "pieces"),

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from coopnode.modules.shopping.models import ShoppingList, encode_list_link
 from coopnode.shop.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from tests.shop.buyers.account_shop import GIL, buy_flour, coop, shop
@@ -15,7 +13,6 @@ from tests.support.web_harness import RunningNode
 __all__ = ["coop", "shop"]
 
 
-pytestmark = pytest.mark.slow
 EVE = "eve@example.org"
 ADDRESS = {
     "shipping_name": "Gil at work",

@@ -9,6 +9,8 @@ import pytest
 from coopnode.node.catalog import shipping_terms
 from coopnode.node.catalog.shipping_terms import ShippingTerms
 
+pytestmark = pytest.mark.quick
+
 
 def make_method(**fields: Any) -> ShippingTerms:
     return ShippingTerms(b"shipping/parcel", "parcel", 500, "EUR", **fields)

@@ -4,11 +4,7 @@ from __future__ import annotations
 
 import time
 
-import pytest
-
 from coopnode.node.runtime.https.addresses import get_origin
-
-pytestmark = pytest.mark.slow
 
 
 def test_long_host_is_refused_before_it_is_encoded() -> None:

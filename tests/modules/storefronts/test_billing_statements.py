@@ -22,7 +22,7 @@ from tests.support.rpc import rpc
 __all__ = ["transport"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 @pytest.mark.parametrize("by_guest", [False, True])

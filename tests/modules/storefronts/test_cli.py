@@ -4,11 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from tests.support.cli_runner import VALID_CSV, NodeCli
-
-pytestmark = pytest.mark.slow
 
 
 def test_storefront_is_created_filled_and_closed(tmp_path: Path) -> None:

@@ -41,9 +41,6 @@ from tests.support.web_harness import HttpResponse, RunningNode
 __all__ = ["market"]
 
 
-pytestmark = pytest.mark.slow
-
-
 def stock_all_pages(net: InMemoryCoop) -> None:
     """Put Bert's texts everywhere that a site can show them."""
     profile = {"name": "bert", "text": MEMBER_MARKER, "address": MEMBER_MARKER, "place": {"lat_e7": 1, "lon_e7": 1}}

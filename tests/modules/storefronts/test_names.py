@@ -12,7 +12,7 @@ from tests.support.member_names import rename
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def test_own_node_refuses_a_taken_name(net: InMemoryCoop) -> None:

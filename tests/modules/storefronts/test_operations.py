@@ -49,7 +49,7 @@ from tests.support.notifications import get_due_notifications
 from tests.support.order_environment import FLOUR
 from tests.support.rpc import rpc
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 MINUTE_MS = 60_000
 

@@ -33,8 +33,6 @@ from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, get_coop_state, sync_all
 
-pytestmark = pytest.mark.slow
-
 
 def reopen(net: InMemoryCoop, name: str) -> NodeContext:
     """Restart a member's node, as the commands do after scheduling the move."""

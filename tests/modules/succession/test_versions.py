@@ -15,7 +15,7 @@ from tests.support.voting import run_poll
 __all__ = ["outdated"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 @pytest.mark.usefixtures("outdated")

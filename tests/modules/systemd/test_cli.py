@@ -15,8 +15,6 @@ from coopnode.modules.systemd import cli as service_commands
 from coopnode.node.runtime.setup.draft import SetupDraft, save_draft
 from tests.support.cli_runner import NodeCli
 
-pytestmark = pytest.mark.slow
-
 TOOLS = ("systemctl", "loginctl", "useradd")
 CURRENT_USER = pwd.getpwuid(os.geteuid()).pw_name
 

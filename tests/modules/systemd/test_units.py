@@ -12,8 +12,6 @@ import pytest
 
 from coopnode.modules.systemd.units import UNIT_HEADER, ServiceDefinition
 
-pytestmark = pytest.mark.slow
-
 SPECIAL_DIR_NAME = '100 % "fresh" $HOME'
 MAX_EXPOSURE = 20
 """In tenths of a systemd-analyze score. Up to 4.0 is rated "OK"; most stock services score 9.6."""

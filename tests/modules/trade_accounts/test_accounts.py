@@ -43,8 +43,6 @@ from tests.support.notifications import get_due_notifications
 from tests.support.order_environment import CUSTOMER, FLOUR, INVOICE_SETTINGS, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
-pytestmark = pytest.mark.slow
-
 DAY_MINUTES = 24 * 60
 
 

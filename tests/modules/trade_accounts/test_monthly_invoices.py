@@ -25,8 +25,6 @@ from tests.support import bank_files
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 
-pytestmark = pytest.mark.slow
-
 
 def start_next_month(env: OrderEnvironment) -> None:
     env.net.clock.tick(31 * 24 * 60)

@@ -25,8 +25,6 @@ from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll
 from tests.support.web_harness import MemberNode, listing_record, running_node
 
-pytestmark = pytest.mark.slow
-
 NAMES = ("anna", "bert", "carl")
 
 

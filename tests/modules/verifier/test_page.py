@@ -16,6 +16,9 @@ from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
 from coopnode.protocol.governance import offer_proof
 from tests.support.web_harness import LocalCoop, listing_record, running_node, stock_record
 
+pytestmark = pytest.mark.quick
+
+
 SOURCE = Path(verifier.__file__).parent / "static"
 
 

@@ -11,8 +11,6 @@ from tests.mutation.defenses.__main__ import DefenseResult, run_tests, run_witho
 from tests.mutation.defenses.mutants import DEFENSE_MUTANTS, DefenseMutant
 from tests.support.threat_model import CITED_TESTS, DEFENSES
 
-pytestmark = pytest.mark.slow
-
 ROOT = Path(__file__).resolve().parents[3]
 SELF_CHECKING_TESTS = {
     "test_blocked_client_never_reaches_the_backlog",

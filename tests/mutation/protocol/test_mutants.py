@@ -14,7 +14,7 @@ from tests.mutation.protocol.mutants import MUTANTS, Mutant
 from tests.simulator.quick import SHORT_SCENARIOS
 from tests.simulator.violations.scenario import ALL_SCENARIOS
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 ROOT = Path(__file__).resolve().parents[3]
 SECTIONS = {

@@ -8,6 +8,8 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.node.catalog.categories import tree
 from coopnode.node.catalog.categories.classifier import classify_category, classify_listing
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("category", "title", "expected"),

@@ -4,11 +4,16 @@ from __future__ import annotations
 
 import asyncio
 
+import pytest
+
 from coopnode.node.catalog.change_feed import MAX_LISTINGS_PER_CHANGE, CatalogChangeEvent, CatalogChangeKind, ChangeFeed
 from coopnode.node.storage.trie.collections import CollectionChanges
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, PROFILE, STOCK
 from coopnode.protocol.limits import STREAM_PUBLIC
+
+pytestmark = pytest.mark.quick
+
 
 ANNA = StreamId(bytes(20), STREAM_PUBLIC)
 

@@ -8,6 +8,8 @@ import pytest
 
 from coopnode.node.catalog import geocoding
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("text", "read"),

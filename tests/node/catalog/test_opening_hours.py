@@ -11,6 +11,9 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.node.catalog import opening_hours
 from coopnode.node.catalog.models import SearchLocation
 
+pytestmark = pytest.mark.quick
+
+
 LUCERNE = SearchLocation(470_500_000, 83_000_000)
 
 

@@ -14,6 +14,8 @@ from coopnode.node.catalog.product_identity import ProductMatchKind
 from coopnode.node.catalog.product_matching import MIN_SIMILARITY, build_profile, match_products, score_similarity
 from coopnode.protocol.catalog.listings import ListingRecord
 
+pytestmark = pytest.mark.quick
+
 
 def get_id(title: str, unit: str = "", pack_milli: int = 1_000, **fields: Any) -> int:
     amount = unit_prices.get_pack_amount(unit, pack_milli)

@@ -20,6 +20,9 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
 from tests.support.members import InMemoryCoop
 
+pytestmark = pytest.mark.quick
+
+
 Row = tuple[str, bytes, dict[str, Any] | None]
 MUNICH = {"lat_e7": 481_371_540, "lon_e7": 115_761_240}
 

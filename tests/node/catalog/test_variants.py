@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.common.schemas import Json
 from coopnode.node.catalog import variants
+
+pytestmark = pytest.mark.quick
 
 
 def variant(sku: str, title: str, *, is_available: bool = True, **attributes: str) -> Json:

@@ -10,8 +10,6 @@ import segno
 from coopnode.node.state.keystore import format_recovery_key
 from tests.support.cli_runner import NodeCli
 
-pytestmark = pytest.mark.slow
-
 PASSPHRASE_ENV = {"COOPNODE_PASSPHRASE": "mill stone"}
 
 

@@ -5,11 +5,7 @@ from __future__ import annotations
 import tomllib
 from pathlib import Path
 
-import pytest
-
 from tests.support.cli_runner import NodeCli
-
-pytestmark = pytest.mark.slow
 
 
 def test_settings_can_be_made_before_setup(tmp_path: Path) -> None:

@@ -15,8 +15,6 @@ from tests.support.members import InMemoryCoop
 from tests.support.network_runner import NetworkCliRunner, create_cli_runners
 from tests.support.voting import advance_time, get_coop_state, open_poll, run_poll
 
-pytestmark = pytest.mark.slow
-
 NAMES = ("anna", "bert", "carl")
 YES = dict.fromkeys(NAMES, "yes")
 

@@ -7,6 +7,8 @@ from click.testing import CliRunner
 
 from coopnode.node.cli import main
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize("args", [["--help"], ["help", "--all"]])
 def test_help_lists_the_installed_commands(args: list[str]) -> None:

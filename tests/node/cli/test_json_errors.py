@@ -12,8 +12,6 @@ import pytest
 
 from tests.support.cli_runner import NodeCli
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory) -> NodeCli:

@@ -8,8 +8,6 @@ import pytest
 
 from tests.support.cli_runner import NodeCli
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

@@ -12,8 +12,6 @@ import pytest
 from coopnode.node.storage.versions import LEGACY_SCHEMA_MESSAGE
 from tests.support.cli_runner import NodeCli
 
-pytestmark = pytest.mark.slow
-
 RECORDED_FILES = Path(__file__).with_name("data_dir_0_1")
 COMMANDS = ["status", "run", "stock list", "backup old.backup", "doctor", "recover --yes", "key show", "profile set"]
 

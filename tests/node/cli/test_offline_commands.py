@@ -10,8 +10,6 @@ import pytest
 from coopnode.protocol.limits import EPOCHS_PER_ERA, EPOCHS_PER_KEY
 from tests.support.cli_runner import NodeCli
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

@@ -11,8 +11,6 @@ import pytest
 from coopnode.common.safe_text import sanitize_text
 from coopnode.node.cli import output
 
-pytestmark = pytest.mark.slow
-
 
 class FakeTerminal(io.StringIO):
     def isatty(self) -> bool:

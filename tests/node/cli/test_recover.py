@@ -18,7 +18,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.durations import DAY_MS
 from tests.support.cli_runner import NodeCli
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from coopnode.node.runtime.control_client import SocketRpcClient
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from tests.support.cli_runner import NodeCli, wait_for_exit, wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e]
+pytestmark = pytest.mark.e2e
 
 
 @pytest.fixture

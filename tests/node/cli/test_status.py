@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-import pytest
-
 from coopnode.node.cli.commands.status import describe_rejections
-
-pytestmark = pytest.mark.slow
 
 
 def test_ordinary_network_events_are_not_reported_as_rejections() -> None:

@@ -22,8 +22,6 @@ from coopnode.node.runtime.rpc_schemas import (
 )
 from tests.support.members import InMemoryCoop
 
-pytestmark = pytest.mark.slow
-
 DATABASE = DatabaseMetrics(
     members=4,
     finalized_slot=7,

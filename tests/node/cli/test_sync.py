@@ -16,8 +16,6 @@ from coopnode.node.cli.commands import status, sync
 from coopnode.node.runtime.rpc_schemas import StreamTransfer, SyncReport, TransferReport, TransferTotals
 from tests.support.cli_runner import NodeCli, wait_until
 
-pytestmark = pytest.mark.slow
-
 TRANSFER = StreamTransfer(
     member="ab" * 20,
     name="Mill",

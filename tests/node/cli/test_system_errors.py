@@ -18,8 +18,6 @@ import pytest
 from coopnode.node.cli import rpc_client
 from tests.support.cli_runner import NodeCli, wait_for_exit
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

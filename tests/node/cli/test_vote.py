@@ -17,7 +17,7 @@ from tests.support.voting import advance_time
 __all__ = ["members"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:

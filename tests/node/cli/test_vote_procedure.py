@@ -14,7 +14,7 @@ from tests.support.voting import assert_quiescent, get_coop_state
 __all__ = ["members"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def test_proposer_withdraws_until_voting_opens(net: InMemoryCoop, members: Members) -> None:

@@ -19,7 +19,7 @@ from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 THREE = ("anna", "bert", "carl")
 YES = dict.fromkeys(THREE, "yes")

@@ -13,7 +13,7 @@ from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, heal_network, open_poll, partition_network
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 FOUR = ("anna", "bert", "carl", "dora")
 WARNING = "Your ballot has not reached"

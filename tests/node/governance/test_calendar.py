@@ -10,7 +10,7 @@ from coopnode.node.governance import calendar
 from coopnode.node.governance.schemas import ProposalEffectSchema, ProposalSchema
 from tests.support.calendars import parse_events
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 NOW_MS = 1_800_000_000_000
 DAY_MS = 86_400_000

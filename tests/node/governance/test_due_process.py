@@ -15,7 +15,7 @@ from tests.support.voting import cast_ballots, get_coop_state
 __all__ = ["coop"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 @pytest.mark.parametrize(("choice", "status"), [("yes", "active"), ("no", "associate")])

@@ -27,7 +27,7 @@ from tests.support.voting import (
     open_poll,
 )
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 NAMES = ("anna", "bert", "cora")
 SPENDING = {"kind": "spend", "amount_minor": 5_000, "currency": "EUR", "to": "Printer"}

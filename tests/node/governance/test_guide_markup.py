@@ -10,7 +10,7 @@ import pytest
 
 from coopnode.node.governance.guide_markup import extract_images, render_markdown
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 TEXT = """Welcome.
 Take off your shoes.

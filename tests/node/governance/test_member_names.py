@@ -20,7 +20,7 @@ from tests.protocol.builders import make_coop
 from tests.support.member_names import rename
 from tests.support.members import InMemoryCoop, force_rename, sign_contact
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 ANNA = bytes([0xAB] * 20)
 ANNE = bytes([0xAB, 0xCD] * 10)

@@ -18,7 +18,7 @@ from tests.support.members import InMemoryCoop
 from tests.support.reconvening import MAJORITY_WAIT_S, call_reconvene
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 FOUR = ("anna", "bert", "carl", "dora")
 YES = dict.fromkeys(FOUR, "yes")

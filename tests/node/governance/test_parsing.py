@@ -8,6 +8,9 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.inputs import parse_percentage
 from coopnode.node.governance import parsing as governance_parsing
 
+pytestmark = pytest.mark.quick
+
+
 DAY_MS = 86_400_000
 OPTIONS = ["Anna", "Bert", "Anna's Bread"]
 

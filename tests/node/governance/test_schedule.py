@@ -9,7 +9,7 @@ import pytest
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.governance.procedure.schedule import format_moment, parse_moment
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 @pytest.mark.parametrize(

@@ -42,7 +42,7 @@ from tests.support.voting import (
     sync_all,
 )
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 FIVE = ("anna", "bert", "carl", "dora", "emil")
 FEE = {"kind": "set_by_median", "name": "fee"}

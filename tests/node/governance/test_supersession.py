@@ -11,7 +11,7 @@ from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, open_poll
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 LONG_MS = 10**9
 

@@ -21,6 +21,9 @@ from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_poll, get_vote_counts, open_poll, run_poll
 
+pytestmark = pytest.mark.quick
+
+
 FIVE = ("anna", "bert", "cora", "dora", "emil")
 
 

@@ -13,6 +13,8 @@ from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import check_sku
 from coopnode.protocol.limits import MAX_SKU_BYTES
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize("text", ["🍞 Bread", "خبز طازج", "לחם", "R&D kit", "Cable <USB-C>", "5 < 6", "AT&T; 5"])
 def test_plain_title_is_unchanged(text: str) -> None:

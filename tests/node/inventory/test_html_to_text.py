@@ -9,6 +9,8 @@ from hypothesis import strategies as st
 from coopnode.node.inventory.html_to_text import html_to_text, truncate_utf8
 from coopnode.protocol.validation import is_control
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("source", "text"),

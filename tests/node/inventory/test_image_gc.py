@@ -20,6 +20,9 @@ from coopnode.protocol.durations import DAY_S
 from coopnode.protocol.encoding import encode
 from tests.support.members import InMemoryCoop
 
+pytestmark = pytest.mark.quick
+
+
 NOW_S = 1_800_000_000.0
 PUBLISHED, LOGO, PENDING, IN_DRAFT, UNREFERENCED, RECENT = (f"{digit}0" * 32 for digit in "123456")
 

@@ -14,6 +14,8 @@ from coopnode.node.storage import image_store
 from coopnode.node.storage.image_store import ImageStore, get_image_path
 from tests.node.inventory.images import make_image
 
+pytestmark = pytest.mark.quick
+
 
 def make_digest(number: int) -> str:
     return sha256(b"%d" % number).hexdigest()

@@ -11,6 +11,9 @@ from coopnode.node.inventory.rpc_schemas import AddListing, ListInventory, SaveP
 from coopnode.node.state import own_records
 from tests.node.inventory.stocked_shop import PRODUCTS, Shop, shop
 
+pytestmark = pytest.mark.quick
+
+
 __all__ = ["shop"]
 
 

@@ -31,8 +31,6 @@ from coopnode.node.p2p.address_policy import (
 from tests.support.network import CanaryServer, run_canary
 from tests.support.randomness import HYPOTHESIS_SETTINGS
 
-pytestmark = pytest.mark.slow
-
 PUBLIC_URL = "https://shop.example"
 LOOPBACK_URL = "http://127.0.0.1:8420"
 PRIVATE_URL = "http://192.168.1.20:8420"

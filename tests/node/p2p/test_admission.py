@@ -13,8 +13,6 @@ from coopnode.protocol.p2p.messages import PingMessage, PongMessage, PushMessage
 from tests.support.network import connect_peer, honest_responder, run_cluster, wait_until
 from tests.support.rpc import rpc
 
-pytestmark = pytest.mark.slow
-
 
 async def test_stranger_is_not_synced_with_and_cannot_push(tmp_path: Path) -> None:
     async with run_cluster(tmp_path) as cluster:

@@ -23,8 +23,6 @@ from coopnode.protocol.p2p.session import MESSAGE_OVERHEAD_BYTES
 from tests.support.network import LiveNode, ScriptedPeer, connect_peer, honest_responder, run_cluster, wait_until
 from tests.support.rpc import rpc
 
-pytestmark = pytest.mark.slow
-
 REQUEST_COUNT = 2 * MAX_REQUESTS_IN_FLIGHT
 """The maximum number of pending requests a node accepts."""
 TEXT = "x" * 8_000

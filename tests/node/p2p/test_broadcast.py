@@ -30,8 +30,6 @@ from coopnode.protocol.p2p.messages import (
 )
 from tests.support.network import LiveCluster, LiveNode, connect_peer, honest_responder, run_cluster, wait_until
 
-pytestmark = pytest.mark.slow
-
 NAMES = ("anna", "bert", "cora", "dora", "emil", "fred", "gina", "hugo")
 
 

@@ -29,7 +29,7 @@ from coopnode.protocol.governance.statements import BALLOT, decode_statement
 from tests.support.members import corrupt_signature
 from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 
 
 @pytest_asyncio.fixture

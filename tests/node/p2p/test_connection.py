@@ -13,6 +13,8 @@ from coopnode.node.storage import StorageUnavailableError
 from coopnode.protocol.p2p.session import PeerSession, SessionRole
 from tests.protocol.builders import make_local_peer, make_member
 
+pytestmark = pytest.mark.quick
+
 
 class DisconnectedSocket:
     """A socket whose peer has disconnected."""

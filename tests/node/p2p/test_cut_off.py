@@ -4,12 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from coopnode.node.runtime.connectivity.report import get_report
 from tests.support.network import LiveNode, run_cluster, wait_until
-
-pytestmark = pytest.mark.slow
 
 
 async def get_state(shop: LiveNode) -> str:

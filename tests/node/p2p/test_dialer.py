@@ -31,8 +31,6 @@ from coopnode.protocol.p2p.overlay import OverlayConnection
 from tests.support.members import InMemoryCoop, MemberNode, create_data_dir, sign_statement
 from tests.support.network import CanaryServer, run_canary, run_cluster, wait_until
 
-pytestmark = pytest.mark.slow
-
 PUBLIC_URL = "https://shop.example"
 LOOPBACK_URL = "http://127.0.0.1:8420"
 EVIL_HOST = "evil.example"

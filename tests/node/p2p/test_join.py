@@ -20,8 +20,6 @@ from tests.support.network import run_canary, run_cluster
 from tests.support.rpc import rpc
 from tests.support.tunnels import run_tunnel_canary
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.parametrize("lies", [True, False])
 async def test_member_name_requests_are_bounded_by_roster(

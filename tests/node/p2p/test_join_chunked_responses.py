@@ -11,8 +11,6 @@ from aiohttp.test_utils import TestServer
 
 from coopnode.node.p2p.peer_client import read_limited_body
 
-pytestmark = pytest.mark.slow
-
 PARTS = [b"one", b"two", b"three"]
 
 

@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-import pytest
-
 from coopnode.node.p2p.address_policy import AddressSource, get_address_policy
 from coopnode.node.p2p.mdns import MAX_HINTS_PER_MEMBER, save_hint
 from coopnode.node.storage import Transaction
 from tests.support.members import InMemoryCoop
-
-pytestmark = pytest.mark.slow
 
 POLICY = get_address_policy(AddressSource.MDNS, "http://192.168.1.2:8420")
 CONFIRMED_URL, INVITATION_URL, HONEST_URL = (f"http://192.168.1.{host}:8420" for host in (3, 4, 5))

@@ -16,8 +16,6 @@ from coopnode.node.p2p import dialer, mdns_guard
 from tests.e2e.interceptor import Attack, Interceptor, Victim, eavesdrop, run_both_directions
 from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
 
-pytestmark = pytest.mark.slow
-
 
 @dataclass
 class Lan:

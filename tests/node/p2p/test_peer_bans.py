@@ -51,8 +51,6 @@ from tests.support.network import (
 )
 from tests.support.rpc import rpc
 
-pytestmark = pytest.mark.slow
-
 
 @pytest_asyncio.fixture
 async def cluster(tmp_path: Path) -> AsyncIterator[LiveCluster]:

@@ -29,8 +29,6 @@ from tests.support.rpc import rpc
 from tests.support.tunnels import run_tunnel_canary
 from tests.support.web_harness import LocalCoop, running_node
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def coop(tmp_path: Path) -> Iterator[LocalCoop]:

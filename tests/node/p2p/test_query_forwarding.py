@@ -37,8 +37,6 @@ from tests.support.partial_replicas import NAILS, get, publish, run_shops, wait_
 from tests.support.rpc import rpc
 from tests.support.tunnels import run_tunnel_canary
 
-pytestmark = pytest.mark.slow
-
 
 def without_ages(value: Any) -> Any:
     """Remove the fields in which two nodes' responses may differ."""

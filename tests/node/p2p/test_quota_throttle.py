@@ -51,8 +51,6 @@ from tests.support.network import (
 )
 from tests.support.rpc import rpc
 
-pytestmark = pytest.mark.slow
-
 HEAD = ItemKind.HEAD
 STATEMENT = ItemKind.STATEMENT
 START_US = BEGIN_US + 60 * MINUTE_US

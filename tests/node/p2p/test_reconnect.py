@@ -5,7 +5,6 @@ from __future__ import annotations
 from contextlib import closing
 from pathlib import Path
 
-import pytest
 from msgspec.structs import replace
 
 from coopnode.common.environment import Environment
@@ -16,8 +15,6 @@ from coopnode.node.p2p.reconnect import reconnect
 from coopnode.node.state.context import open_context
 from coopnode.protocol.governance.invitation import parse_invitation
 from tests.support.network import run_cluster, wait_until
-
-pytestmark = pytest.mark.slow
 
 
 async def test_member_who_joined_during_our_absence_can_reconnect_us(tmp_path: Path) -> None:

@@ -11,8 +11,6 @@ import pytest
 from coopnode.node.p2p import admission
 from coopnode.protocol.errors import RejectionReason
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.parametrize("batched", [True, False])
 async def test_rejections_are_written_in_batches(monkeypatch: pytest.MonkeyPatch, batched: bool) -> None:

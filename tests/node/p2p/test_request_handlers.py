@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from coopnode.node.p2p.request_handlers import handle_request
 from coopnode.protocol.limits import MAX_INT
 from coopnode.protocol.p2p.messages import (
@@ -16,8 +14,6 @@ from coopnode.protocol.p2p.messages import (
     DeltaResponse,
 )
 from tests.support.members import InMemoryCoop
-
-pytestmark = pytest.mark.slow
 
 
 def send_request(net: InMemoryCoop, request: DataRequest) -> object:

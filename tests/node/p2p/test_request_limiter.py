@@ -12,8 +12,6 @@ from coopnode.node.p2p.request_limiter import MIN_RETRY_MS, PeerRequestLimiter, 
 from coopnode.protocol.limits import MAX_RETRY_MS
 from tests.support.members import FakeClock, make_environment
 
-pytestmark = pytest.mark.slow
-
 
 @dataclass(eq=False)
 class FakeConnection:

@@ -5,13 +5,9 @@ from __future__ import annotations
 import asyncio
 from typing import cast
 
-import pytest
-
 from coopnode.node.p2p.secure_socket import ChannelError, SecureSocket
 from coopnode.node.p2p.tunnel_transport import CHUNK_BYTES, TunnelTransport
 from tests.support.network import wait_until
-
-pytestmark = pytest.mark.slow
 
 
 class QueueSocket:

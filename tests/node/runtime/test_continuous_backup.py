@@ -48,7 +48,7 @@ from tests.system.network import find_free_port
 __all__ = ["patient_rounds", "shop"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 
 
 async def test_sheet_restores_every_table_and_image_but_no_other_catalog(shop: BackedUpNode) -> None:

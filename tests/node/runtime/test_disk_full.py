@@ -17,8 +17,6 @@ from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.storage import Database, StorageUnavailableError, Transaction, open_database
 from tests.support.members import InMemoryCoop
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture(autouse=True)
 def retry_immediately(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,8 +9,6 @@ import pytest
 from coopnode.common.data_dir import DataDirectory
 from coopnode.node.storage import disk_reserve
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def data_dir(tmp_path: Path) -> DataDirectory:

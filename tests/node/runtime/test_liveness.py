@@ -19,8 +19,6 @@ from tests.support.members import InMemoryCoop, set_initial_policy, sign_stateme
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, get_coop_state, get_member_name, open_poll, sync_all
 
-pytestmark = pytest.mark.slow
-
 
 def test_two_of_five_are_told_that_both_must_ask(net: InMemoryCoop) -> None:
     def get_advice(name: str) -> str:

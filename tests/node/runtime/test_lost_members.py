@@ -16,8 +16,6 @@ from tests.support.reconvening import NAMES
 from tests.support.rpc import rpc
 from tests.support.voting import assert_chain_consistent, cast_ballots, get_coop_state, get_member_name
 
-pytestmark = pytest.mark.slow
-
 STEP_MINUTES = 1 / 6
 MAX_STEPS = 30
 

@@ -30,7 +30,7 @@ from tests.system.network import find_free_port
 __all__ = ["patient_rounds", "shop"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 OPTIONS = restore.RestoreOptions(SHEET)
 
 

@@ -22,7 +22,7 @@ from tests.support.migrations import pending_migrations
 __all__ = ["url"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 
 
 def test_newer_tables_survive_repair(tmp_path: Path) -> None:

@@ -20,8 +20,6 @@ from tests.node.storage.old_databases import create_old_database, read_applied_m
 from tests.support.backups import read_single_copy
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 
-pytestmark = pytest.mark.slow
-
 KEYS, RECOVERY_SEED = keystore.generate_keys(os.urandom)
 
 

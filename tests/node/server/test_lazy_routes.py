@@ -16,6 +16,8 @@ from aiohttp.test_utils import make_mocked_request
 from coopnode.node.server.app import create_app
 from coopnode.node.server.lazy_routes import LOADING_SWITCH_INTERVAL_S, Lazy, LazyRoutes
 
+pytestmark = pytest.mark.all_parts
+
 
 async def respond(_: web.Request) -> web.Response:
     return web.Response()

@@ -12,6 +12,9 @@ from coopnode.common.errors import NodeError
 from coopnode.node.server import listener
 from coopnode.node.server.listener import PortRole
 
+pytestmark = pytest.mark.quick
+
+
 ANY_LOCAL_PORT = {PortRole.MAIN: ("127.0.0.1", 0)}
 
 

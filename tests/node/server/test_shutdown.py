@@ -14,6 +14,8 @@ from coopnode.node.state import high_water_mark
 from coopnode.node.storage import StaleDatabaseError, StorageError
 from tests.support.members import InMemoryCoop
 
+pytestmark = pytest.mark.all_parts
+
 
 def failed_node(error: Exception) -> Any:
     failed: asyncio.Future[None] = asyncio.get_running_loop().create_future()

@@ -12,6 +12,8 @@ from coopnode.node.storage import StorageUnavailableError, Transaction
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
 
 def test_five_members_converge_on_the_same_catalogs(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert", "cora", "dora", "emil")

@@ -12,7 +12,7 @@ from coopnode.node.state.publisher import RECOVER_SINCE_KEY, HaltReason
 from coopnode.node.storage import Transaction
 from tests.support.members import InMemoryCoop
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 NAMES = ("anna", "bert", "cora", "dora", "emil")
 DAY_MINUTES = 24 * 60

@@ -26,6 +26,9 @@ from coopnode.node.state.vault import (
 from coopnode.protocol.crypto import identity, keys
 from tests.support.randomness import HYPOTHESIS_SETTINGS, seeded_random_bytes
 
+pytestmark = pytest.mark.quick
+
+
 DAMAGED_MESSAGE = "is damaged. Restore it from your backup."
 
 

@@ -22,7 +22,7 @@ from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import MINUTE_US, FakeClock, InMemoryCoop, get_head_versions, sign_head
 from tests.support.rpc import rpc
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 @pytest.fixture

@@ -6,7 +6,6 @@ import shutil
 import tempfile
 from pathlib import Path
 
-import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
@@ -21,8 +20,6 @@ from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, MemberNode
-
-pytestmark = pytest.mark.slow
 
 PRIVATE_COLLECTION = "discount"
 

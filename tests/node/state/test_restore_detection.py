@@ -11,6 +11,9 @@ from coopnode.node.state import restore_detection
 from coopnode.node.storage import Database, Transaction, open_database
 from coopnode.protocol.p2p.items import ItemKind
 
+pytestmark = pytest.mark.quick
+
+
 ME = b"m" * 20
 
 

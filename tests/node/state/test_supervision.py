@@ -11,6 +11,8 @@ from coopnode.node.state import supervision
 from coopnode.node.state.supervision import StalledTask, TaskSupervisor, contain_errors, idle, report_progress
 from coopnode.node.storage import StorageError, StorageUnavailableError
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture
 def tasks(monkeypatch: pytest.MonkeyPatch) -> TaskSupervisor:

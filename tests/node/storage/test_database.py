@@ -11,6 +11,8 @@ from coopnode.common.features import list_manifests
 from coopnode.node.storage import Database, StorageError, Transaction, open_database
 from coopnode.node.storage.migrations import MIGRATION_SET
 
+pytestmark = pytest.mark.quick
+
 
 def database_path(tmp_path: Path) -> Path:
     return tmp_path / "node.db"
@@ -47,6 +49,7 @@ def test_relaxed_write_skips_fsync(tmp_path: Path) -> None:
     db.close()
 
 
+@pytest.mark.all_parts
 def test_all_migrations_are_recorded(tmp_path: Path) -> None:
     open_database(database_path(tmp_path)).close()
     with sqlite3.connect(database_path(tmp_path)) as connection:

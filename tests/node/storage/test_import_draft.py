@@ -10,6 +10,8 @@ import pytest
 
 from coopnode.node.storage.import_draft import LEVEL, ImportDraft
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize("step", [1, 7, 1_000])
 def test_records_come_in_key_hash_order_and_then_in_the_order_of_arrival(tmp_path: Path, step: int) -> None:

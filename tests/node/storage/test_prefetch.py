@@ -16,8 +16,6 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK, make_stock_key
 from coopnode.protocol.encoding import deflate, encode
 
-pytestmark = pytest.mark.slow
-
 MEMBERS = [bytes([number]) * 20 for number in range(3)]
 SKUS = [f"sku-{number}" for number in range(1_500)]
 ListingKey = tuple[bytes, str]

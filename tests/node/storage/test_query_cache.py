@@ -7,8 +7,13 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
+import pytest
+
 from coopnode.node.storage import open_database
 from coopnode.node.storage.query_cache import CachingConnection
+
+pytestmark = pytest.mark.quick
+
 
 QUERIES = ("x FROM a WHERE x > ?", "count(*) FROM b WHERE x > ?", "x FROM a JOIN b USING (x) WHERE x > ?")
 WRITES = (
@@ -52,6 +57,7 @@ def test_results_follow_writes_rollbacks_and_other_connections(tmp_path: Path) -
     assert 0 < sum("cached" in sql for sql in statements) < 0.7 * 300 * 6 * len(QUERIES)
 
 
+@pytest.mark.all_parts
 def test_no_write_changes_a_table_that_it_does_not_name(tmp_path: Path) -> None:
     with closing(open_database(tmp_path / "node.db")) as database:
         schema = str(database.read(lambda tx: tx.connection.execute("SELECT sql FROM sqlite_master").fetchall()))

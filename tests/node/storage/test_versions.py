@@ -16,6 +16,8 @@ from coopnode.node.storage import StorageError, database, open_database, version
 from tests.node.storage.old_databases import KILLED_MIGRATION_SCRIPT, ROOT, create_old_database, read_applied_migrations
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 
+pytestmark = pytest.mark.all_parts
+
 
 @pytest.fixture(autouse=True)
 def later_release() -> Iterator[None]:

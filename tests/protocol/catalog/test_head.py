@@ -22,6 +22,9 @@ from tests.protocol.builders import (
     raises_rejection,
 )
 
+pytestmark = pytest.mark.quick
+
+
 AUTHOR = make_member(1)
 CATALOG = MemoryCatalog({"listing": make_listings(20)})
 VALID_HEAD = CATALOG.sign_head(AUTHOR)

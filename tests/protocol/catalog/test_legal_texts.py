@@ -10,6 +10,8 @@ from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import RejectionReason
 from tests.protocol.builders import raises_rejection
 
+pytestmark = pytest.mark.quick
+
 
 def test_long_text_is_split_between_characters_and_joined_again() -> None:
     text = "a" + "ä" * 9_000

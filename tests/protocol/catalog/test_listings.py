@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.listings import ListingRecord
+
+pytestmark = pytest.mark.quick
 
 
 def test_type_has_the_validated_fields() -> None:

@@ -14,6 +14,9 @@ from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import RejectionReason
 from tests.protocol.builders import raises_rejection
 
+pytestmark = pytest.mark.quick
+
+
 MEMBER = bytes(range(20))
 
 

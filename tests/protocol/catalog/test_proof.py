@@ -23,6 +23,9 @@ from tests.protocol.builders import (
     raises_rejection,
 )
 
+pytestmark = pytest.mark.quick
+
+
 AUTHOR = make_member(1)
 KIB = 1024
 

@@ -15,6 +15,9 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.limits import MAX_PROVED_BYTES, MAX_PROVED_ROWS
 from tests.protocol.builders import MemoryCatalog, make_listing, make_listings, make_member, raises_rejection
 
+pytestmark = pytest.mark.quick
+
+
 ANNA = make_member(1)
 BERT = make_member(2)
 ANNA_CATALOG = MemoryCatalog({"listing": make_listings(300), "stock": {b"sku-1\0": b"\x80"}})

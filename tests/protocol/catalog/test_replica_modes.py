@@ -9,6 +9,8 @@ from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.catalog.trie import SubtreeSummary
 from tests.protocol.builders import derive_bytes
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("declared", "expected"),

@@ -6,6 +6,8 @@ import pytest
 
 from coopnode.protocol.crypto.discount_codes import decrypt_terms, derive_code_key, encrypt_terms
 
+pytestmark = pytest.mark.quick
+
 
 def test_terms_open_only_for_the_same_code_and_seller() -> None:
     encrypted = encrypt_terms(derive_code_key("SPRING", bytes(20)), b"terms", bytes(12))

@@ -13,6 +13,9 @@ from coopnode.protocol.errors import RejectionReason
 from tests.conformance.reference import hpke
 from tests.protocol.builders import COOP, derive_bytes, make_member, raises_rejection
 
+pytestmark = pytest.mark.quick
+
+
 VECTORS = Path(__file__).parents[3].parent / "shared" / "vectors" / "hpke-rfc9180"
 ANNA, BERT, CLEO = (make_member(number).member_id for number in (1, 2, 3))
 CONTENT_KEY = derive_bytes("content key")

@@ -20,6 +20,9 @@ from tests.protocol.crypto.ed25519_vectors import (
     load_published_vectors,
 )
 
+pytestmark = pytest.mark.quick
+
+
 SEED = derive_bytes("signer")
 PUBLIC = keys.derive_public_key(SEED)
 MESSAGE = b"forty crates of apples"

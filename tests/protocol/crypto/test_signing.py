@@ -10,6 +10,9 @@ from coopnode.protocol.crypto import keys, signing
 from coopnode.protocol.errors import InternalError, RejectionReason
 from tests.protocol.builders import COOP, OTHER_COOP, derive_bytes, raises_rejection
 
+pytestmark = pytest.mark.quick
+
+
 SEED = derive_bytes("signer")
 PUBLIC_KEY = keys.derive_public_key(SEED)
 SIGNED = signing.sign_object("head", COOP, b"body", SEED)

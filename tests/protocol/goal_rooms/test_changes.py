@@ -12,6 +12,9 @@ from coopnode.protocol.goal_rooms.changes import ITEM_SCHEMAS, ChangeKind
 from tests.protocol.builders import derive_bytes, raises_rejection
 from tests.protocol.room_harness import SELLER, item_key
 
+pytestmark = pytest.mark.quick
+
+
 TERMS: dict[str, Any] = {
     "goal": "Half the bill",
     "metrics": [

@@ -16,6 +16,8 @@ from coopnode.protocol.messaging.messages import make_party_id
 from tests.protocol.builders import COOP, OTHER_COOP, derive_bytes, make_member, raises_rejection
 from tests.protocol.goal_rooms.entries import ANNA, COMMENTS, SALT, make_entry
 
+pytestmark = pytest.mark.quick
+
 
 def make_entry_bytes(**overrides: Any) -> bytes:
     """Return a signed entry with the given fields, valid or not."""

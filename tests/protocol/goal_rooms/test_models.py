@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from coopnode.protocol.goal_rooms.changes import SCENARIO, TASK, RoomRole
 from coopnode.protocol.goal_rooms.models import is_visitor_party
 from tests.protocol.room_harness import BUYER, EXPERT, OTHER, SELLER, START_MS, item_key, make_room
+
+pytestmark = pytest.mark.quick
 
 
 def test_participants_are_present_until_they_leave() -> None:

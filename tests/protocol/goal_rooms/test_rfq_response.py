@@ -10,6 +10,9 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.goal_rooms import rfq_response
 from tests.protocol.builders import raises_rejection
 
+pytestmark = pytest.mark.quick
+
+
 ANNA = b"a" * 20
 BERT = b"b" * 20
 BODY: dict[str, Any] = {"rfq": "rye", "kind": "offer", "text": "200 kg\nby Friday", "skus": ["rye-25"]}

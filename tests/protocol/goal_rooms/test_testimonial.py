@@ -16,6 +16,8 @@ from tests.protocol.builders import COOP, OTHER_COOP, make_member, raises_reject
 from tests.protocol.goal_rooms.testimonials import ANNA, BERT, FIELDS, make_proof, make_testimonial
 from tests.protocol.governance.recording_coop import RecordingCoop, make_chain
 
+pytestmark = pytest.mark.quick
+
 
 def test_testimonial_round_trips_and_is_signed_by_buyer() -> None:
     signed = make_testimonial()

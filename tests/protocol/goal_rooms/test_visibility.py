@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.protocol.goal_rooms import visibility
 from coopnode.protocol.goal_rooms.entry import RoomEntry
 from coopnode.protocol.goal_rooms.visibility import EntryVisibility
 from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id
 from tests.protocol.room_harness import BUYER, EXPERT, OTHER, SELLER, RoomReplica, copy_replica, make_room
+
+pytestmark = pytest.mark.quick
+
 
 COMMENT = {"type": "comment", "text": "Not for everybody"}
 

@@ -10,6 +10,9 @@ from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from tests.protocol.builders import CoopHarness, IdentityScenario, make_coop, make_member, raises_rejection, to_wire
 from tests.protocol.governance.member_statements import make_coop_with_key_history, make_key_action, make_member_action
 
+pytestmark = pytest.mark.quick
+
+
 APPLICANT = make_member(50)
 
 

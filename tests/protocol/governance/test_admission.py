@@ -24,6 +24,9 @@ from tests.protocol.builders import (
 )
 from tests.protocol.governance.member_statements import make_attestation
 
+pytestmark = pytest.mark.quick
+
+
 APPLICANT = make_member(50)
 
 

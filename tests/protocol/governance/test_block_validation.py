@@ -28,6 +28,9 @@ from tests.protocol.builders import (
 from tests.protocol.governance.coop_histories import finalize_reconvened_block, reconvene_after
 from tests.protocol.governance.member_statements import make_member_action
 
+pytestmark = pytest.mark.quick
+
+
 NEWCOMER = make_member(50)
 
 # A single block

@@ -25,6 +25,9 @@ from tests.protocol.builders import (
     to_wire,
 )
 
+pytestmark = pytest.mark.quick
+
+
 MEMBERS = [make_member(number) for number in (1, 2, 3)]
 BUNDLE, COOP_ID = make_genesis(MEMBERS)
 MIB = 1024 * 1024

@@ -15,6 +15,9 @@ from coopnode.protocol.governance.charter import DEFAULT_RULES, RULE_BOUNDS, Vot
 from tests.conformance import spec
 from tests.protocol.builders import make_coop, raises_rejection
 
+pytestmark = pytest.mark.quick
+
+
 VALID_RULE = DEFAULT_RULES[charter.ORDINARY]
 
 

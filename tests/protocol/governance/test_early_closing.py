@@ -12,6 +12,8 @@ from coopnode.protocol.governance.polls import PollResult
 from coopnode.protocol.governance.state_restoration import restore_state
 from tests.protocol.builders import make_coop, raises_rejection
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("choices", "finals", "expected"),

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from typing import get_args
 
+import pytest
+
 from coopnode.protocol.governance.effect_types import Effect, Spending, get_parameter_name, list_candidates
 from coopnode.protocol.governance.effects import EFFECTS
+
+pytestmark = pytest.mark.quick
 
 
 def test_types_have_the_validated_fields() -> None:

@@ -19,6 +19,9 @@ from tests.protocol.builders import derive_bytes, make_coop, make_member, raises
 from tests.protocol.governance.coop_histories import elect_members, get_office_holders
 from tests.protocol.governance.member_statements import make_leave_statement
 
+pytestmark = pytest.mark.quick
+
+
 # Validation
 
 

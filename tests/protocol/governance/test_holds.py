@@ -12,6 +12,8 @@ from coopnode.protocol.governance import holds, scheduled_effects
 from coopnode.protocol.governance.polls import PollResult, PollState
 from tests.protocol.builders import CoopHarness, make_coop, raises_rejection
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture
 def harness() -> CoopHarness:

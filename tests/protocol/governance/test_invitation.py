@@ -13,6 +13,9 @@ from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.limits import MAX_SIGNED_BYTES
 from tests.protocol.builders import make_coop, raises_rejection
 
+pytestmark = pytest.mark.quick
+
+
 SAMPLE_COOP = make_coop(2)
 VALID_INVITATION = InvitationCode(
     SAMPLE_COOP.coop_id, SAMPLE_COOP.make_invitation(), ("https://orchard.example", "http://10.0.0.1:8080")

@@ -30,6 +30,9 @@ from tests.protocol.governance.member_statements import (
     make_teller_statements,
 )
 
+pytestmark = pytest.mark.quick
+
+
 # Members' own statements
 
 

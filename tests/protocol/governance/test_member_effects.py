@@ -23,6 +23,8 @@ from tests.protocol.builders import (
 )
 from tests.protocol.governance.member_statements import make_member_action
 
+pytestmark = pytest.mark.quick
+
 
 def is_suspended(harness: CoopHarness, target: MemberSigner) -> bool:
     return harness.state.members[target.member_id].suspended_until_ms > 0

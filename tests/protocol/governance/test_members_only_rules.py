@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.governance.blocks import BlockHeader
 from coopnode.protocol.governance.effects import EFFECTS
@@ -9,6 +11,8 @@ from coopnode.protocol.governance.state import CoopState, PolicyEntry
 from coopnode.protocol.governance.state_restoration import restore_state
 from coopnode.protocol.governance.visibility import is_about_person, iter_public_openings, redact_state
 from tests.protocol.builders import make_coop
+
+pytestmark = pytest.mark.quick
 
 
 def test_effects_about_a_person() -> None:

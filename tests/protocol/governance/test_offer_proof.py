@@ -9,6 +9,8 @@ from coopnode.protocol.governance import offer_proof
 from tests.protocol.builders import raises_rejection
 from tests.protocol.offer_cases import SKU, OfferCase, SellerHarness, inactive_seller_cases, offer_cases
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize("case", offer_cases(), ids=lambda case: case.name)
 def test_each_case_gets_expected_verdict(case: OfferCase) -> None:

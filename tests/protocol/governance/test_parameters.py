@@ -11,6 +11,8 @@ from coopnode.protocol.governance.parameters import PARAMETERS
 from tests.conformance import spec
 from tests.protocol.builders import raises_rejection
 
+pytestmark = pytest.mark.quick
+
 
 def test_parameters_match_specification() -> None:
     documented = {row[0]: row[1:] for row in spec.read_table("consensus.md", "Policy parameters")}

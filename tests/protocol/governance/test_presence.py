@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import presence, reconvene
 from tests.protocol.builders import make_coop, make_member, raises_rejection
 from tests.protocol.governance.member_statements import make_member_action
+
+pytestmark = pytest.mark.quick
 
 
 def test_member_who_never_starts_is_no_obstacle_to_reconvening() -> None:

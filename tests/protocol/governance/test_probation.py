@@ -11,6 +11,8 @@ from tests.conformance.vectors.actions import BASE_STATE
 from tests.conformance.vectors.builders import make_member_id
 from tests.conformance.vectors.proposals import make_member_effect, make_poll, make_proposal
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("result", "status"),

@@ -11,6 +11,8 @@ from tests.protocol.builders import CoopHarness, make_coop, make_member
 from tests.protocol.governance.coop_histories import elect_members, get_office_holders
 from tests.protocol.governance.member_statements import make_attestation, make_leave_statement
 
+pytestmark = pytest.mark.quick
+
 
 def test_idle_coop_has_nothing_scheduled() -> None:
     harness = make_coop(3)

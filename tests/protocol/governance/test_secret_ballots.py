@@ -22,6 +22,9 @@ from coopnode.protocol.governance.statements import SignedStatement
 from tests.protocol.builders import CoopHarness, derive_bytes, make_coop, make_member, raises_rejection
 from tests.support.belenios_attacks import falsify
 
+pytestmark = pytest.mark.quick
+
+
 BAD_ACTION = RejectionReason.BAD_ACTION
 WRONG_COUNT = RejectionReason.WRONG_COUNT
 

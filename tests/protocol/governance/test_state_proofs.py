@@ -20,6 +20,9 @@ from coopnode.protocol.limits import MAX_MESSAGE_BYTES
 from tests.protocol.builders import OTHER_COOP, MemberSigner, derive_bytes, make_member, raises_rejection, to_wire
 from tests.protocol.governance.recording_coop import RecordingCoop, make_chain, rotate_signing_key
 
+pytestmark = pytest.mark.quick
+
+
 FEE = b"policy/fee_bp"
 
 

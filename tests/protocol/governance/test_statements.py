@@ -14,6 +14,8 @@ from coopnode.protocol.governance.statements import SignedStatement
 from tests.protocol.builders import COOP, OTHER_COOP, IdentityScenario, MemberSigner, derive_bytes, raises_rejection
 from tests.protocol.governance.sample_statements import AUTHOR, EXAMPLE_FIELDS, OTHER
 
+pytestmark = pytest.mark.quick
+
 
 def make_statement(
     kind: str, signer: MemberSigner = AUTHOR, revision: int = 1, epoch: int = 0, **changes: Any

@@ -16,6 +16,9 @@ from coopnode.protocol.governance.state_restoration import restore_state
 from coopnode.protocol.limits import MAX_POLICY_PARAMETERS
 from tests.protocol.builders import CoopHarness, make_coop, make_member, raises_rejection
 
+pytestmark = pytest.mark.quick
+
+
 LATER_KINDS = {statements.SEAT}
 """The statements, and actions of the same name, that version 1 rejects."""
 LATER_FIELDS = {"ballot": {"final"}}

@@ -30,6 +30,8 @@ from tests.protocol.messaging.sample_envelopes import (
 )
 from tests.protocol.messaging.sample_messages import PRIVATE_PART, make_message
 
+pytestmark = pytest.mark.quick
+
 
 def test_only_recipient_can_decrypt_envelope() -> None:
     envelope = envelopes.decode_packet(SAMPLES[ENVELOPE].to_bytes())

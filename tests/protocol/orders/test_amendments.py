@@ -12,6 +12,9 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from tests.protocol.builders import raises_rejection
 from tests.protocol.order_harness import OrderHarness
 
+pytestmark = pytest.mark.quick
+
+
 BUYER, SELLER = OrderSide
 PAN = {"sku": "pan", "title": "Pan", "quantity": 2, "unit_price_minor": 1_190, "tax_bp": 1_900, "commission_bp": 1_000}
 CHEESE = {"sku": "cheese", "title": "Cheese", "quantity": "0.35", "unit_price_minor": 2_490, "tax_bp": 700}

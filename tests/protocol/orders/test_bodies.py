@@ -12,6 +12,9 @@ from coopnode.protocol.orders.events import EVENT_SCHEMAS, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.validation import FieldValidator
 
+pytestmark = pytest.mark.quick
+
+
 OWN_TYPES = {OrderEventKind.REQUEST_QUOTE: RequestBody, OrderEventKind.QUOTE: QuoteBody}
 TYPES_BY_VALIDATOR = {
     "binary": bytes,

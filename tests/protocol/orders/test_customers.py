@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+import pytest
 from nacl.signing import SigningKey
 
 from coopnode.protocol.messaging.messages import make_party_id
@@ -12,6 +13,9 @@ from coopnode.protocol.orders import customers
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from tests.protocol.order_harness import BUYER, SELLER, OrderHarness
+
+pytestmark = pytest.mark.quick
+
 
 SEED = b"k" * 32
 COOP_ID = b"c" * 32

@@ -16,6 +16,8 @@ from tests.conformance.reference import RejectionError, orders
 from tests.protocol.builders import raises_rejection
 from tests.protocol.orders.sample_events import LINE, LINES, REQUIRED_FIELDS
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize("event", OrderEventKind)
 def test_event_requires_its_fields_and_allows_unknown_ones(event: OrderEventKind) -> None:

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from coopnode.protocol.orders.models import OrderInvoice
 from coopnode.protocol.orders.totals import OrderTotal
+
+pytestmark = pytest.mark.quick
 
 
 def test_collective_invoice_states_the_total_of_all_its_orders() -> None:

@@ -8,6 +8,9 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.transitions import OrderSide
 from tests.protocol.order_harness import OrderHarness
 
+pytestmark = pytest.mark.quick
+
+
 BUYER, SELLER = OrderSide
 FLOUR = {"sku": "flour", "title": "Flour", "quantity": 6, "unit_price_minor": 250, "tax_bp": 700}
 SOAP = {"sku": "soap", "title": "Soap", "quantity": 2, "unit_price_minor": 400, "tax_bp": 1900}

@@ -10,6 +10,9 @@ from coopnode.protocol.orders.models import compute_quote_total, quote_matches_r
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from tests.protocol.order_harness import BUYER, SELLER, OrderHarness
 
+pytestmark = pytest.mark.quick
+
+
 FLOUR = {"sku": "flour", "title": "Flour", "quantity": 6, "unit_price_minor": 250, "tax_bp": 700}
 SOAP = {"sku": "soap", "title": "Soap", "quantity": 2, "unit_price_minor": 400, "tax_bp": 1_900}
 PARCEL = {"name": "parcel", "kind": "ship", "fee_minor": 590, "tax_bp": 700}

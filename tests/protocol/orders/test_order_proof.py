@@ -16,6 +16,8 @@ from tests.protocol.builders import OTHER_COOP, MemberSigner, make_member, raise
 from tests.protocol.governance.recording_coop import RecordingCoop, make_chain
 from tests.protocol.orders.sample_proofs import ANNA, BERT, make_accepted_order_messages, make_message, make_proof
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture(scope="module")
 def chain() -> RecordingCoop:

@@ -4,12 +4,17 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders import payments
 from coopnode.protocol.orders.transitions import OrderSide
 from tests.protocol.builders import raises_rejection
 from tests.protocol.order_harness import OrderHarness
 from tests.protocol.orders.sample_quote import FLOUR, PICKUP, QUOTE
+
+pytestmark = pytest.mark.quick
+
 
 CASH = {"name": "cash", "kind": "pickup"}
 SELLER = OrderSide.SELLER

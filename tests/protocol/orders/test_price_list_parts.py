@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.protocol.orders import price_lists
 from coopnode.protocol.orders.price_lines import PriceLine
+
+pytestmark = pytest.mark.quick
 
 
 def test_lines_are_split_into_valid_parts_in_order() -> None:

@@ -14,6 +14,8 @@ from coopnode.protocol.orders.transitions import TRANSITIONS, OrderSide, OrderSt
 from tests.conformance import spec
 from tests.protocol.builders import raises_rejection
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(("side", "event", "status"), list(product(OrderSide, OrderEventKind, OrderStatus)))
 def test_only_listed_transitions_are_allowed(side: OrderSide, event: OrderEventKind, status: OrderStatus) -> None:

@@ -22,6 +22,9 @@ from coopnode.protocol.p2p.messages import (
 )
 from tests.protocol.builders import derive_bytes, raises_rejection
 
+pytestmark = pytest.mark.quick
+
+
 NONCE = b"8 bytes!"
 OTHER = b"another!"
 SALT = derive_bytes("salt")[:16]

@@ -7,6 +7,9 @@ import pytest
 from coopnode.protocol.p2p.circuits import build_accept_url, build_circuit_url, get_direct_url, is_circuit_url
 from coopnode.protocol.p2p.overlay import OverlayConnection, count_missing_connections
 
+pytestmark = pytest.mark.quick
+
+
 MEMBER = bytes(range(0xA0, 0xB4))
 CIRCUIT_URL = "https://relay.example/circuit/a0a1a2a3a4a5a6a7a8a9aaabacadaeafb0b1b2b3"
 

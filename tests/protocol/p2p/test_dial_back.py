@@ -6,6 +6,8 @@ import pytest
 
 from coopnode.protocol.p2p.dial_back import DialBackOutcome, DialBackVerdict, compute_dial_back_proof, tally_outcomes
 
+pytestmark = pytest.mark.quick
+
 
 def test_proof_depends_on_secret_channel_and_role() -> None:
     proofs = {

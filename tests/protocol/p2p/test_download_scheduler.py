@@ -24,6 +24,9 @@ from coopnode.protocol.p2p.download_scheduler import (
 from coopnode.protocol.p2p.messages import TrieRequest, TrieResponse
 from tests.protocol.builders import MemoryCatalog, make_listings, make_member, raises_rejection
 
+pytestmark = pytest.mark.quick
+
+
 AUTHOR = make_member(1)
 
 

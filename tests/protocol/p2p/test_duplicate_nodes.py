@@ -13,6 +13,9 @@ from coopnode.protocol.p2p import duplicate_nodes
 from coopnode.protocol.p2p.session import HANDSHAKE_DOMAIN, LocalPeer, PeerSession, SessionRole
 from tests.protocol.builders import COOP, OTHER_COOP, make_member, raises_rejection
 
+pytestmark = pytest.mark.quick
+
+
 ALICE = make_member(1)
 BOB = make_member(2)
 TRANSCRIPT_TAIL = [[ALICE.member_id, b"instance"], [BOB.member_id, b"of a two"], bytes(32)]

@@ -14,6 +14,8 @@ from coopnode.protocol.p2p.messages import WireMessage
 from tests.protocol.builders import raises_rejection
 from tests.protocol.p2p.sample_messages import EXAMPLES, HASH, HEAD, LEAVES, SHORT
 
+pytestmark = pytest.mark.quick
+
 
 def encode_unchecked(message: WireMessage, **changes: Any) -> bytes:
     """Encode `message` with some fields replaced by possibly invalid values."""

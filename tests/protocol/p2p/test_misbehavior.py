@@ -11,6 +11,9 @@ from coopnode.protocol.p2p import misbehavior
 from coopnode.protocol.p2p.misbehavior import ENCODING_FAULTS, IDENTITY_FAULTS, PeerVerdict, classify_bad_signature
 from tests.protocol.builders import COOP, OTHER_COOP, IdentityScenario, derive_bytes
 
+pytestmark = pytest.mark.quick
+
+
 EXCUSED = PeerVerdict.EXCUSED
 SUSPECT = PeerVerdict.SUSPECT
 PROVED = PeerVerdict.PROVED

@@ -20,6 +20,9 @@ from coopnode.protocol.p2p.overlay import OverlayConnection
 from coopnode.protocol.p2p.plumtree import LinkStats
 from tests.protocol.builders import derive_bytes
 
+pytestmark = pytest.mark.quick
+
+
 OUTBOUND = OverlayConnection(is_outbound=True)
 INBOUND = OverlayConnection(is_outbound=False)
 

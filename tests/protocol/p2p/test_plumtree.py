@@ -34,6 +34,9 @@ from coopnode.protocol.p2p.messages import (
 )
 from coopnode.protocol.p2p.plumtree import LinkStats, PlumtreeBroadcast
 
+pytestmark = pytest.mark.quick
+
+
 AUTHOR = b"author"
 GRAFT_TIMEOUT_MS = MIN_GRAFT_TIMEOUT_MS
 """The graft timeout of a node that has not yet measured the tree's latency."""

@@ -66,6 +66,9 @@ from tests.protocol.builders import (
 )
 from tests.protocol.p2p.sample_messages import EXAMPLES
 
+pytestmark = pytest.mark.quick
+
+
 ALICE = make_member(1)
 BOB = make_member(2)
 

@@ -17,6 +17,9 @@ from coopnode.protocol.p2p.tunnel import (
 from tests.conformance.vectors.builders import COOP, make_identity, make_seed
 from tests.conformance.vectors.tunnel import HANDSHAKE_HASH, make_proof, make_recovery_proof
 
+pytestmark = pytest.mark.quick
+
+
 FIRST_STATEMENT = make_identity("anna")
 ANNA = resolve_identity([decode_identity_statement(FIRST_STATEMENT)])
 PROOF = sign_listener_proof(ANNA, make_seed("anna key 0"), COOP, HANDSHAKE_HASH)

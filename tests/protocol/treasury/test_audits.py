@@ -22,6 +22,9 @@ from coopnode.protocol.treasury.sales_reports import NO_ENTRY, AccountEntry, Bil
 from tests.protocol.builders import COOP, derive_bytes, raises_rejection
 from tests.protocol.order_harness import BUYER, SELLER, START_MS, OrderHarness
 
+pytestmark = pytest.mark.quick
+
+
 SELLER_ID = SELLER[:-1]
 BUYER_ID = BUYER[:-1]
 TRADE = (202701, "EUR", SELLER_ID, BUYER_ID)

@@ -12,6 +12,9 @@ from coopnode.protocol.messaging.messages import DirectMessage, sign_direct_mess
 from coopnode.protocol.treasury.mandates import MANDATE, check_message, reduce_mandate
 from tests.protocol.builders import COOP, raises_rejection
 
+pytestmark = pytest.mark.quick
+
+
 TREASURER, MEMBER, OTHER = (bytes([number]) * 20 + b"\0" for number in (1, 2, 3))
 REQUEST = {"event": "request", "creditor_name": "Co-op", "creditor_id": "A"}
 GRANT = {"event": "grant", "creditor_id": "A", "name": "B", "iban": "X" * 22, "bic": "", "debited_months": [202611]}

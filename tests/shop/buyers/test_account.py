@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from coopnode.common.logging import redact_text
 from coopnode.shop.buyers.guests.rpc_schemas import EraseGuestData
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
@@ -17,8 +15,6 @@ from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
 __all__ = ["coop", "shop"]
 
-
-pytestmark = pytest.mark.slow
 
 EVE = "eve@example.org"
 MINUTE_MS = 60_000

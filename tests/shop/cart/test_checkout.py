@@ -21,6 +21,9 @@ from tests.support.html_pages import HtmlPage, parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode
 
+pytestmark = pytest.mark.quick
+
+
 PATH = "/cart/checkout"
 
 

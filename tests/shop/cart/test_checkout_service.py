@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.node.catalog.models import SearchLocation
 from coopnode.shop.cart import checkout_service
+
+pytestmark = pytest.mark.quick
 
 
 def test_buyer_location_is_rounded_for_sellers() -> None:

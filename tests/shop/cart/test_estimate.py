@@ -21,6 +21,9 @@ from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
+
 SHIPPING_TERMS = {"fee_minor": 490, "free_from_minor": 2_000, "currency": "EUR", "days": [2, 3]}
 LOCATION = {"lat_e7": 470_000_000, "lon_e7": 83_000_000}
 

@@ -14,6 +14,9 @@ from coopnode.shop.cart import models as cart_models
 from coopnode.shop.cart.models import MAX_CART_ITEMS, MAX_ITEM_QUANTITY, CartItem, ShoppingCart
 from tests.support.randomness import HYPOTHESIS_SETTINGS
 
+pytestmark = pytest.mark.quick
+
+
 ANNA = b"a" * 20
 BERT = b"b" * 20
 

@@ -23,8 +23,6 @@ from tests.support.web_harness import RunningNode
 __all__ = ["shop"]
 
 
-pytestmark = pytest.mark.slow
-
 HARDWARE = "Bolts and More"
 CORNER = "Corner Shop"
 

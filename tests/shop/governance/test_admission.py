@@ -9,7 +9,6 @@ from tests.support.members import InMemoryCoop
 from tests.support.network_runner import NetworkCliRunner, create_cli_runners
 from tests.support.voting import advance_time, run_poll
 
-pytestmark = pytest.mark.slow
 NAMES = ("anna", "bert", "carl")
 YES = dict.fromkeys(NAMES, "yes")
 

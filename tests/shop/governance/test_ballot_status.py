@@ -21,7 +21,7 @@ from tests.support.served_members import serve_member
 from tests.support.voting import advance_time, cast_ballots, heal_network, open_poll, partition_network
 from tests.support.web_harness import RunningNode
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 FOUR = ("anna", "bert", "carl", "dora")
 WARNING = "Your ballot has not reached"
 

@@ -18,6 +18,9 @@ from tests.support.admin_session import AdminSession, log_in_admin
 from tests.support.html_pages import parse_page
 from tests.support.web_harness import HttpResponse, LocalCoop, RunningNode, running_node
 
+pytestmark = pytest.mark.quick
+
+
 HOUR_MS = 3_600_000
 
 

@@ -19,7 +19,7 @@ from tests.support.voting import cast_ballots, open_poll, run_poll
 __all__ = ["coop"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def take_notifications(net: InMemoryCoop, name: str) -> str:

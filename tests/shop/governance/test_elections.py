@@ -29,7 +29,7 @@ from tests.support.voting import (
     sync_all,
 )
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 NINE = ("anna", "bert", "cora", "dora", "emil", "fred", "gina", "hugo", "ines")
 

@@ -9,7 +9,6 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 
 import aiohttp
-import pytest
 
 from coopnode.common import i18n
 from coopnode.node.governance.members.rpc_schemas import CallToReconvene
@@ -30,8 +29,6 @@ from tests.support.network import LiveNode, run_cluster, wait_until
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, get_coop_state
 from tests.support.web_harness import RunningNode
-
-pytestmark = pytest.mark.slow
 
 
 def take_notices(net: InMemoryCoop, name: str) -> list[str]:

@@ -23,7 +23,7 @@ from tests.support.voting import (
 __all__ = ["five_members"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def test_member_offline_for_a_year_catches_up_from_blocks(five_members: InMemoryCoop) -> None:

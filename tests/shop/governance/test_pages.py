@@ -17,8 +17,6 @@ from tests.support.rpc import rpc
 from tests.support.served_members import ALL_YES, MEMBER_NAMES, four_members, serve_member
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
 
-pytestmark = pytest.mark.slow
-
 __all__ = ["four_members"]
 FEE = {"kind": "set_by_median", "name": "fee_bp"}
 

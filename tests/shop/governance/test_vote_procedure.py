@@ -19,7 +19,7 @@ from tests.support.voting import assert_quiescent, get_coop_state
 __all__ = ["members"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def list_ballots(member: NetworkCliRunner, poll: str) -> list[tuple[str, str, str | None]]:

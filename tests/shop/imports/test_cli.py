@@ -15,7 +15,7 @@ from coopnode.shop.imports import pipeline as import_pipeline
 from coopnode.shop.imports.rpc_schemas import CommitImport
 from tests.support.cli_runner import CSV_HEADER, INVALID_CSV, VALID_CSV, NodeCli
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 EXAMPLE_INVENTORIES = Path(__file__).parents[3] / "examples" / "stocks"
 

@@ -16,6 +16,9 @@ from coopnode.shop.imports.table_sources import UnreadableFileError
 from tests.shop.imports.sample_files import EXAMPLES, summarize_offers, write_file
 from tests.support.import_files import read_listings
 
+pytestmark = pytest.mark.quick
+
+
 POS_EXPORT = EXAMPLES / "till-export.csv"
 
 

@@ -13,6 +13,9 @@ from coopnode.shop.imports import reader as import_reader
 from coopnode.shop.imports.reader import FORMATS
 from tests.shop.imports.sample_files import EXAMPLES, ROOT
 
+pytestmark = pytest.mark.quick
+
+
 PAGE = (ROOT / "docs" / "development" / "integrations.md").read_text("utf-8")
 FORMATS_PAGE = (ROOT / "docs" / "sellers" / "file-formats.md").read_text("utf-8")
 

@@ -8,6 +8,8 @@ import pytest
 
 from coopnode.shop.imports.encodings import detect_encoding
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("text", "encoding"),

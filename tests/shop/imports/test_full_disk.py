@@ -10,8 +10,6 @@ import pytest
 
 from tests.support.cli_runner import CSV_HEADER, NodeCli, wait_for_exit
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

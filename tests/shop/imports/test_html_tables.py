@@ -11,6 +11,9 @@ from coopnode.shop.imports.models import ImportedListing, ImportedStockLevel, Ro
 from coopnode.shop.imports.table_sources import UnreadableFileError
 from tests.support.import_files import read_listings
 
+pytestmark = pytest.mark.quick
+
+
 PAGE = """<html xmlns:x="urn:schemas-microsoft-com:office:excel"><head><meta charset="utf-8"></head><body><table>
 <tr><td colspan="4"><b>Mill Street till</b></td></tr>
 <tr><th>Artikelnummer</th><th>Bezeichnung</th><th>Preis</th><th>Bestand</th></tr>

@@ -19,6 +19,9 @@ from tests.support.imports import finish_import
 from tests.support.members import FakeClock, InMemoryCoop, create_data_dir, open_member
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
+
 Row = tuple[str, bytes, bytes]
 
 

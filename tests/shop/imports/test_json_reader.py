@@ -12,6 +12,8 @@ from coopnode.shop.imports.table_sources import UnreadableFileError
 from tests.shop.imports.sample_files import EXAMPLES, write_file
 from tests.support.import_files import read_listings
 
+pytestmark = pytest.mark.quick
+
 
 def test_top_level_keys_identify_format(tmp_path: Path) -> None:
     assert open_json(write_file(tmp_path, "a.json", '[{"a": {"b": 1}}, {"c": 2}, 3]')).names == {"a", "c"}

@@ -10,6 +10,8 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.shop.imports.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow
 from tests.support.imported_listings import encode_records
 
+pytestmark = pytest.mark.quick
+
 
 def test_listing_yields_listing_and_stock_records() -> None:
     imported = ImportedListing(

@@ -19,6 +19,8 @@ from coopnode.common.money import (
 )
 from coopnode.protocol.limits import MAX_PRICE_MINOR, MAX_QUANTITY_MILLI
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("text", "currency", "price_minor"),

@@ -17,6 +17,9 @@ from tests.shop.imports.sample_files import EXAMPLES, listings_by_sku, read_exam
 from tests.support.import_files import read_listings
 from tests.support.members import InMemoryCoop
 
+pytestmark = pytest.mark.quick
+
+
 OFFERS = {
     "square.csv": {
         "COF-250": "850 EUR gross 700bp, stock 12, Market 3",

@@ -11,6 +11,8 @@ from coopnode.common.errors import ParseError
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.shop.imports.price_tiers import build_pricing
 
+pytestmark = pytest.mark.quick
+
 
 def build_tiers(*prices: tuple[int, str], currency: str = "EUR", base: str = "1", **tax: Any) -> ListingRecord:
     tiers = [(Decimal(bound), Decimal(amount)) for bound, amount in prices]

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.cli_runner import INVALID_CSV, VALID_CSV, NodeCli, wait_for_exit, wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.e2e]
+pytestmark = pytest.mark.e2e
 
 
 @pytest.fixture

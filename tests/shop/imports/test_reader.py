@@ -18,6 +18,9 @@ from tests.shop.imports.sample_files import summarize_bad_rows
 from tests.support.import_files import read_listings
 from tests.support.imported_listings import encode_records
 
+pytestmark = pytest.mark.quick
+
+
 STOCKS = Path(__file__).parents[3] / "examples" / "stocks"
 FORMAT_EXAMPLES = STOCKS.parent / "formats"
 EXAMPLES = {

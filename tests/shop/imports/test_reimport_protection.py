@@ -9,6 +9,9 @@ import pytest
 from coopnode.shop.imports import reimport_protection
 from tests.support.cli_runner import NodeCli
 
+pytestmark = pytest.mark.quick
+
+
 STOCK = "sku,title,price,quantity,tags\nA1,Bread,4.20,12,sour\nB2,Flour,1.10,5,white\n"
 
 

@@ -25,6 +25,9 @@ from coopnode.shop.imports.rpc_schemas import AddImportRows, CommitImport, Conti
 from tests.shop.imports.importing_shop import ImportingShop
 from tests.support.members import InMemoryCoop
 
+pytestmark = pytest.mark.quick
+
+
 BASE = """sku,title,price,quantity,description,gtin,tax_percent,tax_included,unit,pack
 A1,Oat flakes,2.40,10,Rolled fine,4006381333931,7,no,g,500
 A2,Rye flour,1.90,5,Stone ground,,7,no,kg,2

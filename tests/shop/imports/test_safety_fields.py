@@ -14,6 +14,8 @@ from coopnode.shop.imports.exporters import native_csv
 from coopnode.shop.imports.models import ImportedListing
 from tests.shop.imports.formats.csv_import import import_csv
 
+pytestmark = pytest.mark.quick
+
 
 def test_german_columns_and_allergen_names(tmp_path: Path) -> None:
     content = (

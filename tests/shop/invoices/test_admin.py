@@ -25,7 +25,7 @@ from tests.support.order_environment import INVOICE_SETTINGS
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, running_node
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 
 IBAN = "DE89 3704 0044 0532 0130 00"
 

@@ -10,6 +10,9 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.shop.invoices import bank_details
 from coopnode.shop.invoices.models import BankAccount, DocumentKind, DocumentParty, DocumentTotals, Invoice
 
+pytestmark = pytest.mark.quick
+
+
 IBAN = "DE89370400440532013000"
 ACCOUNT = BankAccount("Mill & Söhne", IBAN, "COBADEFFXXX", "2027-00001")
 INVOICE = Invoice(

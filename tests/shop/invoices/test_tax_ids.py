@@ -7,6 +7,8 @@ import pytest
 from coopnode.common.errors import InvalidInputError
 from coopnode.shop.invoices import tax_ids
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("text", "expected", "country"),

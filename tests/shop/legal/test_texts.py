@@ -26,6 +26,9 @@ from tests.support.notifications import get_due_notifications
 from tests.support.order_environment import CUSTOMER, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
+
 TOKEN = "t" * 28
 EMAIL = "clara@example.org"
 

@@ -11,8 +11,6 @@ from tests.support.members import InMemoryCoop
 from tests.support.network_runner import create_cli_runners
 from tests.support.voting import advance_time, cast_ballots, run_poll
 
-pytestmark = pytest.mark.slow
-
 
 def test_report_is_followed_by_hiding_a_hold_and_reinstatement(
     net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch

@@ -38,9 +38,6 @@ from tests.support.web_harness import HttpResponse, RunningNode
 __all__ = ["market"]
 
 
-pytestmark = pytest.mark.slow
-
-
 def list_sites_showing(net: InMemoryCoop, sku: str) -> list[str]:
     """Return the nodes that would price one of Bert's listings."""
     return [

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from coopnode.shop.buyers.guests.rpc_schemas import SetGuestLimits
 from coopnode.shop.legal.rpc_schemas import SetLegalText
 from tests.shop.buyers.account_shop import GIL, buy_flour, coop, shop
@@ -12,8 +10,6 @@ from tests.shop.orders.guest_orders import CORNER, MILL, seller_action
 from tests.support.buyer_browser import BuyerBrowser, find_path, get_text, take_emails
 from tests.support.guest_browser import member_ids
 from tests.support.web_harness import LocalCoop, RunningNode
-
-pytestmark = pytest.mark.slow
 
 __all__ = ["coop", "shop"]
 

@@ -31,8 +31,6 @@ from tests.support.smtp import PASSWORD, FakeSmtpServer, mail_settings, smtp
 from tests.support.web_harness import RunningNode, wait_until
 from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
 
-pytestmark = pytest.mark.slow
-
 __all__ = ["inbox", "smtp"]
 
 

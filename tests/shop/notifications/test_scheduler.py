@@ -21,8 +21,6 @@ from tests.support.voting import cast_ballots, open_poll
 from tests.support.web_harness import RunningNode, wait_until
 from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
 
-pytestmark = pytest.mark.slow
-
 __all__ = ["MEMBER_NAMES", "four_members", "inbox"]
 HOUR_MINUTES = 60.0
 

@@ -10,6 +10,9 @@ import pytest
 from coopnode.node.storage import Database, Transaction, open_database
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
 
+pytestmark = pytest.mark.quick
+
+
 ALL_CHANNELS = frozenset(DeliveryChannel)
 
 

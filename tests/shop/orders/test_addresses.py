@@ -8,6 +8,8 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.shop.orders import addresses
 from coopnode.shop.orders.schemas import PostalAddress
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("country", "text", "expected"),

@@ -26,7 +26,7 @@ from tests.support.rpc import rpc
 from tests.support.served_members import serve_member
 from tests.support.web_harness import RunningNode
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 
 ORDERS = "/admin/orders"
 

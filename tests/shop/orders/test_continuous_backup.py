@@ -44,7 +44,7 @@ from tests.support.order_environment import FLOUR
 __all__ = ["patient_rounds", "shop"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 
 
 @pytest.mark.parametrize("is_dismissed", [False, True])

@@ -15,6 +15,8 @@ from tests.support import order_environment
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture
 def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:

@@ -18,6 +18,9 @@ from coopnode.shop.orders.offer_schemas import OfferItem, SellerOffer
 from tests.support.order_environment import CUSTOMER, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
+
 ITEMS = [OfferItem("flour", 10, 200), OfferItem("setup", 1, 5_000, "Oven setup", 1_900, tax_included=False)]
 
 

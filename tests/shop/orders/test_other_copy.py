@@ -38,7 +38,7 @@ from tests.support.order_environment import CUSTOMER, FLOUR, OrderEnvironment, c
 from tests.support.randomness import seeded_random_bytes
 from tests.support.rpc import rpc
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch, pytest.mark.on_file]
+pytestmark = [pytest.mark.batch, pytest.mark.on_file]
 
 
 @pytest.fixture

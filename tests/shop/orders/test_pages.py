@@ -31,8 +31,6 @@ from tests.support.rpc import rpc
 from tests.support.sample_coop import create_default_coop
 from tests.support.web_harness import LocalCoop, RunningNode, running_node, wait_until
 
-pytestmark = pytest.mark.slow
-
 HARDWARE = "Bolts and More"
 DAY_MS = 86_400_000
 

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.cli_runner import NodeCli
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 
 
 @pytest.fixture

@@ -19,6 +19,9 @@ from tests.support import order_environment
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
+
 MINUTE_MS = 60_000
 
 

@@ -7,6 +7,8 @@ import pytest
 
 from tests.support.order_environment import OrderEnvironment, create_environment
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture
 def shop(tmp_path: Path) -> Iterator[OrderEnvironment]:

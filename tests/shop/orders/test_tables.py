@@ -10,6 +10,9 @@ import pytest
 from coopnode.node.storage import Transaction, open_database
 from coopnode.shop.orders.tables.orders import DeferredOrder, OrderTable, PriceLimitRow, ReservationRow
 
+pytestmark = pytest.mark.quick
+
+
 FIRST = b"1" * 16
 SECOND = b"2" * 16
 

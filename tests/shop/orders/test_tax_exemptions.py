@@ -14,6 +14,9 @@ from coopnode.shop.orders.quotes import QuoteDraft
 from coopnode.shop.taxes.decision import VatOptions
 from coopnode.shop.taxes.table import TaxTable
 
+pytestmark = pytest.mark.quick
+
+
 SHIPPING = QuotedShipping(kind="ship", fee_minor=119)
 PICKUP = QuotedShipping(kind="pickup", fee_minor=0)
 

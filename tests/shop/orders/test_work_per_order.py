@@ -18,6 +18,9 @@ from coopnode.shop.cart.tables import LargeCartTable
 from coopnode.shop.orders import MANIFEST, handlers, loading
 from tests.support.order_environment import OrderEnvironment, create_environment
 
+pytestmark = pytest.mark.quick
+
+
 MAX_SELLER_STATEMENTS = 150
 
 

@@ -11,8 +11,6 @@ from tests.shop.payments.payment_steps import IBAN, add_method
 from tests.support.offline_cli import open_offline_cli
 from tests.support.order_environment import OrderEnvironment, create_environment
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def market(tmp_path: Path) -> Iterator[OrderEnvironment]:

@@ -17,6 +17,9 @@ from tests.support.notifications import take_due_emails
 from tests.support.order_environment import CUSTOMER, OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
+
 IBAN = "DE89 3704 0044 0532 0130 00"
 URL = "https://pay.example.org/anna"
 GIL = "gil@example.org"

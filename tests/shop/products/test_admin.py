@@ -21,7 +21,7 @@ from tests.support.photos import make_png
 from tests.support.rpc import rpc
 from tests.support.web_harness import HttpResponse, LocalCoop, listing_record, running_node, stock_record
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 
 LIST = "/admin/stock"
 EDITOR = "/admin/stock/product"

@@ -14,6 +14,9 @@ from tests.support.admin_session import log_in_admin
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, listing_record, running_node
 
+pytestmark = pytest.mark.quick
+
+
 QUESTION = "Is it made within 50 km?"
 DAY_MS = 86_400_000
 

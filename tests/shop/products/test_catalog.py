@@ -16,6 +16,8 @@ from tests.support.html_pages import HOSTILE_TEXT, parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node, stock_record
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture
 def coop(tmp_path: Path) -> Iterator[LocalCoop]:

@@ -6,14 +6,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.moderation.rpc_schemas import HideTarget
 from tests.support.partial_replicas import NAILS, get, run_shops
-
-pytestmark = pytest.mark.slow
 
 
 async def test_write_operation_fetches_the_listings_that_it_needs(tmp_path: Path) -> None:

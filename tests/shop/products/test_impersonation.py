@@ -15,6 +15,9 @@ from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, STOREFRONT
 from tests.support.html_pages import parse_page
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
 
+pytestmark = pytest.mark.quick
+
+
 IMITATION = "\u041cill Co."
 SLANDER = "DO NOT BUY: mouldy flour"
 Site = tuple[RunningNode, str, str]

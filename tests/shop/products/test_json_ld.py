@@ -5,7 +5,12 @@ from __future__ import annotations
 import json
 from typing import Any
 
+import pytest
+
 from coopnode.node.server.api import json_ld
+
+pytestmark = pytest.mark.quick
+
 
 SITE = "https://shop.example"
 STOCK_LEVEL = {

@@ -19,6 +19,9 @@ from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
+pytestmark = pytest.mark.quick
+
+
 NORTH = {"lat_e7": 470_900_000, "lon_e7": 83_000_000}
 SOUTH = {"lat_e7": 470_000_000, "lon_e7": 83_500_000}
 

@@ -12,6 +12,8 @@ import pytest
 from coopnode.shop.products.pages import sitemap
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture
 async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:

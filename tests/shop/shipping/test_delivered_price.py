@@ -10,8 +10,6 @@ import pytest
 from coopnode.node.catalog.shipping_terms import ShippingTerms
 from coopnode.shop.shipping.delivered_price import estimate_delivered_price
 
-pytestmark = pytest.mark.slow
-
 TAPE: Any = {"sku": "tape", "title": "Tape", "price": {"minor": 1_000, "currency": "EUR"}, "tax_bp": 1_900}
 PARCEL = ShippingTerms(b"parcel", "Parcel", 500, "EUR")
 BIKE = ShippingTerms(b"bike", "Cargo bike", 200, "EUR", within_m=5_000)

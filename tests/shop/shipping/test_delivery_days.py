@@ -19,8 +19,6 @@ from tests.shop.shipping.schedules import set_days, set_time, to_ms
 from tests.support.order_environment import OrderEnvironment, create_environment
 from tests.support.rpc import rpc
 
-pytestmark = pytest.mark.slow
-
 TUESDAY = "2027-03-02"
 FRIDAY = "2027-03-05"
 NEXT_TUESDAY = "2027-03-09"

@@ -23,6 +23,9 @@ from tests.support.order_environment import create_environment
 from tests.support.served_members import serve_member
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
+pytestmark = pytest.mark.also_hosted
+
+
 USERS = {
     "O": (Role.OWNER, False),
     "M": (Role.MANAGER, False),

@@ -35,7 +35,7 @@ from tests.support.web_harness import HttpResponse, LocalCoop, RunningNode, list
 __all__ = ["coop", "member", "node"]
 
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 
 
 async def stock_quantity(node: RunningNode, sku: str) -> Any:

@@ -24,8 +24,6 @@ from tests.support.served_members import serve_member
 from tests.support.voting import advance_time, get_coop_state
 from tests.support.web_harness import LocalCoop, MemberNode, running_node
 
-pytestmark = pytest.mark.slow
-
 # Scenario -> (peer access, buyer access, errors, a sentence on the Network page)
 EXPECTED = {
     "server": ("direct", "https", [], "relays encrypted connections for Ben, Cleo. Traffic this month: 1,200 of"),

@@ -6,7 +6,6 @@ import asyncio
 from pathlib import Path
 
 import aiohttp
-import pytest
 
 from coopnode.common import i18n
 from coopnode.node.p2p.cut_off import get_cut_off_since_ms
@@ -18,7 +17,6 @@ from tests.support.metrics import parse_unlabeled_metrics
 from tests.support.network import LiveNode, run_cluster, wait_until
 from tests.support.web_harness import RunningNode
 
-pytestmark = pytest.mark.slow
 BUYER_NOTICE = "Their prices and stock may be out of date."
 
 

@@ -11,7 +11,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.inputs import Input
 from coopnode.shop.site.admin.forms import FormErrors, format_form, parse_form
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 
 
 class Sample(Struct):

@@ -44,8 +44,6 @@ from tests.support.served_members import serve_member
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, get_sent_statements, open_poll, run_poll
 from tests.support.web_harness import RunningNode
 
-pytestmark = pytest.mark.slow
-
 LONG_MS = 3_600_000
 PUBLIC_STATEMENT_KINDS = {statements.FINAL, statements.RECONVENE, statements.CONTACT}
 NAMING_FIELDS = {"ballots", "voted", "represented", "absent", "absent_since_ms", "comments", "seconders"}

@@ -30,7 +30,7 @@ from tests.support.rpc import rpc
 from tests.support.served_members import serve_member
 from tests.support.voting import advance_time, open_poll, run_poll
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 
 Event = tuple[str, str, dict[str, Any]]
 """(member, action, fields)"""

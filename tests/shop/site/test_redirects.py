@@ -9,6 +9,8 @@ import pytest
 import coopnode
 from coopnode.shop.site.redirects import see_other
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     "target",

@@ -26,7 +26,7 @@ from tests.support.admin_session import AdminSession
 from tests.support.smtp import FakeSmtpServer, mail_settings, smtp
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, wait_until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 
 __all__ = ["cheap_key_derivation", "coop", "member", "node", "smtp"]
 PASSPHRASE = "seven sacks of rye"

@@ -16,7 +16,7 @@ from tests.support.admin_session import AdminSession, log_in_admin
 from tests.support.html_pages import parse_page
 from tests.support.web_harness import LocalCoop, running_node
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 
 PACKAGE = Path(coopnode.__file__).parent
 PAGE_FILES = r"web/(admin|rendering|setup|shop)/|modules/.*/(admin|shop|account_pages|forms|panels)[/.]"

@@ -28,7 +28,7 @@ from tests.support.admin_session import AdminSession, log_in_admin
 from tests.support.html_pages import parse_page
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 
 
 @pytest.fixture

@@ -30,7 +30,7 @@ from tests.support.rpc import rpc
 __all__ = ["transport"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def test_all_nodes_compute_the_same_balanced_statements(transport: FakeTransport) -> None:

@@ -12,8 +12,6 @@ from coopnode.protocol.treasury.statements import MemberStatement, StatementDisc
 from coopnode.shop.treasury import billing_statements
 from tests.support.cli_runner import NodeCli
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def member(tmp_path: Path) -> NodeCli:

@@ -17,7 +17,7 @@ from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 FIVE = ("anna", "bert", "cara", "dora", "emil")
 YEAR = "2027"

@@ -12,7 +12,7 @@ from tests.support.voting import advance_time
 __all__ = ["members"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def test_voters_see_whether_the_treasury_covers_an_expense(

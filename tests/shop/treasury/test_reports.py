@@ -36,7 +36,7 @@ from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_poll, open_poll, sync_all
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def test_all_nodes_compute_the_same_totals(transport: FakeTransport) -> None:

@@ -17,6 +17,9 @@ from tests.shop.treasury.treasury_coop import appoint_treasurer
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
+
 MILL = {"kind": "contribution", "amount": "250", "name": "Mill Street", "url": "https://mill.example"}
 
 

@@ -14,6 +14,9 @@ from coopnode.protocol.treasury.sales_reports import MemberTotals
 from coopnode.shop.treasury.tables.sales import TreasurySaleTable
 from coopnode.shop.treasury.tables.treasury_totals import TreasuryTotalsTable
 
+pytestmark = pytest.mark.quick
+
+
 ANNA = b"a" * 20
 THREAD = b"t" * 16
 OWN = b"o" * 20

@@ -15,8 +15,6 @@ from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.shop.treasury.treasury_coop import buy_flour, publish_all_accounts
 from tests.shop.treasury.treasury_coop import transport as transport
 
-pytestmark = pytest.mark.slow
-
 
 class StopLoopError(Exception):
     """Breaks out of an infinite loop."""

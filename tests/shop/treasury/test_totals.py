@@ -28,6 +28,9 @@ from coopnode.shop.treasury import totals
 from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
 from tests.support.reconciliation import reconcile_accounts
 
+pytestmark = pytest.mark.quick
+
+
 MEMBERS = [name * 20 for name in (b"a", b"b", b"c", b"d")]
 MONTHS = (202611, 202612, 202701)
 YEAR = AccountingPeriod(202601, 202612)

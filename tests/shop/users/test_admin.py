@@ -43,7 +43,7 @@ from tests.support.web_harness import HttpResponse, LocalCoop, RunningNode
 __all__ = ["coop", "node", "owner"]
 
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 
 NEW_PASSWORD = "nine purple kettles"
 IBAN = "DE89370400440532013000"

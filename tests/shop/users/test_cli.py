@@ -4,11 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from tests.support.cli_runner import NodeCli
-
-pytestmark = pytest.mark.slow
 
 IBAN = "DE89370400440532013000"
 

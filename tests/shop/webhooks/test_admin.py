@@ -14,7 +14,7 @@ from tests.support.admin_session import AdminSession
 from tests.support.web_harness import RunningNode
 from tests.support.webhooks import WebhookInbox, inbox
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.also_hosted
 
 __all__ = ["coop", "inbox", "member", "node"]
 

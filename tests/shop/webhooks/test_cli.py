@@ -5,11 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-import pytest
-
 from tests.support.cli_runner import NodeCli
-
-pytestmark = pytest.mark.slow
 
 
 def test_tokens_and_webhooks_are_managed(tmp_path: Path) -> None:

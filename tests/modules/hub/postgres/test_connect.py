@@ -15,8 +15,6 @@ from cryptography.x509.oid import NameOID
 from coopnode.node.storage import StorageError
 from tests.support import postgres
 
-pytestmark = pytest.mark.slow
-
 try:
     from coopnode.modules.hub.postgres import connect, dsn
     from coopnode.modules.hub.postgres.driver import PostgresError

@@ -9,8 +9,6 @@ import pytest
 from coopnode.modules.hub.postgres import dsn as postgres_dsn
 from coopnode.modules.hub.postgres.dsn import InvalidDsnError, parse_dsn
 
-pytestmark = pytest.mark.slow
-
 
 def test_uri_provides_hosts_user_and_options() -> None:
     dsn = parse_dsn(

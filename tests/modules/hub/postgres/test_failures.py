@@ -22,8 +22,6 @@ from coopnode.node.storage import (
 from coopnode.node.storage.integrity import check_version
 from tests.support import postgres
 
-pytestmark = pytest.mark.slow
-
 try:
     from coopnode.modules.hub.postgres import connect, database
     from coopnode.modules.hub.postgres.connection import translate_postgres_error

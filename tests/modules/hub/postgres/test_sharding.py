@@ -16,8 +16,6 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING
 from tests.support import postgres
 
-pytestmark = pytest.mark.slow
-
 ANNA = StreamId(bytes(20), 0)
 SHARDED_TABLES = {"chunk_entries": "entries", "chunk_bodies": "body"}
 Records = dict[bytes, bytes]

@@ -21,8 +21,6 @@ from tests.support import postgres
 from tests.support.backups import read_single_copy
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 
-pytestmark = pytest.mark.slow
-
 try:
     from coopnode.modules.hub.postgres import database
 except (ImportError, StorageError):

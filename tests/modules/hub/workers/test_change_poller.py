@@ -16,8 +16,6 @@ from coopnode.node.storage.trie.collections import CollectionChanges
 from coopnode.protocol.catalog.records import LISTING, PROFILE, STOCK, make_listing_key, make_stock_key
 from tests.support.web_harness import LocalCoop, listing_record, stock_record
 
-pytestmark = pytest.mark.slow
-
 
 def test_poller_reports_changes_since_last_poll(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)

@@ -15,8 +15,6 @@ from coopnode.modules.hub.workers.proxy_to_node import WORKER_VIA, NodeProxy
 from coopnode.node.server.middleware import responses
 from coopnode.node.server.middleware.reverse_proxy import filter_proxy_headers
 
-pytestmark = pytest.mark.slow
-
 
 def proxy_server(url: str) -> TestServer:
     """Return a server that forwards every request to *url*."""

@@ -25,8 +25,6 @@ from tests.support import postgres
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, MemberNode, listing_record, running_node, stock_record, wait_until
 
-pytestmark = pytest.mark.slow
-
 try:
     from coopnode.modules.hub.postgres import connect, dsn
     from coopnode.modules.hub.workers.remote_read_worker import RemoteWorker, serve

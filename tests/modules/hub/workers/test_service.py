@@ -15,7 +15,7 @@ from coopnode.shop.moderation.rpc_schemas import HideTarget
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.on_file]
+pytestmark = pytest.mark.on_file
 PATHS = (
     *("/api/v1/products?q=hammer&explain=1", "/api/v1/products?in_stock=1", "/api/v1/listings?q=claw"),
     *("/api/v1/products/1", "/api/v1/products?limit=0", "/?q=hammer", "/", "/product/7"),

@@ -16,8 +16,6 @@ from tests.support import postgres
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, listing_record, running_node, stock_record, wait_until
 
-pytestmark = pytest.mark.slow
-
 
 async def test_worker_reads_from_postgresql(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(database, "Database", postgres.get_server().open_database)

@@ -11,8 +11,6 @@ from aiohttp import web
 
 from coopnode.modules.hub.workers.worker_client import WorkerClient
 
-pytestmark = pytest.mark.slow
-
 
 async def test_connection_is_reused_until_an_answer_is_unusable() -> None:
     transports = set()

@@ -8,6 +8,8 @@ from coopnode.modules.shopping.parser.models import LineQuantity
 from coopnode.modules.shopping.parser.parse import parse_list
 from tests.modules.shopping.corpus import load_pasted_texts
 
+pytestmark = pytest.mark.quick
+
 
 def parse_items(text: str) -> list[str]:
     return [line.words for line in parse_list(text)]

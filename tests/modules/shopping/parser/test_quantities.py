@@ -10,6 +10,8 @@ from hypothesis import strategies as st
 
 from coopnode.modules.shopping.parser import quantities
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("text", "value"),

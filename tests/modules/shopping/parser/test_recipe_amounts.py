@@ -7,6 +7,8 @@ import pytest
 from coopnode.modules.shopping.parser.models import LineQuantity
 from coopnode.modules.shopping.parser.parse import parse_list
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("text", "words", "milli", "unit"),

@@ -12,8 +12,6 @@ from coopnode.modules.shopping.planner.solve import solve_plan
 from tests.modules.shopping.planner.oracle import assert_valid_plan, optimal_cost
 from tests.modules.shopping.planner.strategies import problems
 
-pytestmark = pytest.mark.slow
-
 pytest.importorskip("ortools", reason="OR-Tools is not installed: pip install '.[planner]'")
 
 

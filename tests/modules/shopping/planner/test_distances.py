@@ -9,8 +9,6 @@ import pytest
 from coopnode.common.distances import UNREACHABLE, GeoPointE7, estimate_travel_matrix, haversine_m
 from coopnode.modules.shopping.planner.osrm import TravelMatrixError, build_osrm_table_path, parse_osrm_table
 
-pytestmark = pytest.mark.slow
-
 MUNICH = GeoPointE7(481_374_000, 115_755_000)
 BERLIN = GeoPointE7(525_200_000, 134_050_000)
 

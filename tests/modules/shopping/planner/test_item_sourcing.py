@@ -23,8 +23,6 @@ from coopnode.modules.shopping.planner.problem import (
     SupplyPriceTier,
 )
 
-pytestmark = pytest.mark.slow
-
 
 def make_scarce_problem(seed: int) -> PurchaserProblem:
     """Build six demands for equal packs that no single shop can cover."""

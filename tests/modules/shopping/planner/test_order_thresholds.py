@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-import pytest
-
 from coopnode.modules.shopping.planner.objective_weights import PlanningObjective, build_objective
 from coopnode.modules.shopping.planner.order_thresholds import enumerate_top_ups
 from coopnode.modules.shopping.planner.problem import (
@@ -19,8 +17,6 @@ from coopnode.modules.shopping.planner.problem import (
 )
 from coopnode.modules.shopping.planner.solve import solve_plan
 from tests.modules.shopping.planner.oracle import assert_valid_plan, optimal_cost
-
-pytestmark = pytest.mark.slow
 
 CHEAP = SupplyOffer(0, 0, 3, (SupplyPriceTier(1, 300),))
 EXPENSIVE = SupplyOffer(0, 0, 1, (SupplyPriceTier(1, 250),))

@@ -19,8 +19,6 @@ from coopnode.modules.shopping.planner.problem import (
     TravelCosts,
 )
 
-pytestmark = pytest.mark.slow
-
 NEED = ItemDemand(amount=1000, penalty_minor=500)
 OFFER = SupplyOffer(demand=0, shop=0, pack_size=500, price_tiers=(SupplyPriceTier(1, 120), SupplyPriceTier(10, 100)))
 SHOP = PlannerShop(

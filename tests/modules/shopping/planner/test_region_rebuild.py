@@ -6,12 +6,8 @@ import math
 from itertools import combinations, pairwise
 from random import Random
 
-import pytest
-
 from coopnode.modules.shopping.planner.region_rebuild import rebuild_region, select_stops
 from coopnode.modules.shopping.planner.route_improvement import build_neighbor_lists
-
-pytestmark = pytest.mark.slow
 
 
 def build_leg_costs(points: list[tuple[int, int]]) -> list[list[int]]:

@@ -13,8 +13,6 @@ from coopnode.modules.shopping.planner.objective_weights import build_objective
 from coopnode.modules.shopping.planner.problem import PlanningMode
 from coopnode.modules.shopping.planner.route import FIRST_SELLER_NODE, PurchaserTour
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.parametrize("limit", [3, 100])
 def test_cheapest_insertion_is_found_after_random_changes(monkeypatch: pytest.MonkeyPatch, limit: int) -> None:

@@ -10,8 +10,6 @@ import pytest
 
 from coopnode.modules.shopping.planner.route_improvement import build_neighbor_lists, improve_tour
 
-pytestmark = pytest.mark.slow
-
 
 def random_distances(size: int, seed: int) -> list[list[int]]:
     rng = Random(seed)

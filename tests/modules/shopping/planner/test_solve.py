@@ -26,8 +26,6 @@ from coopnode.modules.shopping.planner.solve import solve_plan
 from tests.modules.shopping.planner.oracle import assert_valid_plan, optimal_cost, plan_cost
 from tests.modules.shopping.planner.strategies import problems
 
-pytestmark = pytest.mark.slow
-
 SLOW = settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=True)
 
 

@@ -8,8 +8,6 @@ import pytest
 
 from coopnode.modules.shopping.planner.time_windows import compute_opening_windows
 
-pytestmark = pytest.mark.slow
-
 MONDAY = datetime(2026, 12, 21, 9, 0)  # noqa: DTZ001  - (local time)
 DAY = timedelta(hours=12)
 HOUR = 3600

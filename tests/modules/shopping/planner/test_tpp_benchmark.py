@@ -11,8 +11,6 @@ from benchmarks.tpp import main, read_best_known
 from benchmarks.tpp_parser import InvalidTppFileError, read_tpp_file
 from coopnode.modules.shopping.planner.problem import PurchaserProblem
 
-pytestmark = pytest.mark.slow
-
 SMALL = """NAME      :
 TYPE      : TPP
 COMMENT   :

@@ -18,8 +18,6 @@ from coopnode.modules.shopping.planner.problem import InvalidProblemError, Plann
 from coopnode.modules.shopping.planner.solve import solve_plan
 from coopnode.modules.shopping.planner.worker import PlannerClient, PlanRequest
 
-pytestmark = pytest.mark.slow
-
 PROBLEM = generate_problem(5, 4, seed=1)
 QUICK = PlanRequest(PlanningMode.BEST, time_limit_ms=60_000, iterations=50)
 

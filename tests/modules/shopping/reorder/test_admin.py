@@ -15,8 +15,6 @@ from tests.support.html_pages import parse_page
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, listing_record, running_node, stock_record, wait_until
 
-pytestmark = pytest.mark.slow
-
 GTIN = "4006381333931"
 
 

@@ -4,11 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from tests.support.cli_runner import NodeCli
-
-pytestmark = pytest.mark.slow
 
 
 def test_price_list_is_imported_edited_exported_and_removed(tmp_path: Path) -> None:

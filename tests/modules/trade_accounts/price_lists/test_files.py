@@ -13,6 +13,9 @@ from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.shop.imports import code_tables
 from tests.support.spreadsheets import write_ods
 
+pytestmark = pytest.mark.quick
+
+
 JANUARY_2027_MS = 1_798_761_600_000
 FEBRUARY_2027_MS = 1_801_440_000_000
 

@@ -21,8 +21,6 @@ from coopnode.node.catalog.search.index import MAX_RESULT_WINDOW, CorruptIndexEr
 from coopnode.node.catalog.search.query_parser import parse_query
 from coopnode.protocol.encoding import encode
 
-pytestmark = pytest.mark.slow
-
 ANNA = b"A" * 20
 BERT = b"B" * 20
 Records = list[tuple[bytes, bytes]]

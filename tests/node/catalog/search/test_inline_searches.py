@@ -17,6 +17,8 @@ from coopnode.node.catalog.product_grouping import merge_products
 from tests.node.catalog.builders import SearchHarness
 from tests.support.inline_work import runs_inline
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture
 def shop(tmp_path: Path) -> Iterator[SearchHarness]:

@@ -7,6 +7,8 @@ import pytest
 from coopnode.node.catalog.search.measures import Measure, parse_measure
 from coopnode.node.catalog.search.tokenizer import tokenize
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("text", "expected"),

@@ -6,6 +6,8 @@ import pytest
 
 from coopnode.node.catalog.search.query_parser import parse_query
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(
     ("text", "words", "excluded"),

@@ -10,6 +10,8 @@ from coopnode.node.catalog.search import stock_bitmap
 from coopnode.node.catalog.search.stock_bitmap import MemberStockSet, StockBitmap
 from tests.node.catalog.builders import make_member_id, make_tie_break_key
 
+pytestmark = pytest.mark.quick
+
 
 def test_in_stock_requires_quantity_or_availability() -> None:
     bitmap = StockBitmap()

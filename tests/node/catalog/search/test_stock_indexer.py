@@ -20,6 +20,8 @@ from coopnode.protocol.catalog.records import STOCK, make_stock_key
 from coopnode.protocol.limits import STREAM_PUBLIC
 from tests.support.web_harness import LocalCoop, stock_record, wait_until
 
+pytestmark = pytest.mark.quick
+
 
 class StockHarness:
     """A member with every second listing in stock."""

@@ -7,6 +7,9 @@ import pytest
 from coopnode.node.catalog.search import tokenizer
 from coopnode.node.catalog.search.synonyms import ProductThesaurus, load_thesaurus
 
+pytestmark = pytest.mark.quick
+
+
 CONCEPT_LINES = """
 # a comment
 bread, loaf, loaves | Brot | ~pain | rye bread

@@ -10,6 +10,9 @@ import pytest
 from coopnode.node.catalog.models import ProductGrouping, SearchSort
 from tests.node.catalog.builders import Listing, SearchHarness, make_member_id
 
+pytestmark = pytest.mark.quick
+
+
 TITLES = {
     "en": """Ball valve brass 1/2"|Ball valve brass 1-1/2"|Ball valve brass 2"|Ball valve brass 2-1/2"
         Angle grinder 7 in. 15 Amp|Angle grinder 5 in. 7 Amp|Olive oil 0.5 l|Olive oil 250 ml|Olive oil 5 l

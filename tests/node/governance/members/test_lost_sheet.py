@@ -32,7 +32,7 @@ from tests.support.members import InMemoryCoop, MemberNode, make_environment
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, assert_chain_consistent, cast_ballots, get_coop_state, sync_all
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 NAMES = ("anna", "bert", "cora", "dora", "emil")
 

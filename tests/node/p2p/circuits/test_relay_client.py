@@ -43,8 +43,6 @@ from coopnode.protocol.p2p.circuits import (
 from tests.support.network import TIMEOUT_S, LiveNode, run_canary, run_cluster, wait_until
 from tests.support.rpc import rpc
 
-pytestmark = pytest.mark.slow
-
 HIDDEN: dict[str, Any] = {"host": "0.0.0.0"}
 """Settings with which a node advertises no address."""
 

@@ -29,8 +29,6 @@ from tests.support.network import wait_until
 __all__ = ["harness"]
 
 
-pytestmark = pytest.mark.slow
-
 DAY_MS = 24 * 3_600_000
 
 

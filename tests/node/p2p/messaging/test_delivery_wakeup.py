@@ -12,6 +12,8 @@ from coopnode.node.p2p.messaging import delivery
 from coopnode.node.p2p.messaging.delivery import MessageDeliveryService
 from tests.support.members import InMemoryCoop
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize(("woken_after_read", "passes"), [(None, 1), (1, 2)])
 async def test_wakeup_during_a_read_is_not_lost(net: InMemoryCoop, woken_after_read: int | None, passes: int) -> None:

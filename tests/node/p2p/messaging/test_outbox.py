@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.node.p2p.messaging.outbox import INITIAL_BACKOFF_MS, MAX_BACKOFF_MS, apply_backoff
 from coopnode.node.storage.tables.messages import OutboxEntry
+
+pytestmark = pytest.mark.quick
 
 
 def test_retry_delay_doubles_up_to_maximum() -> None:

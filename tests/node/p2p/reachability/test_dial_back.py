@@ -30,8 +30,6 @@ from tests.support.network import (
     wait_until,
 )
 
-pytestmark = pytest.mark.slow
-
 REACHED = DialBackOutcome.REACHED
 FAILED = DialBackOutcome.FAILED
 DECLINED = DialBackOutcome.DECLINED

@@ -18,8 +18,6 @@ from coopnode.node.p2p.reachability.gateway import GatewayRoute, parse_default_g
 from coopnode.node.p2p.reachability.port_mapper import PortMapper
 from tests.support.network import run_canary
 
-pytestmark = pytest.mark.slow
-
 LOOPBACK = IPv4Address("127.0.0.1")
 NONCE = b"twelve bytes"
 IPV4_MAPPED = bytes(10) + b"\xff\xff"

@@ -26,8 +26,6 @@ from tests.support.network import wait_until
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, get_poll, open_poll, run_poll, sync_all
 
-pytestmark = pytest.mark.slow
-
 FIVE = ("anna", "bert", "cora", "dora", "emil")
 
 

@@ -12,8 +12,6 @@ from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import FakeClock, MemberNode, sign_head
 from tests.support.network import run_cluster, wait_until
 
-pytestmark = pytest.mark.slow
-
 
 async def test_publishing_does_not_wait_for_records_that_no_peer_has(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

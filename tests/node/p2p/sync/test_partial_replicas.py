@@ -44,8 +44,6 @@ from tests.support.network import (
 from tests.support.rpc import rpc
 from tests.support.web_harness import listing_record, stock_record
 
-pytestmark = pytest.mark.slow
-
 
 def get_stream(live_node: LiveNode) -> StreamId:
     return StreamId(live_node.context.member_id, 0)

@@ -23,8 +23,6 @@ from coopnode.protocol.p2p.catalog_sync import TrieSync
 from tests.protocol.builders import MemoryCatalog, make_member
 from tests.support.network import LiveNode, run_cluster, wait_until
 
-pytestmark = pytest.mark.slow
-
 STREAM = StreamId(bytes(20), 0)
 
 

@@ -55,8 +55,6 @@ from tests.support.network import (
 )
 from tests.support.rpc import rpc
 
-pytestmark = pytest.mark.slow
-
 T = TypeVar("T")
 RECORDS = 30_000
 

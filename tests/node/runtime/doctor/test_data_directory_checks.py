@@ -21,8 +21,6 @@ from tests.support.members import FakeClock, InMemoryCoop, make_environment
 from tests.support.randomness import seeded_random_bytes
 from tests.support.rpc import rpc
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def data_dir(net: InMemoryCoop) -> DataDirectory:

@@ -15,8 +15,6 @@ from coopnode.node.runtime.doctor.models import CheckStatus
 from coopnode.node.runtime.doctor.network_checks import ProbeResult, check_network
 from tests.support.members import FakeClock, make_environment
 
-pytestmark = pytest.mark.slow
-
 MEMBER_ID = bytes(20)
 DAY_MS = 24 * 3600 * 1000
 URL = "https://shop.example"

@@ -15,8 +15,6 @@ from coopnode.node.p2p import address_policy
 from coopnode.node.runtime.https import acme_client
 from tests.support.cli_runner import NodeCli
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.parametrize(
     ("address", "configured", "expected"),

@@ -28,8 +28,6 @@ from coopnode.node.runtime.https.store import CertificateStore
 from tests.support.pebble import TERMS_URL, PebbleAuthority, create_self_signed_pem, running_pebble
 from tests.support.web_harness import wait_until
 
-pytestmark = pytest.mark.slow
-
 MINUTE_MS = 60_000
 HOUR_MS = 3_600_000
 

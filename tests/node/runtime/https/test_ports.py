@@ -17,6 +17,8 @@ from coopnode.node.server.middleware import plain_http
 from tests.node.runtime.https.listening import listening_node
 from tests.support.pebble import LOCALHOST, find_unused_ports
 
+pytestmark = pytest.mark.quick
+
 
 async def test_plain_port_serves_no_page_before_the_first_certificate(tmp_path: Path) -> None:
     http_port, https_port = find_unused_ports(2)

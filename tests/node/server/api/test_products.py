@@ -16,6 +16,9 @@ from coopnode.node.server.api.products import parse_degrees_e7
 from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
+pytestmark = pytest.mark.quick
+
+
 GTIN = "4006381333931"
 
 

@@ -16,6 +16,9 @@ from coopnode.node.server.middleware import connection_limits
 from coopnode.node.server.middleware.connection_limits import MIN_PROGRESS_BYTES, STALL_TIMEOUT_MS, ConnectionLimiter
 from tests.support.members import FakeClock, make_environment
 
+pytestmark = pytest.mark.quick
+
+
 PUBLIC_IP = "11.0.0.1"
 """An address outside all private ranges."""
 

@@ -11,6 +11,9 @@ import pytest
 from coopnode.node.server.middleware import connection_pacing
 from coopnode.node.server.middleware.connection_pacing import BURST_CONNECTIONS, AcceptQueue
 
+pytestmark = pytest.mark.quick
+
+
 FLOOD = b"GET / HTTP/1.1\r\nX-Forwarded-For: 203.0.113.1\r\nx-forwarded-for: 10.1.1.1, 198.51.100.7\r\n\r\n"
 BUYER = b"GET / HTTP/1.1\r\nX-Forwarded-For: 203.0.113.1\r\n\r\n"
 

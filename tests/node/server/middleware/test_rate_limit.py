@@ -18,6 +18,8 @@ from coopnode.node.server.middleware.rate_limit import (
     resolve_forwarded_for,
 )
 
+pytestmark = pytest.mark.quick
+
 
 def test_burst_is_allowed_then_refills_over_time() -> None:
     limiter = ClientRateLimiter(per_minute=60)

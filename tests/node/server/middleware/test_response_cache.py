@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 
 import msgspec
+import pytest
 
 from coopnode.node.inventory.rpc_schemas import SetStock
 from coopnode.node.server.middleware import response_cache
@@ -12,6 +13,9 @@ from coopnode.node.server.middleware.response_cache import CachedResponse, Respo
 from tests.node.server.middleware.cached_searches import node
 from tests.support.rpc import rpc
 from tests.support.web_harness import RunningNode
+
+pytestmark = pytest.mark.quick
+
 
 __all__ = ["node"]
 

@@ -21,6 +21,9 @@ from coopnode.node.server.middleware.tls_handshakes import TlsAcceptor
 from tests.support.pebble import create_self_signed_pem
 from tests.support.web_harness import wait_until
 
+pytestmark = pytest.mark.quick
+
+
 ATTACKER = "203.0.113.1"
 BUYER = "203.0.113.2"
 MAX_PENDING = 4

@@ -30,7 +30,7 @@ from tests.support.voting import (
     sync_all,
 )
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS

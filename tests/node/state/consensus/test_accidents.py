@@ -34,7 +34,7 @@ from tests.support.voting import (
     sync_all,
 )
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 DAY_US = DAY_MS * 1_000
 NAMES = ("anna", "bert", "cora", "dora", "emil")

@@ -12,7 +12,7 @@ from tests.support.members import InMemoryCoop, set_initial_policy, sign_stateme
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, get_coop_state, get_member_name, get_sent_statements
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def test_leader_cannot_shorten_a_vote_by_backdating(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -47,7 +47,7 @@ from tests.support.voting import (
 __all__ = ["five_members"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 HOUR_MS = 3_600_000
 

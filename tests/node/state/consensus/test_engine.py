@@ -22,7 +22,7 @@ from coopnode.protocol.p2p.messages import BlocksRequest, BlocksResponse
 from tests.support.members import InMemoryCoop, corrupt_signature, sign_statement
 from tests.support.rpc import rpc
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 DAY_MINUTES = 24 * 60
 

@@ -19,7 +19,7 @@ from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.voting import advance_time, get_coop_state, open_poll
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = [pytest.mark.batch, pytest.mark.all_parts]
 
 FOUR = ("anna", "bert", "cora", "dora")
 EXTRA_MEMBERS = 1_000

@@ -27,7 +27,7 @@ from tests.support.voting import (
     sync_all,
 )
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 NAMES = ("anna", "bert", "cora", "dora", "emil", "fine", "gina", "hans")
 SLOT_S = SLOT_TIMEOUT_MS // 1_000

@@ -26,7 +26,7 @@ from tests.support.voting import (
     sync_all,
 )
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 HOUR_MS = 3_600_000
 WAIT_S = 5

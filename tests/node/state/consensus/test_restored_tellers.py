@@ -30,7 +30,7 @@ from tests.support.voting import (
     sync_all,
 )
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 NAMES = ("anna", "bert", "cora", "dora", "emil", "fine", "gina")
 HOUR_MS = 3_600_000

@@ -17,7 +17,7 @@ from tests.protocol.governance.recording_coop import rotate_signing_key
 __all__ = ["create_chain"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def test_every_block_of_growing_coop_is_provable(create_chain: Any) -> None:

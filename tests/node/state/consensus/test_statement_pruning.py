@@ -33,7 +33,7 @@ from tests.support.voting import (
     sync_all,
 )
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 FIVE = ("anna", "bert", "cora", "dora", "emil")
 YES = dict.fromkeys(FIVE, "yes")

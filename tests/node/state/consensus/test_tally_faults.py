@@ -14,7 +14,7 @@ from tests.support.members import InMemoryCoop, decode_statement, sign_statement
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 FIVE = ("anna", "bert", "carl", "dora", "eric")
 

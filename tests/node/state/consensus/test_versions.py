@@ -17,7 +17,7 @@ from tests.support.voting import advance_time, cast_ballots, get_coop_state, hea
 __all__ = ["outdated"]
 
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 
 def restart_emil(net: InMemoryCoop) -> None:

@@ -17,7 +17,7 @@ from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, assert_chain_consistent, assert_quiescent, get_coop_state
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 FOUR = ("anna", "bert", "cora", "dora")
 

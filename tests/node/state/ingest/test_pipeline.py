@@ -39,6 +39,9 @@ from tests.support.members import (
 from tests.support.randomness import seeded_random_bytes
 from tests.support.rpc import rpc
 
+pytestmark = pytest.mark.quick
+
+
 HEAD = ItemKind.HEAD
 STATEMENT = ItemKind.STATEMENT
 IDENTITY = ItemKind.IDENTITY

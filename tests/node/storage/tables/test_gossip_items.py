@@ -15,7 +15,7 @@ from coopnode.node.storage import Database, Transaction, open_database
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.randomness import HYPOTHESIS_SETTINGS
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 ME = b"m" * 20
 

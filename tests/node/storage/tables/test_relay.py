@@ -10,6 +10,9 @@ import pytest
 from coopnode.node.storage import Transaction, open_database
 from coopnode.node.storage.tables.relay import MessagingKeyRow
 
+pytestmark = pytest.mark.quick
+
+
 ANNA = b"a" * 20
 BERT = b"b" * 20
 CORA = b"c" * 20

@@ -21,7 +21,7 @@ from coopnode.protocol.limits import CHUNK_ENTRIES, MAX_CHUNK_BYTES, MAX_VALUE_B
 from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement
 from tests.support.randomness import HYPOTHESIS_SETTINGS
 
-pytestmark = [pytest.mark.slow, pytest.mark.batch]
+pytestmark = pytest.mark.batch
 
 STREAM = StreamId(b"member of twenty bye", 0)
 Model = dict[bytes, bytes]

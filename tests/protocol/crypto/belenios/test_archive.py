@@ -27,6 +27,9 @@ from tests.support.belenios import (
     run_belenios_verify,
 )
 
+pytestmark = pytest.mark.quick
+
+
 SIZE = 7
 RESPONDING = (0, 2, 5, 6)
 

@@ -22,6 +22,9 @@ from coopnode.protocol.limits import MAX_OPTIONS
 from tests.support import belenios_attacks as attacks
 from tests.support.belenios import cast_ballot, generate_trustees, make_owner, make_seed
 
+pytestmark = pytest.mark.quick
+
+
 YES_NO = make_yes_no_question()
 APPROVAL = make_approval_question(["a", "b"])
 OWNER = make_owner(0)

@@ -14,6 +14,9 @@ from coopnode.protocol.errors import InternalError, ProtocolError
 from tests.conformance.reference import belenios as reference
 from tests.support.belenios_attacks import ORDER_TWO_POINT
 
+pytestmark = pytest.mark.quick
+
+
 ORDER_FOUR_POINT = bytes(32)
 ORDER_EIGHT_POINT = bytes.fromhex("c7176a703d4dd84fba3c0b760d10670f2a2053fa2c39ccc64ec7fd7792ac037a")
 SMALL_POINTS = [ORDER_TWO_POINT, ORDER_FOUR_POINT, ORDER_EIGHT_POINT]

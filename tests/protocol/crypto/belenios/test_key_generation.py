@@ -13,6 +13,9 @@ from coopnode.protocol.errors import InternalError, ProtocolError
 from tests.support import belenios_attacks as attacks
 from tests.support.belenios import generate_trustees
 
+pytestmark = pytest.mark.quick
+
+
 TRUSTEES = generate_trustees(5)
 CEREMONY = TRUSTEES.transcript.ceremony
 COMMITMENTS = TRUSTEES.transcript.commitments

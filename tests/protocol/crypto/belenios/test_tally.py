@@ -14,6 +14,9 @@ from coopnode.protocol.errors import ProtocolError
 from tests.support import belenios_attacks as attacks
 from tests.support.belenios import cast_ballot, generate_trustees
 
+pytestmark = pytest.mark.quick
+
+
 TRUSTEES = generate_trustees(5)
 KEYS = TRUSTEES.transcript.verification_keys
 QUESTION = make_approval_question(["a", "b"])

@@ -31,6 +31,9 @@ from tests.protocol.builders import (
     to_wire,
 )
 
+pytestmark = pytest.mark.quick
+
+
 # Opening
 
 

@@ -21,6 +21,9 @@ from coopnode.protocol.governance.state import ACTIVE, DORMANT
 from coopnode.protocol.governance.tally import CountResult
 from tests.protocol.builders import CoopHarness, MemberSigner, make_coop, make_member
 
+pytestmark = pytest.mark.quick
+
+
 SPEND: dict[str, Any] = {"amount_minor": 9_000_000, "currency": "EUR", "to": "Van"}
 
 

@@ -10,6 +10,8 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance.tally.shared_types import parse_choice_list
 from tests.protocol.builders import raises_rejection
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize("choice", [[2, 0], (2, 0)])
 def test_list_and_tuple_are_accepted(choice: Any) -> None:

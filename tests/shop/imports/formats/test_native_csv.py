@@ -13,6 +13,8 @@ from tests.shop.imports.formats.csv_import import import_csv
 from tests.shop.imports.sample_files import read_example, summarize_bad_rows, write_file
 from tests.support.import_files import read_listings
 
+pytestmark = pytest.mark.quick
+
 
 def test_every_column_maps_to_its_field(tmp_path: Path) -> None:
     header = (

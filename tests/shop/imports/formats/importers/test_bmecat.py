@@ -11,6 +11,9 @@ from coopnode.shop.imports.models import ImportedListing, SkippedRow
 from tests.shop.imports.sample_files import EXAMPLES, listings_by_sku, read_example, write_file
 from tests.support.import_files import read_listings
 
+pytestmark = pytest.mark.quick
+
+
 BOLT: ListingRecord = {
     "title": "Hexagon bolt M8 x 40, zinc plated",
     "text": "Strength class 8.8.",

@@ -6,9 +6,14 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from coopnode.shop.imports.models import ImportedListing, ImportedStockLevel
 from tests.shop.imports.sample_files import EXAMPLES, read_example, summarize_bad_rows, write_file
 from tests.support.import_files import read_listings
+
+pytestmark = pytest.mark.quick
+
 
 APPLES = ImportedListing(
     "APP-BOS",

@@ -11,6 +11,9 @@ from coopnode.shop.imports.models import ImportedListing, ImportedStockLevel
 from tests.shop.imports.sample_files import listings_by_sku, read_example, summarize_bad_rows, write_file
 from tests.support.import_files import read_listings
 
+pytestmark = pytest.mark.quick
+
+
 HONEY: ListingRecord = {
     "title": "Lime blossom honey",
     "text": "Runny, from one valley.",

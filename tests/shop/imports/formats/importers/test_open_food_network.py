@@ -10,6 +10,9 @@ from coopnode.shop.imports.models import ImportedListing, ImportedStockLevel
 from tests.shop.imports.sample_files import read_example, summarize_bad_rows, write_file
 from tests.support.import_files import read_listings
 
+pytestmark = pytest.mark.quick
+
+
 HEADER = "producer,sku,name,units,unit_type,price,on_hand\n"
 
 

@@ -12,6 +12,8 @@ from coopnode.shop.imports.table_sources import UnreadableFileError
 from tests.shop.imports.sample_files import EXAMPLES, listings_by_sku, read_example, summarize_offers, write_file
 from tests.support.import_files import read_listings
 
+pytestmark = pytest.mark.quick
+
 
 def test_product_table_is_imported() -> None:
     spade, service, old = read_example("prestashop.csv")

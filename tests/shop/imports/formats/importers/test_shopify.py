@@ -12,6 +12,9 @@ from tests.shop.imports import sample_files
 from tests.shop.imports.sample_files import summarize_bad_rows
 from tests.support.import_files import read_listings
 
+pytestmark = pytest.mark.quick
+
+
 SAMPLE_FILE = sample_files.SHARED / "shopify_apparel.csv"
 OLD_COLUMNS = {
     "handle": "Handle",

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from coopnode.shop.imports.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow
 from tests.shop.imports.sample_files import EXAMPLES, read_example, summarize_bad_rows, write_file
 from tests.support.import_files import read_listings
+
+pytestmark = pytest.mark.quick
 
 
 def test_catalog_is_imported() -> None:

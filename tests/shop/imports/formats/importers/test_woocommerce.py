@@ -17,6 +17,9 @@ from coopnode.shop.imports.models import (
 from tests.shop.imports import sample_files
 from tests.support.import_files import read_listings
 
+pytestmark = pytest.mark.quick
+
+
 SAMPLE_FILE = sample_files.SHARED / "woocommerce_sample_products.csv"
 HEADER = (
     "ID,Type,SKU,Name,Published,Visibility in catalog,Short description,Description,Date sale price starts,"

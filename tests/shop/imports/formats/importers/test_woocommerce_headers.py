@@ -12,6 +12,9 @@ from coopnode.shop.imports.models import ImportedListing, ImportedStockLevel, Sk
 from tests.shop.imports.sample_files import EXAMPLES, read_example, write_file
 from tests.support.import_files import read_listings
 
+pytestmark = pytest.mark.quick
+
+
 LOCALIZED_HEADERS = {
     "German": "typ|artikelnummer|name|veröffentlicht|regulärer preis|kategorien|bestand",
     "French": "type|ugs|nom|publié|tarif régulier|catégories|stock",

@@ -14,6 +14,9 @@ from coopnode.shop.imports.formats.readers.xml_reader import XmlRecord, find_all
 from coopnode.shop.imports.table_sources import UnreadableFileError
 from tests.shop.imports.sample_files import summarize_bad_rows, write_file
 
+pytestmark = pytest.mark.quick
+
+
 BILLION_LAUGHS = '<!DOCTYPE a [<!ENTITY a "ha"><!ENTITY b "&a;&a;&a;&a;&a;&a;&a;&a;">]><a><b>&b;</b></a>'
 EXTERNAL_ENTITY = '<!DOCTYPE a [<!ENTITY s SYSTEM "{secret}">]><a><b>&s;</b></a>'
 PARAMETER_ENTITY = '<!DOCTYPE a [<!ENTITY % more SYSTEM "{secret}">%more;]><a><b>1</b></a>'
