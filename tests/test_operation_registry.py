@@ -15,9 +15,6 @@ from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.runtime.registry import find_operation
 from tests.support.operations import load_operations
 
-pytestmark = pytest.mark.all_parts
-
-
 OPERATIONS = load_operations()
 OPEN_FIELDS = {
     "AddListing.listing",
