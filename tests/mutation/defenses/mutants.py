@@ -415,8 +415,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/modules/feeds/credentials.py",
         (
-            "    return keystore.encrypt_secret(context.keys, text.encode(), _associated_data(feed), "
-            "context.env.random_bytes)",
+            "    return encrypt_secret(context.keys, text.encode(), _associated_data(feed), context.env.random_bytes)",
             "    return text.encode()",
             "modules/feeds/test_http_client.py::test_credentials_are_encrypted_and_never_shown",
         ),
