@@ -359,7 +359,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/modules/goal_rooms/incoming_entry_limits.py",
         (
-            "_get_work_used(mailbox, sender) >= MAX_WORK_PER_HOUR",
+            "_get_work_used(mailbox.context, sender) >= MAX_WORK_PER_HOUR",
             "False",
             "modules/goal_rooms/test_handlers.py::test_entries_with_old_parents_are_rate_limited",
         ),
@@ -528,8 +528,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "node/p2p/circuits/test_relay_server.py::test_monthly_quota_ends_circuits_and_survives_a_restart",
         ),
         (
-            "roster().can_sell(member_id)",
-            "roster().is_member(member_id)",
+            "state().can_sell(member_id)",
+            "state().is_member(member_id)",
             "node/p2p/circuits/test_relay_client.py::test_suspended_member_loses_its_reservation",
         ),
     ),
@@ -1193,7 +1193,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/shop/orders/seller_automation.py",
         (
-            "details_email.queue_details(mailbox, thread_id, order)",
+            "details_email.queue_details(mailbox.tx, context, thread_id, order)",
             "pass",
             "shop/payments/test_details_email.py::test_seller_emails_the_details_once",
         ),
@@ -2019,7 +2019,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "node/runtime/test_continuous_backup.py::test_one_good_holder_is_enough_and_none_is_believed",
         ),
         (
-            " and self._wasted_ms[source.party] < allowance_ms",
+            " and self._is_believed(source, allowance_ms)",
             "",
             "faults/quiet/test_finder_and_holder.py::test_holder_who_lies_is_named_and_costs_little_time",
         ),
