@@ -114,23 +114,6 @@ async def test_light_node_proves_listing_presence_and_absence(tmp_path: Path) ->
         assert len(proved_records.decode_proved_records(body).rows) == 4
 
 
-async def test_shop_pages_show_forwarded_results_or_say_that_they_are_missing(tmp_path: Path) -> None:
-    async with run_shops(tmp_path) as (cluster, anna, bert, _):
-        _, page = await get(bert, "/", q="hammer")
-        assert "Claw hammer" in page.decode()
-        me = anna.context.member_id.hex()
-        _, page = await get(bert, "/", q="", seller=me, price="4000-", sort="price")
-        assert "Claw hammer" in page.decode()
-        assert "Nails" not in page.decode()
-        await cluster.stop("anna")
-        await cluster.stop("cleo")
-        status, page = await get(bert, f"/listing/{me}/{NAILS}")
-        assert status == 503
-        assert "sites that have this product information cannot be reached right now" in page.decode()
-        status, page = await get(bert, "/", q="hammer")
-        assert (status, "cannot be searched right now" in page.decode()) == (200, True)
-
-
 async def test_scoped_node_forwards_only_out_of_scope_queries(tmp_path: Path) -> None:
     settings = {"replica": "scoped", "replica_members": ("anna",)}
     async with run_shops(tmp_path, **settings) as (_, anna, bert, cleo):

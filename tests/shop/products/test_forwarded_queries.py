@@ -1,4 +1,4 @@
-"""A shop on a partial replica buys and hides products that it does not store."""
+"""A shop on a partial replica shows, buys and hides products that it does not store."""
 
 from __future__ import annotations
 
@@ -39,3 +39,20 @@ async def test_forwarded_results_omit_what_this_site_hides(tmp_path: Path) -> No
         assert [path for path in paths if "Claw" in str(await get(bert, path))] == []
         assert (await get(bert, f"/listing/{seller}/H-1"))[0] == 404
         assert "Claw" in str(await get(anna, "/api/v1/listings"))
+
+
+async def test_shop_pages_show_forwarded_results_or_say_that_they_are_missing(tmp_path: Path) -> None:
+    async with run_shops(tmp_path) as (cluster, anna, bert, _):
+        _, page = await get(bert, "/", q="hammer")
+        assert "Claw hammer" in page.decode()
+        me = anna.context.member_id.hex()
+        _, page = await get(bert, "/", q="", seller=me, price="4000-", sort="price")
+        assert "Claw hammer" in page.decode()
+        assert "Nails" not in page.decode()
+        await cluster.stop("anna")
+        await cluster.stop("cleo")
+        status, page = await get(bert, f"/listing/{me}/{NAILS}")
+        assert status == 503
+        assert "sites that have this product information cannot be reached right now" in page.decode()
+        status, page = await get(bert, "/", q="hammer")
+        assert (status, "cannot be searched right now" in page.decode()) == (200, True)

@@ -13,7 +13,11 @@ from coopnode.node.storage.trie import collections, staged_edits
 from coopnode.node.storage.trie.chunk_rows import hash_key
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING
+from tests.node.storage.conftest import engine
 from tests.support.members import InMemoryCoop
+
+__all__ = ["engine"]
+pytestmark = pytest.mark.parametrize("engine", ["sqlite", "postgresql"], indirect=True)
 
 REFERENCE = StreamId(b"\7" * 20, 0)
 
