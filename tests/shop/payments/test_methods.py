@@ -16,9 +16,6 @@ from tests.shop.payments.payment_steps import IBAN, OTHER_IBAN, add_method
 from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 
-pytestmark = pytest.mark.quick
-
-
 BY_PICKUP = {"max_total_minor": 10_000, "currency": "EUR", "shipping_method": "pick-up"}
 
 
