@@ -6,6 +6,7 @@ import asyncio
 import dataclasses
 import os
 import shutil
+from collections.abc import Iterable
 from functools import partial
 from hashlib import sha256
 from itertools import product
@@ -531,16 +532,14 @@ async def test_member_cannot_write_a_backup_that_the_sheet_opens(shop: BackedUpS
         await shop.restore(str(export))
 
 
-def sign_again(source: LogDirectory, target: LogDirectory, seed: bytes) -> None:
-    """Copy all logs with their ciphertexts, under another signing key."""
-    for name, size in source.get_sizes().items():
-        at = LogPosition(name)
-        for entry in source.iter_entries(name, size):
-            header = [name, at.number, at.offset, at.previous_id, derive_public_key(seed)]
-            body = encode([*header, entry.wrapped_key, entry.nonce, entry.ciphertext])
-            signed = signing.sign_object(backups.BACKUP_DOMAIN, signing.NO_COOP, body, seed)
-            target.append(name, at.offset, backups._prefix_length(signed), Environment().now_ms())
-            at = at.advance(signed)
+def sign_again(entries: Iterable[backups.BackupEntry], target: LogDirectory, at: LogPosition, seed: bytes) -> None:
+    """Append the entries' ciphertexts to a log, which takes no key but one for signing."""
+    for entry in entries:
+        header = [at.log, at.number, at.offset, at.previous_id, derive_public_key(seed)]
+        body = encode([*header, entry.wrapped_key, entry.nonce, entry.ciphertext])
+        signed = signing.sign_object(backups.BACKUP_DOMAIN, signing.NO_COOP, body, seed)
+        target.append(at.log, at.offset, backups._prefix_length(signed), Environment().now_ms())
+        at = at.advance(signed)
 
 
 @pytest.mark.parametrize("is_stalling", [False, True])
@@ -564,7 +563,9 @@ async def test_member_who_claims_the_recovery_key_is_named_and_stops_no_restore(
     forge_backup(shop, forged.path)
     slow_logs = forged.get_sizes()
     await shop.cluster.stop("anna")
-    sign_again(holder.get_directory(bert.data_dir, shop.anna.context.member_id), forged, first_seed)
+    held = holder.get_directory(bert.data_dir, shop.anna.context.member_id)
+    for name, size in held.get_sizes().items():
+        sign_again(held.iter_entries(name, size), forged, LogPosition(name), first_seed)
     read = MemberStore.read
 
     async def stall(store: MemberStore, name: str, offset: int, size: int) -> bytes:
@@ -679,3 +680,66 @@ async def test_roster_from_before_the_sheet_keeps_no_later_order_from_a_file_res
     monkeypatch.setattr(chain_and_joining, "build_roster_proof", serve_old_roster_first)
     await shop.restore(str(file), sheet)
     assert (old_rosters, shop.list_restored_orders()) == ([], {order})
+
+
+def get_end(directory: LogDirectory, name: str) -> LogPosition:
+    *_, last = directory.iter_entries(name, directory.get_size(name))
+    return last.next_position
+
+
+@pytest.mark.parametrize("planted", ["another identity", "no identity", "vault key"])
+async def test_uncommitted_ending_changes_nothing(shop: BackedUpShop, planted: str) -> None:
+    store = LogDirectory(await lose_old_disk(shop))
+    order = await shop.sell()
+    await shop.save(b"new")
+    await shop.cluster.stop("anna")
+    own_keys = shop.anna.context.keys
+    keys = {
+        "another identity": shop.cluster["bert"].context.keys,
+        "no identity": replace(own_keys, identity_log=()),
+        "vault key": replace(own_keys, vault_seeds=(bytes(32),)),
+    }[planted]
+    append_as_thief(shop, store.path, get_end(store, max(store.get_sizes())), records.SnapshotRecord([], keys))
+    await shop.restore()
+    assert shop.list_restored_orders() == {order}
+    assert bytes(32) not in keystore.load_keys(shop.target.keys, None).vault_seeds
+
+
+async def test_copied_commit_vouches_for_nothing_that_a_thief_puts_before_it(shop: BackedUpShop) -> None:
+    store = LogDirectory(await lose_old_disk(shop))
+    await shop.wait_for_holders()
+    await shop.save(b"early")
+    name = max(store.get_sizes())
+    position = get_end(store, name)
+    await shop.save(b"late")
+    await shop.cluster.stop("anna")
+    later = list(store.iter_entries(name, store.get_size(name)))[position.number :]
+    os.truncate(store.get_path(name), position.offset)
+    append_as_thief(shop, store.path, position, records.FileRecord("columns.json", b"planted"))
+    sign_again(later, store, get_end(store, name), shop.anna.context.keys.signing_seed)
+    await shop.restore()
+    assert shop.get_restored_note() == b"late"
+    assert not (shop.target.path / "columns.json").exists()
+
+
+async def test_generation_builds_on_no_other_version_of_its_base(shop: BackedUpShop) -> None:
+    store = LogDirectory(await lose_old_disk(shop))
+    await shop.wait_for_holders()
+    await shop.save(b"new")
+    for member in ("anna", "cora"):
+        await shop.cluster.stop(member)
+    *_, base, latest = sorted(store.get_sizes())
+    size = store.get_size(base)
+    seeds = [keystore.parse_recovery_key(SHEET)]
+    # Encrypting the same content again gives another version of the same size, as a thief could by padding.
+    *_, last = store.iter_entries(base, size)
+    key = backups.unwrap_commit_key(last, *seeds)
+    plaintext = backups.decrypt_entry(last, key)
+    key = replace(key, wrapped=last.wrapped_key)
+    data, _ = backups.encrypt_entry(last.position, plaintext, key, shop.anna.context.keys.signing_seed, bytes(12))
+    os.truncate(store.get_path(base), last.position.offset)
+    store.append(base, last.position.offset, data, 1)
+    assert store.get_size(base) == size
+    problems = (await shop.restore()).problems
+    assert shop.get_restored_note() == b"old", f"{latest} was applied"
+    assert "was left out" in restore.format_problems(problems)

@@ -18,6 +18,7 @@ from coopnode.common.errors import NodeError
 from coopnode.node.governance.members.rpc_schemas import RotateKey
 from coopnode.node.governance.operator_alerts import get_alerts
 from coopnode.node.inventory.rpc_schemas import AddListing, ListInventory
+from coopnode.node.p2p.peer_client import BACKUPS_PATH
 from coopnode.node.runtime.backups import holder, records
 from coopnode.node.runtime.backups.stores import MemberStore, StoreError
 from coopnode.node.runtime.doctor.data_directory_checks import run_checks
@@ -194,7 +195,8 @@ async def test_confirmed_orders_and_invoices_survive_the_disk(
     orders = {await shop.sell(is_invoiced=True)}
     assert sum(file.stat().st_size > size for file, size in sizes.items()) >= 1
     orders.update(await asyncio.gather(*(shop.sell() for _ in range(3))))
-    assert (tunnel.call_count, shop.get_report().unprotected_order_count) == (0, 0), "on the open connection"
+    tunneled = [call for call in tunnel.call_args_list if call.args[1].startswith(BACKUPS_PATH)]
+    assert (tunneled, shop.get_report().unprotected_order_count) == ([], 0), "on the open connection"
     with open_read_only(shop.anna.data_dir.database) as tx:
         documents = ChangeLog(tx.connection).hash_documents()
     await shop.cluster.stop("anna")

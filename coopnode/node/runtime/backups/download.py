@@ -82,7 +82,8 @@ class LogDownloader:
         self._is_patient = is_patient
         self._report_progress = report_progress
         self._last_entries: dict[str, BackupEntry] = {}
-        self._entry_ends = defaultdict[str, list[int]](list)
+        self.entry_ids = defaultdict[str, dict[int, bytes]](dict)
+        """By log, the ID of each downloaded entry, by the offset at which it ends."""
         self._wasted_ms = Counter[bytes]()
         self._reported: set[str] = set()
         self._received_bytes = 0
@@ -122,7 +123,7 @@ class LogDownloader:
                 file.writelines(entry.to_bytes() for entry in entries)
             self.signers[name].update(entry.signer for entry in entries)
             self._last_entries[name] = entries[-1]
-            self._entry_ends[name] += (entry.next_position.offset for entry in entries)
+            self.entry_ids[name] |= {entry.next_position.offset: entry.next_position.previous_id for entry in entries}
             self._count_bytes(entries[-1].next_position.offset - size)
             size = entries[-1].next_position.offset
         return size
@@ -165,7 +166,7 @@ class LogDownloader:
         if end <= source.compared_sizes[name]:
             return False
         source.compared_sizes[name] = end
-        offsets = [0, *(offset for offset in self._entry_ends[name] if offset < end), end]
+        offsets = [0, *(offset for offset in self.entry_ids[name] if offset < end), end]
         if await self._is_same(source, name, offsets[-3:][0], end):
             return False
         low = 0
@@ -206,7 +207,7 @@ class LogDownloader:
         """Free the space of a log that has been read."""
         self.directory.get_path(name).unlink(missing_ok=True)
         self._last_entries.pop(name, None)
-        self._entry_ends.pop(name, None)
+        self.entry_ids.pop(name, None)
 
     async def _fetch(
         self, name: str, offset: int, check: Callable[[list[BackupEntry]], None], allowance_ms: int

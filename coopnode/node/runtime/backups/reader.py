@@ -13,6 +13,8 @@ from hashlib import sha256
 from pathlib import Path
 from typing import NamedTuple
 
+import msgpack
+
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message
 from coopnode.node.runtime.backups import commit_proofs, records
@@ -37,8 +39,6 @@ from coopnode.protocol import backups
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.errors import ProtocolError
 
-_ENDING_BYTES = 128
-"""More than the signature of an entry, and less than the smallest entry."""
 _NO_KEYS = MemberKeys(b"", b"", ())
 
 
@@ -65,7 +65,7 @@ class BackupBranch:
     generations: Sequence[str] = ()
     """Those from which it was built."""
     fingerprint: str = ""
-    """A hash of that commit's end, which tells versions of one generation apart."""
+    """The start of the ID of that commit's last entry, which tells versions of one generation apart."""
     short_name: str = ""
     """What the operator calls it: the end of `name` or, if a thief has made that ambiguous, more."""
 
@@ -75,6 +75,13 @@ class MissingBlobs(NamedTuple):
 
     message_ids: list[bytes]
     """The messages that lack their document."""
+
+
+class _LastCommit(NamedTuple):
+    """A generation's last readable commit."""
+
+    end: int = 0
+    proof: bytes = b""
 
 
 class BackupReader:
@@ -101,7 +108,7 @@ class BackupReader:
         self._branches: dict[str, BackupBranch] = {}
         self._other_readers: list[BackupReader] = []
         """One for each store with another version of a generation."""
-        self._last_proofs: dict[tuple[str, int], bytes] = {}
+        self._last_commits: dict[tuple[str, int], _LastCommit] = {}
         """By the name of a generation and its downloaded size."""
 
     async def find_branches(self, known_sizes: Mapping[str, int] | None = None) -> list[BackupBranch]:
@@ -160,25 +167,25 @@ class BackupReader:
         size = self._get_claimed_size(branch, name)
         if not size or name == branch.name or _is_believed(branch, name):
             return size
-        proof = branch.proofs.get(name)
-        return size if proof and commit_proofs.implies(proof, await self._fetch_last_proof(name)) else 0
+        if not (proof := branch.proofs.get(name)):
+            return 0
+        last = self._find_last_commit(name, await self.downloader.download(name))
+        return size if commit_proofs.implies(proof, last.proof) else 0
 
     def _get_claimed_size(self, branch: BackupBranch, name: str) -> int:
         if not self.is_authentic(branch) and self.identity is not None and get_signers(self.identity, name):
             return 0
         return get_included_size(branch.sizes, name)
 
-    async def _fetch_last_proof(self, name: str) -> bytes:
-        """Return the proof of a generation's last readable commit, or nothing."""
-        size = await self.downloader.download(name)
-        if (name, size) not in self._last_proofs:
-            proof = b""
-            with suppress(ProtocolError, ValueError, RecursionError, zlib.error):
-                for record, _ in self._iter_records(name, size):
+    def _find_last_commit(self, name: str, size: int) -> _LastCommit:
+        if (name, size) not in self._last_commits:
+            last = _LastCommit()
+            with suppress(ProtocolError, ValueError, RecursionError, zlib.error, msgpack.UnpackException):
+                for record, end in self._iter_records(name, size):
                     if isinstance(record, CommitRecord):
-                        proof = record.proof
-            self._last_proofs[name, size] = proof
-        return self._last_proofs[name, size]
+                        last = _LastCommit(end, record.proof)
+            self._last_commits[name, size] = last
+        return self._last_commits[name, size]
 
     def _is_continued(self, branch: BackupBranch, other: BackupBranch) -> bool:
         is_claimed = self._get_claimed_size(other, branch.name) >= branch.sizes[branch.name]
@@ -217,8 +224,6 @@ class BackupReader:
         except Exception:
             self.note(Message("The end of the backup is unreadable and was left out."))
         if name in branch.sizes and self._inspect(branch):
-            ending = self.downloader.directory.read(name, branch.sizes[name] - _ENDING_BYTES, _ENDING_BYTES)
-            branch.fingerprint = sha256(name.encode() + ending).hexdigest()[:16]
             return branch
         shutil.rmtree(branch.data_dir.path)
         return None
@@ -227,8 +232,14 @@ class BackupReader:
         """Apply the generations in *chain* up to their sizes. After an error, the last commit stays."""
         with open_for_replay(branch.data_dir.database) as changes:
             settings: dict[str, bytes] = {}
+            committed_size = self._find_last_commit(branch.name, chain[branch.name]).end
+            last_entry_id = b""
             for name, size in chain.items():
                 for record, end in self._iter_records(name, size):
+                    if name == branch.name and end > committed_size:
+                        continue  # An old disk can append anything but a commit.
+                    if isinstance(record, GenerationRecord) and record.base_entry_id not in (b"", last_entry_id):
+                        raise ValueError("the generation builds on another version of its base")
                     if not isinstance(record, CommitRecord):
                         _apply_record(branch, record, changes, settings)
                         continue
@@ -242,9 +253,13 @@ class BackupReader:
                     era = backups.get_era(name)  # A revoked key cannot speak for what came after it.
                     branch.sizes |= {old: at for old, at in record.continues.items() if backups.get_era(old) <= era}
                     branch.sizes[name] = end
+                    last_entry_id = self.downloader.entry_ids[name][end]
+                    branch.fingerprint = last_entry_id[:8].hex()
                     if name == branch.name:  # Anyone can name another generation as their base.
                         branch.proofs |= record.continued_proofs | {name: record.proof}
                     branch.packs |= record.packs
+                if name != branch.name and branch.sizes.get(name) != size:
+                    raise ValueError("a base does not end with a commit")
         if not self.before_ms and branch.name not in branch.sizes:
             self.empty_sizes[branch.name] = chain[branch.name]
         elif not self.before_ms:

@@ -46,6 +46,8 @@ class GenerationRecord(Struct, frozen=True, array_like=True, tag="generation"):
     """The generations to apply first, in order, with their sizes in bytes. Empty if a snapshot follows."""
     member_id: bytes = b""
     """Whose it is. A signature does not show that, because a holder can sign the same ciphertext."""
+    base_entry_id: bytes = b""
+    """The ID of the last base's last entry, so that it builds on no other version of that log."""
 
 
 class SnapshotRecord(Struct, frozen=True, array_like=True, tag="snapshot"):
@@ -81,6 +83,8 @@ class CommitRecord(Struct, frozen=True, array_like=True, tag="commit"):
     """Its own proof; see `commit_proofs`."""
     continued_proofs: dict[LogName, bytes] = {}
     """For those in `continues`, the proof of the last commit that it includes. A dismissed branch has none."""
+    previous_id: bytes = b""
+    """The ID of the entry before its first, so that its ciphertext fits no other history. `LogWriter` sets it."""
 
 
 BackupRecord = GenerationRecord | SnapshotRecord | FileRecord | RowChange | CommitRecord
@@ -131,8 +135,13 @@ class LogWriter:
         """Append one commit. Raises OSError."""
         log = self.position.log
         key = backups.wrap_commit_key(log, self._env.random_bytes(32), *self._keys.backup_recipients)
+        previous_id = self.position.previous_id
+        bound = (
+            replace(record, previous_id=previous_id) if isinstance(record, CommitRecord) else record
+            for record in records
+        )
         # Images and documents are compressed already.
-        for plaintext in _compress(records, level=0 if backups.is_pack(log) else 1):
+        for plaintext in _compress(bound, level=0 if backups.is_pack(log) else 1):
             is_large = self.position.number > self._first_number
             if is_large and self._data_dir.get_free_bytes() < MIN_FREE_BYTES:
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
@@ -179,7 +188,13 @@ def iter_records(entries: Iterable[BackupEntry], seeds: Sequence[bytes]) -> Iter
     decompressor = zlib.decompressobj()
     unpacker = msgpack.Unpacker(max_buffer_size=2**30)
     proof = b""
+    previous_id = b""
     for entry in entries:
+        if entry.wrapped_key:
+            previous_id = entry.position.previous_id
+            # Otherwise a thief's unfinished record could take in this commit's plaintext, such as its proof.
+            decompressor = zlib.decompressobj()
+            unpacker = msgpack.Unpacker(max_buffer_size=2**30)
         # A log must begin with a wrapped key. Only that shows that its author knew the unpublished backup key.
         key = _unwrap_with_any(entry, seeds) if entry.wrapped_key or key is None else key.derive_next()
         unpacker.feed(decompressor.decompress(backups.decrypt_entry(entry, key)))
@@ -191,6 +206,8 @@ def iter_records(entries: Iterable[BackupEntry], seeds: Sequence[bytes]) -> Iter
             if isinstance(record, CommitRecord):
                 if proof and not commit_proofs.is_next(record.proof, proof):
                     raise ValueError("another copy of the shop has appended this commit")
+                if record.previous_id not in (b"", previous_id):
+                    raise ValueError("this commit was written after other entries")
                 proof = record.proof
             yield record, end
 

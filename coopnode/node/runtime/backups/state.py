@@ -27,6 +27,7 @@ class BackupChain(Struct, frozen=True):
     backup_key: bytes
     seq: int = 0
     """The last change of a row that it includes."""
+    last_entry_id: bytes = b""
 
     @property
     def name(self) -> str:

@@ -261,7 +261,7 @@ class BackupWriter:
 
         def iter_records() -> Iterator[BackupRecord]:
             if entry.position is None:
-                yield GenerationRecord(entry.chain.generations, self._context.member_id)
+                yield GenerationRecord(entry.chain.generations, self._context.member_id, entry.chain.last_entry_id)
             if not entry.chain.generations:
                 yield records.build_snapshot_record(changes, keys)
             for number, row in enumerate(rows, 1):
@@ -287,7 +287,7 @@ class BackupWriter:
         with self._open(keys, position) as log:
             log.write_commit(iter_records())
         generations = entry.chain.generations | {position.log: log.position.offset}
-        chain = replace(entry.chain, generations=generations, seq=seq)
+        chain = replace(entry.chain, generations=generations, seq=seq, last_entry_id=log.position.previous_id)
         return OpenChain(chain, pack_sizes, log.position, files_hash, continues, proof_chain, entry.commit_count + 1)
 
     def _name_generation(self, keys: MemberKeys, latest: BackupChain | None) -> str:
