@@ -70,6 +70,7 @@ class AddFeed(RpcRequest[FeedView], tag="feed.add"):
     """Add a feed. The settings are those of `FeedConfig`; an empty `kind` is inferred from `source`."""
 
     permission = Permission.PRODUCTS_WRITE
+    sensitive_action = Message("Added or changed a feed")
     name: str
     source: str
     kind: str = ""

@@ -10,6 +10,7 @@ from typing import Annotated, Generic, TypeVar
 
 from msgspec import Struct
 
+from coopnode.common.i18n import Message
 from coopnode.common.inputs import Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
@@ -263,6 +264,7 @@ class GrantLicense(RpcRequest[GrantedLicense], tag="storefront.license.grant"):
     """Let other members show this member's listings in their storefronts. Empty filters match all listings."""
 
     permission = Permission.PRODUCTS_WRITE
+    sensitive_action = Message("Granted a resale license")
     name: Annotated[str, Input("Name of this resale license", max_length=100)] = ""
     """Reusing a name replaces that license. Defaults to the names of `members`."""
     members: Annotated[tuple[str, ...], Input("Members", max_length=2000)] = ()

@@ -18,11 +18,13 @@ from typing import Any
 
 import aiohttp
 import pytest
+from msgspec import structs
 
 from coopnode.node.governance.members.rpc_schemas import RotateKey
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
 from coopnode.protocol.crypto.discount_codes import derive_code_key
 from coopnode.shop.buyers.guests import email_consent, email_quotas
 from coopnode.shop.discounts.rpc_schemas import ListDiscountCodes, SetDiscountCode
@@ -30,6 +32,8 @@ from coopnode.shop.notifications.scheduler import get_due_reminders
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.orders.rpc_schemas import SubmitOrderAction
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
+from coopnode.shop.users import passwords
+from coopnode.shop.users.tables.users import UserTable
 from tests.node.p2p.circuits.relay_harness import RelayHarness, assert_spliced, harness, list_tokens, receive
 from tests.shop.users.owner_shop import coop, log_in, node, owner
 from tests.support.admin_session import log_in_admin
@@ -314,6 +318,22 @@ async def test_password_guesses_are_throttled_and_lock_nobody_out(node: RunningN
     assert statuses[403] + statuses[429] == 110
     assert (await log_in(node, known_browser | via_proxy(HOUSEHOLD[0]))).status == 303
     assert (await log_in(node, via_proxy(BUYER))).status == 303, "a new browser elsewhere"
+
+
+@pytest.mark.usefixtures("owner")
+async def test_device_cookie_from_an_old_disk_buys_no_guesses_at_a_new_password(node: RunningNode) -> None:
+    old_cookie = {"Cookie": (await log_in(node)).headers.getall("Set-Cookie")[1].partition(";")[0]}
+    password_hash = passwords.hash_new_password(node.node.context.env, "quince ladder 81 orbit", ())
+
+    def change_passwords(tx: Transaction) -> None:
+        for user in tx.table(UserTable).list_all():
+            tx.table(UserTable).update(structs.replace(user, password_hash=password_hash))
+
+    await node.node.write(change_passwords)
+    address = via_proxy(HOUSEHOLD[0])
+    for _ in range(6):
+        await log_in(node, address, password="guess")
+    assert (await log_in(node, old_cookie | address, password="guess")).status == 429
 
 
 # Circuits and streams

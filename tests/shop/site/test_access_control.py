@@ -53,6 +53,7 @@ ACCESS = {
     "/admin/stock/bulk/set_stock": ("", "OMFCV"),
     "/admin/stock/import": ("OMCV", "OMCV"),
     "/admin/feeds": ("OMCV", "OMCV"),
+    "=/admin/feeds": ("OMCV", "OMCV!"),
     "/admin/food-hubs": (ALL, ""),
     "/admin/categories": (ALL, "OMCV"),
     "/admin/discounts": ("OMCAV", "OMCV"),
@@ -61,6 +62,7 @@ ACCESS = {
     "/admin/storefront": ("", "OMCV"),
     "/admin/storefronts": ("OMCAV", "OMCV"),
     "/admin/storefronts/items": ("OMCV", "OMCV"),
+    "=/admin/storefronts/license": ("", "OMCV!"),
     "/admin/storefronts/dispute": ("", "OMA"),
     "/admin/storefronts/mark-paid": ("", "OMA"),
     # Orders. The form of an order checks a permission for each action; see test_users.py.

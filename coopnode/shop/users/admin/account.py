@@ -20,6 +20,7 @@ from coopnode.shop.site.flash import flash
 from coopnode.shop.site.redirects import see_other
 from coopnode.shop.site.rendering import SESSION_TOKEN_KEY
 from coopnode.shop.users import admin_sessions, passkeys, passwords, totp, web_operations
+from coopnode.shop.users.device_cookies import set_device_cookie
 from coopnode.shop.users.tables.sessions import SessionTable
 from coopnode.shop.users.tables.users import UserRow, UserTable
 
@@ -44,11 +45,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             password = form.get("new_password", "")
             password_hash = await asyncio.to_thread(passwords.hash_new_password, context.env, password, words)
-            return await _change_credentials(
+            response = await _change_credentials(
                 admin, request, lambda tx, user: tx.table(UserTable).update(replace(user, password_hash=password_hash))
             )
         except NodeError as error:
             return await _render_account(admin, request, FormErrors({"new_password": error.message}))
+        set_device_cookie(context, request, response, replace(admin.get_user(request), password_hash=password_hash))
+        return response
 
     async def remove_password(request: web.Request, _form: Form) -> web.StreamResponse:
         """Remove the password, and with it the authenticator app, of a user who has a passkey."""

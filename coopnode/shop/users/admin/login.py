@@ -6,7 +6,6 @@ A login link opens a page with a button, so link previews do not consume the tok
 from __future__ import annotations
 
 import asyncio
-import hmac
 from collections.abc import Iterator
 
 from aiohttp import web
@@ -24,7 +23,6 @@ from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.headers import mark_no_store
 from coopnode.node.server.middleware.rate_limit import get_client_address, get_client_key
 from coopnode.node.state import destinations
-from coopnode.node.state.vault import derive_secret
 from coopnode.node.storage import Transaction
 from coopnode.shop.site import csrf
 from coopnode.shop.site.admin import auth
@@ -33,14 +31,13 @@ from coopnode.shop.site.admin.forms import FormErrors
 from coopnode.shop.site.redirects import see_other
 from coopnode.shop.users import admin_sessions, passkeys, passwords, totp, users
 from coopnode.shop.users.destinations import get_passkey_key, get_password_key
+from coopnode.shop.users.device_cookies import find_device_id, set_device_cookie
 from coopnode.shop.users.login_throttle import LoginThrottle
 from coopnode.shop.users.tables.users import UserRow, UserTable
 from coopnode.shop.users.web_operations import ConfirmIdentity, LogOut
 
 ADMIN_HOME = "/admin"
-DEVICE_COOKIE_MAX_AGE_S = 365 * 86_400
 MAX_CONCURRENT_HASHES = 2
-_DEVICE_ID_BYTES = 16
 _EXPIRED_LINK = Message(
     "This link has expired or was already used. Ask the shop's owner for a new one, or run `coopnode login`."
 )
@@ -98,15 +95,7 @@ def create_routes(admin: auth.AdminAuth) -> Iterator[web.RouteDef]:
         # is of no use for sensitive changes even in its first minutes.
         await admin.start_session(request, response, user, is_fresh=login.method == "link")
         await admin.require_no_recovery_since(recovery_id)
-        response.set_cookie(
-            admin_sessions.get_device_cookie_name(node.context.member_id),
-            authenticator.create_device_token(user),
-            max_age=DEVICE_COOKIE_MAX_AGE_S,
-            path="/login",
-            httponly=True,
-            samesite="Strict",
-            secure=csrf.is_https(request, node.context.config.public_url),
-        )
+        set_device_cookie(node.context, request, response, user)
         return response
 
     async def confirm_identity(request: web.Request, form: auth.Form) -> web.StreamResponse:
@@ -199,24 +188,9 @@ class Authenticator:
         await self._record(request, result.user, result.method, AuditOutcome.OK)
         return result
 
-    def create_device_token(self, user: UserRow) -> str:
-        """Return the value of a device cookie, which gives a browser its own allowance of wrong passwords.
-
-        A guesser at the same address then cannot lock the user out (OWASP, "Slow Down Online Guessing Attacks with
-        Device Cookies").
-        """
-        device_id = self._node.context.env.random_bytes(_DEVICE_ID_BYTES).hex()
-        return f"{device_id}.{self._sign_device(user, device_id)}"
-
-    def _sign_device(self, user: UserRow, device_id: str) -> str:
-        return derive_secret(self._node.context.keys, f"device {user.user_id} {device_id}")
-
     def _get_client(self, request: web.Request, user: UserRow | None) -> str | None:
-        cookie = request.cookies.get(admin_sessions.get_device_cookie_name(self._node.context.member_id), "")
-        device_id, _dot, mac = cookie.partition(".")
-        if user is not None and cookie.isascii() and hmac.compare_digest(mac, self._sign_device(user, device_id)):
-            return device_id
-        return get_client_key(request)
+        device_id = None if user is None else find_device_id(self._node.context, request, user)
+        return device_id or get_client_key(request)
 
     async def _check_link(self, link: str) -> Authentication:
         token = link.strip().rpartition("/")[2]
