@@ -38,7 +38,7 @@ def run_ok(member: NodeCli, *args: str) -> str:
 
 def test_seller_runs_a_room_on_the_command_line(room_env: RoomEnvironment, tmp_path: Path) -> None:
     room_env.add_product("solar", "crm", 1_190_000)
-    solar = open_offline_cli(room_env.net, "solar")
+    solar = open_offline_cli(room_env, "solar")
 
     def run(command: str, *args: str) -> str:
         return run_ok(solar, "room", *command.split(), "growth", *args)
@@ -94,7 +94,7 @@ def test_buyer_runs_a_room_on_the_command_line(room_env: RoomEnvironment) -> Non
     room_env.invite("solar", room, member="solange")
     room_env.perform("solar", room, "hand_over", {"participant": "solange"})
     offer = room_env.perform("solar", room, "add_offer", {"lines": "Advice: 100 EUR"})["key"]
-    bakery = open_offline_cli(room_env.net, "bakery")
+    bakery = open_offline_cli(room_env, "bakery")
 
     def run(command: str, *args: str) -> str:
         return run_ok(bakery, "room", *command.split(), "energy", *args)
@@ -129,7 +129,7 @@ def test_order_from_an_offer_adds_up_and_a_user_takes_over(room_env: RoomEnviron
     offer = room_env.perform("solar", room, "add_offer", {"lines": ["crm: 9000 EUR", "Training: 2 x 1.5k EUR + 19%"]})
     room_env.perform("bakery", room, "accept_offer", {"key": offer["key"], "total": "12570 EUR"})
     number = room_env.view_room("bakery", room)["offers"][0]["order_number"]
-    solar = open_offline_cli(room_env.net, "solar")
+    solar = open_offline_cli(room_env, "solar")
     text = run_ok(solar, "order", "show", number)
     assert "Tax on net prices: 570.00 EUR\nTotal 12570.00 EUR" in text
     assert "due in 14 days" in text

@@ -28,7 +28,6 @@ from tests.support.bank_files import parse_valid_pain
 from tests.support.members import InMemoryCoop
 from tests.support.module_hooks import list_obligations
 from tests.support.offline_cli import open_offline_cli
-from tests.support.order_environment import OrderEnvironment
 from tests.support.rpc import rpc
 
 CREDITOR_ID = "DE98ZZZ09999999999"  # the Bundesbank's test ID
@@ -201,7 +200,7 @@ def test_commands(transport: FakeTransport, tmp_path: Path, monkeypatch: pytest.
     file = tmp_path / "debits.xml"
     monkeypatch.setattr(reports, "get_treasurer_terms", lambda *_: {treasurer_id: [(0, 2**50)]})
     monkeypatch.setattr(direct_debits, "to_month", lambda _: 202702)  # commands use the real clock
-    anna = open_offline_cli(OrderEnvironment(transport.net, transport), "anna")
+    anna = open_offline_cli(transport.net, "anna")
     setup = ("setup", CREDITOR_ID, "--name", "Valley", "--iban", CREDITOR["iban"])
     assert "Asked 3 members" in anna.invoke("direct-debit", *setup).stdout
     assert "I authorize Valley" in anna.invoke("direct-debit", "show").stdout
