@@ -43,6 +43,7 @@ CHECKS_SECRET = re.compile(
 
 FILES = {
     # The feature whose `list_destinations` covers the file.
+    "shop/users/device_cookies.py": "users",
     "shop/users/passkeys.py": "users",
     "shop/users/passwords.py": "users",
     "shop/users/totp.py": "users",
