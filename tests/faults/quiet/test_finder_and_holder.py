@@ -7,6 +7,7 @@ import dataclasses
 import os
 import shutil
 from collections.abc import Iterable
+from contextlib import closing
 from functools import partial
 from hashlib import sha256
 from itertools import product
@@ -34,7 +35,7 @@ from coopnode.node.state import fork_report, keystore
 from coopnode.node.state.consensus.state_proofs import build_roster_proof
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.vault import derive_secret
-from coopnode.node.storage import Transaction
+from coopnode.node.storage import Transaction, open_database
 from coopnode.node.storage.change_log import ChangeLog, RowChange
 from coopnode.node.storage.engines import open_read_only
 from coopnode.node.storage.tables.peers import PeerAddressRow
@@ -743,3 +744,51 @@ async def test_generation_builds_on_no_other_version_of_its_base(shop: BackedUpS
     problems = (await shop.restore()).problems
     assert shop.get_restored_note() == b"old", f"{latest} was applied"
     assert "was left out" in restore.format_problems(problems)
+
+
+async def test_restore_warns_if_only_a_replaced_key_vouches_for_the_backup(shop: BackedUpShop) -> None:
+    store = await lose_old_disk(shop)
+    await shop.rotate_key(None)
+    for name in ("anna", "cora"):
+        await shop.cluster.stop(name)
+    shutil.rmtree(store)
+    forge_generation(shop, store, format_name(0, MAX_NUMBER, b"evil"))
+    assert "a key that you have since replaced" in restore.format_problems((await shop.restore()).problems)
+
+
+@pytest.mark.parametrize(("key", "value"), [("coop_id", None), ("coop_id", b"other"), ("genesis", b"junk")])
+async def test_branch_with_a_broken_database_hides_no_other(shop: BackedUpShop, key: str, value: bytes | None) -> None:
+    store = await lose_old_disk(shop)
+    await shop.save(b"new")
+    await shop.cluster.stop("anna")
+    with closing(open_database(DataDirectory(shop.cluster.path / "old disk").database)) as database:
+        database.write(lambda tx: tx.meta.set(key, value))
+    forge_generation(shop, store, format_name(0, MAX_NUMBER, b"evil"))
+    with pytest.raises(restore.SeveralBranchesError) as raised:
+        await shop.restore()
+    _thiefs, own = raised.value.branches
+    await shop.restore(branch=own)
+    assert shop.get_restored_note() == b"new"
+
+
+async def test_holder_who_gives_one_entry_at_a_time_is_asked_last(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for number in range(20):
+        await shop.save(b"%d" % number)
+    await shop.cluster.stop("anna")
+    read = MemberStore.read
+    offsets = []
+
+    async def trickle(store: MemberStore, name: str, offset: int, size: int) -> bytes:
+        data = await read(store, name, offset, size)
+        if store.label == "cora":
+            await asyncio.sleep(0.2)
+            return data
+        offsets.append(offset)
+        return data[: 4 + int.from_bytes(data[:4])].ljust(size, b"\0")
+
+    monkeypatch.setattr(MemberStore, "read", trickle)
+    await shop.restore()
+    assert shop.get_restored_note() == b"19"
+    assert 0 < len(offsets) < 10

@@ -24,7 +24,7 @@ from coopnode.node.runtime.backups.stores import (
     fetch_entries,
 )
 from coopnode.node.state.supervision import cancel_tasks
-from coopnode.protocol.backups import BackupEntry, check_successor
+from coopnode.protocol.backups import MAX_ENTRY_BYTES, BackupEntry, check_successor
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 
@@ -57,6 +57,8 @@ class LogSource:
         self.identity = identity
         self.party = party
         self.latency_ms = 0
+        self.has_fallen_short = False
+        """Whether it has padded an answer. Quick answers of one entry each must not make it the first choice."""
         self.failures = Counter[str]()
         """By log."""
         self.compared_sizes = Counter[str]()
@@ -226,7 +228,7 @@ class LogDownloader:
         self, sources: Iterable[LogSource], ask: Callable[[LogSource], Coroutine[Any, Any, list[BackupEntry]]]
     ) -> list[BackupEntry]:
         """Ask the quickest store first, and all others if it is slow or fails."""
-        waiting = sorted(sources, key=lambda source: source.latency_ms)
+        waiting = sorted(sources, key=lambda source: (source.has_fallen_short, source.latency_ms))
         tasks: set[asyncio.Task[list[BackupEntry]]] = set()
         count = 1
         try:
@@ -252,6 +254,7 @@ class LogDownloader:
         try:
             if entries := await fetch_entries(source.store, source.logs[name], offset, source.identity, WINDOW_CHUNKS):
                 check(entries)
+                source.has_fallen_short |= _is_short(entries, source.logs[name])
                 return entries
         except StoreError as error:
             reason = error
@@ -280,3 +283,10 @@ def _check_chain(previous: BackupEntry | None, entries: list[BackupEntry]) -> No
     for entry in entries:
         check_successor(previous, entry)
         previous = entry
+
+
+def _is_short(entries: Sequence[BackupEntry], stored: StoredLog) -> bool:
+    """Return whether an intact log would have given more entries in one window."""
+    window_end = entries[0].position.offset + WINDOW_CHUNKS * CHUNK_BYTES
+    expected_end = stored.size if stored.size <= window_end else window_end - MAX_ENTRY_BYTES
+    return entries[-1].next_position.offset < expected_end

@@ -13,7 +13,7 @@ from coopnode.node.p2p import join
 from coopnode.node.runtime.backups import files, own_stores, restore, status
 from coopnode.node.runtime.backups.download import LogDownloader
 from coopnode.node.runtime.backups.reader import BackupReader
-from coopnode.node.runtime.backups.search import HolderSearch
+from coopnode.node.runtime.backups.search import HolderSearch, list_holder_addresses
 from coopnode.node.runtime.backups.stores import list_own_locations
 from coopnode.node.runtime.rpc_schemas import SheetTestResult, VerifyRecoverySheet
 from coopnode.node.state import keystore
@@ -53,7 +53,7 @@ async def connect_stores(reader: BackupReader, context: NodeContext) -> AsyncIte
     async with join.create_client(context) as client:
         if context.coop is not None:
             search = HolderSearch(context.keys.identity, 0)
-            addresses = context.database.read(restore.list_holder_addresses, context.member_id)
+            addresses = context.database.read(list_holder_addresses, context.member_id)
             await search.ask(client, context.coop, addresses)
             search.add_sources(reader.downloader)
             search.report_silent(reader.downloader)

@@ -26,15 +26,18 @@ from coopnode.node.runtime.backups.records import (
     GenerationRecord,
     SnapshotRecord,
 )
+from coopnode.node.runtime.backups.search import list_holder_addresses, name_holders
 from coopnode.node.runtime.backups.state import get_included_size
 from coopnode.node.runtime.backups.stores import get_signers
 from coopnode.node.state.hooks import count_sales
 from coopnode.node.state.keystore import MemberKeys
-from coopnode.node.storage import StorageError, StorageUnavailableError, open_database
+from coopnode.node.state.local_coop_state import load_coop
+from coopnode.node.storage import StorageUnavailableError, Transaction, open_database
 from coopnode.node.storage.change_log import ChangeLog, RowChange
 from coopnode.node.storage.database import IncompatibleSchemaError
 from coopnode.node.storage.image_store import OWN_DIRECTORY, get_image_path
 from coopnode.node.storage.snapshot import check_schema, open_for_replay
+from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol import backups
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.errors import ProtocolError
@@ -61,6 +64,10 @@ class BackupBranch:
     """What it has to show for those claims; see `commit_proofs`."""
     packs: dict[str, int] = field(default_factory=dict)
     member_id: bytes = b""
+    coop_id: bytes = b""
+    holders: Mapping[bytes, str] = field(default_factory=dict)
+    """The names of the members who may hold a copy, by ID."""
+    holder_addresses: Sequence[PeerAddressRow] = ()
     order_count: int = 0
     generations: Sequence[str] = ()
     """Those from which it was built."""
@@ -266,18 +273,19 @@ class BackupReader:
             branch.sizes[branch.name] = chain[branch.name]
 
     def _inspect(self, branch: BackupBranch) -> bool:
-        """Set the branch's `member_id` and `order_count`, and return whether it is the owner's and can be used."""
+        """Read what a branch's database says about it, and return whether it is the owner's and can be used."""
         try:
             branch.member_id = branch.keys.identity.member_id
             with closing(open_database(branch.data_dir.database)) as database:
                 branch.order_count = sum(database.read(count_sales.run))
+                database.read(_read_coop, branch)
             check_schema(branch.data_dir.database)
         except IncompatibleSchemaError as error:
             self.note(Message("{reason}", reason=error))
             return False
         except StorageUnavailableError:
             raise
-        except (StorageError, ProtocolError, ValueError):
+        except Exception:  # A thief's database can hold anything, and must not stop the other branches.
             self.note(Message("The end of the backup is unreadable and was left out."))
             return False
         return self.identity is None or branch.member_id == self.identity.member_id
@@ -351,6 +359,14 @@ def _has_proof(branch: BackupBranch, earlier: BackupBranch, name: str) -> bool:
     """Return whether *branch* has had as much of a generation as *earlier*."""
     proof = branch.proofs.get(name, b"")
     return _is_believed(branch, name) or commit_proofs.implies(proof, earlier.proofs.get(name, b""))
+
+
+def _read_coop(tx: Transaction, branch: BackupBranch) -> None:
+    branch.coop_id = tx.meta.get("coop_id") or b""
+    with suppress(Exception):  # Damaged minutes must not keep the owner from their orders.
+        if coop := load_coop(tx):
+            branch.holders = name_holders(coop, branch.member_id)
+            branch.holder_addresses = list_holder_addresses(tx, branch.member_id)
 
 
 def _get_author(first: BackupRecord | None) -> bytes | None:

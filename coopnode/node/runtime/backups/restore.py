@@ -32,17 +32,9 @@ from coopnode.node.runtime.backups.models import BackupInfo
 from coopnode.node.runtime.backups.reader import BackupBranch, BackupReader, MissingBlobs
 from coopnode.node.runtime.backups.rendezvous import HolderRendezvous
 from coopnode.node.runtime.backups.search import HolderSearch, SheetSearch
-from coopnode.node.runtime.backups.stores import CHAIN_MS, MAX_SEARCHED_MEMBERS, StoreError, rank_holders
+from coopnode.node.runtime.backups.stores import CHAIN_MS, StoreError
 from coopnode.node.runtime.recovery.destinations import pause_restored_destinations
-from coopnode.node.state import (
-    catalog_merge,
-    fork_report,
-    keystore,
-    local_coop_state,
-    own_records,
-    restore_detection,
-    suspect_threads,
-)
+from coopnode.node.state import catalog_merge, fork_report, keystore, own_records, restore_detection, suspect_threads
 from coopnode.node.state.keystore import MemberKeys
 from coopnode.node.storage import Transaction, open_database
 from coopnode.node.storage.change_log import ChangeLog
@@ -50,7 +42,6 @@ from coopnode.node.storage.image_store import ImageStore
 from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol import backups
 from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
-from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 
 TOO_EARLY_MESSAGE = Message("The backup does not go back that far. Choose a later time. Nothing was changed.")
@@ -207,14 +198,6 @@ async def add_own_storage(reader: BackupReader, source: str, env: Environment) -
         await reader.downloader.add_own_store(store, reader.before_ms)
 
 
-def list_holder_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressRow]:
-    """Return the addresses of the members who may hold a member's backup."""
-    if (coop := local_coop_state.load_coop(tx)) is None:
-        return []
-    ranked = rank_holders(tx, coop.state, member_id, MAX_SEARCHED_MEMBERS)
-    return [replace(address, member_id=holder_id) for holder_id in ranked for address in ranked[holder_id]]
-
-
 def account_for_branch(
     tx: Transaction, reader: BackupReader, branch: BackupBranch, missing: MissingBlobs | None
 ) -> None:
@@ -260,6 +243,7 @@ class _SheetRestore:
                     Message("If orders are missing, run `coopnode restore` with --patient, which can take long.")
                 )
             branch = self._choose(branches)
+            self._warn_of_replaced_key(branch)
             keys = self._recover_keys(branch)
             missing = await self._reader.complete(branch)
         now_ms = self._env.now_ms()
@@ -292,24 +276,19 @@ class _SheetRestore:
         """Read a file, directory or bucket. It may be old, so then ask the members whom it knows."""
         await add_own_storage(self._reader, source, self._env)
         branches = await self._reader.find_branches()
-        if not branches:
-            return []
-        member_id = branches[0].member_id
-        coop_id = _read_coop_id(branches[0])
-        addresses = _read_addresses(branches[0])
-        if coop_id is None or not addresses:
+        newest = next((branch for branch in branches if branch.holder_addresses), None)
+        if newest is None:
             return branches
         self._rendezvous.report_progress(Message("Asking the members for newer changes."))
-        settings = load_local_config(branches[0].data_dir)
+        settings = load_local_config(newest.data_dir)
         own_url = settings.public_url or f"http://{settings.host}"
-        search = await sheet_search.ask_known_members(coop_id, member_id, addresses, own_url)
+        search = await sheet_search.ask_known_members(
+            newest.coop_id, newest.member_id, newest.holder_addresses, own_url
+        )
         if search is None:
             self._reader.note(Message("No member's node answered and accepted this key, so none was asked for more."))
             return branches
-        self._reader.identity = search.identity
-        search.add_sources(self._reader.downloader)
-        search.report_silent(self._reader.downloader)
-        return await self._reader.find_branches()
+        return await self._read_holders(search, self._reader)
 
     async def _read_from_members(self, source: str, sheet_search: SheetSearch) -> list[BackupBranch]:
         self._rendezvous.report_progress(Message("Asking the members for your backup."))
@@ -320,7 +299,7 @@ class _SheetRestore:
         for search, reader in readers.items():
             branches = await self._read_holders(search, reader)
             if len(readers) > 1:  # A holder can show the true backup under a co-op of their own making.
-                branches = [branch for branch in branches if _read_coop_id(branch) == search.coop_id]
+                branches = [branch for branch in branches if branch.coop_id == search.coop_id]
             if found and branches:
                 raise NodeError(
                     "Several co-ops or members claim to be yours, so someone is lying, perhaps with your old disk. "
@@ -337,14 +316,23 @@ class _SheetRestore:
         if reader.downloader.list_names():
             self._rendezvous.report_progress(Message("Reading the backup."))
         branches = await reader.find_branches()
-        if branches and (coop := _read_coop(branches[0])):
-            source_count = len(reader.downloader.sources)
-            await search.ask_holders_in_backup(coop, _read_addresses(branches[0]))
-            reader.identity = search.identity
-            search.add_sources(reader.downloader)
-            if len(reader.downloader.sources) > source_count:
-                branches = await reader.find_branches()
+        source_count = len(reader.downloader.sources)
+        # From all branches, because the newest may be a thief's.
+        holders = {member_id: name for branch in branches for member_id, name in branch.holders.items()}
+        addresses = [address for branch in branches for address in branch.holder_addresses]
+        await search.ask_holders_in_backup(holders, addresses)
+        reader.identity = search.identity
+        search.add_sources(reader.downloader)
+        if len(reader.downloader.sources) > source_count:
+            branches = await reader.find_branches()
         search.report_silent(reader.downloader)
+        if places := sorted(source.store.label for source in reader.downloader.sources if source.listing):
+            # A member who is the only one asked can hide the others. Only the owner would know.
+            text = Message(
+                "Copies found at: {places}. If you expected more, try another member's address.",
+                places=", ".join(places),
+            )
+            self._rendezvous.report_progress(text)
         return branches
 
     def _choose(self, branches: Sequence[BackupBranch]) -> BackupBranch:
@@ -365,6 +353,15 @@ class _SheetRestore:
             era = max((backups.get_era(branch.name) for branch in authentic), default=0)
             branches = [branch for branch in branches if backups.get_era(branch.name) >= era]
         return choose_branch(branches, self._options.branch)
+
+    def _warn_of_replaced_key(self, branch: BackupBranch) -> None:
+        identity = self._reader.identity
+        if identity and backups.get_epoch(branch.name) < identity.current.epoch and not self._options.before_ms:
+            text = Message(
+                "This backup bears a key that you have since replaced. It lacks all later changes, and anyone with an "
+                "old disk could have written and dated it. Check your prices and bank details."
+            )
+            self._reader.note(text)
 
     def _recover_keys(self, branch: BackupBranch) -> MemberKeys:
         """Return keys of a new era. Raises NodeError if the recovery key has been replaced."""
@@ -409,22 +406,6 @@ async def _exclude_impostors(readers: Mapping[HolderSearch, BackupReader]) -> di
                 Message("{name} claims your recovery key as theirs. Tell the members.", name=impostor.owner_name)
             )
     return owners
-
-
-def _read_coop_id(branch: BackupBranch) -> bytes | None:
-    with closing(open_database(branch.data_dir.database)) as database:
-        return database.read(lambda tx: tx.meta.get("coop_id"))
-
-
-def _read_coop(branch: BackupBranch) -> local_coop_state.LocalCoopView | None:
-    with closing(open_database(branch.data_dir.database)) as database, suppress(ProtocolError):
-        return database.read(local_coop_state.load_coop)
-    return None  # Damaged minutes must not keep the owner from their orders.
-
-
-def _read_addresses(branch: BackupBranch) -> list[PeerAddressRow]:
-    with closing(open_database(branch.data_dir.database)) as database:
-        return database.read(list_holder_addresses, branch.member_id)
 
 
 @contextmanager

@@ -5,10 +5,12 @@ from __future__ import annotations
 import asyncio
 import logging
 import tempfile
-from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, aclosing, closing, contextmanager, suppress
 from functools import cache, partial
 from pathlib import Path
+
+from msgspec.structs import replace
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory
@@ -30,19 +32,21 @@ from coopnode.node.runtime.backups.rendezvous import ChannelOffer, HolderRendezv
 from coopnode.node.runtime.backups.stores import (
     CHUNK_BYTES,
     MAX_CANDIDATES,
+    MAX_SEARCHED_MEMBERS,
     HolderListing,
     KeyRefusedError,
     MemberStore,
     StoredLog,
     StoreError,
+    rank_holders,
     rank_members,
 )
-from coopnode.node.state import keystore
+from coopnode.node.state import keystore, local_coop_state
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.keystore import MemberKeys
 from coopnode.node.state.local_coop_state import LocalCoopView, get_recorded_identity_id
 from coopnode.node.state.supervision import cancel_tasks
-from coopnode.node.storage import open_database
+from coopnode.node.storage import Transaction, open_database
 from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol.crypto.identity import (
     IdentityStatement,
@@ -95,8 +99,7 @@ class HolderSearch:
         self.coop_id = coop.coop_id
         self.owner_name = _get_name(coop, self.identity.member_id)
         # By the roster, because a member who is asked may leave the others out.
-        for member_id in rank_members(coop.state, self.identity.member_id)[:MAX_CANDIDATES]:
-            self.awaited[member_id] = _get_name(coop, member_id)
+        self.awaited |= name_holders(coop, self.identity.member_id)
         await self._ask_within_deadline(addresses)
 
     async def _ask_within_deadline(self, addresses: Iterable[PeerAddressRow]) -> None:
@@ -109,15 +112,14 @@ class HolderSearch:
         except TimeoutError:
             self._tried_urls &= self._answered_urls  # A member may have named an address just before the deadline.
 
-    async def ask_holders_in_backup(self, coop: LocalCoopView, addresses: Sequence[PeerAddressRow]) -> None:
-        """Go on with the backup's own roster and *addresses*. The member who was asked may have shown an old roster."""
+    async def ask_holders_in_backup(self, holders: Mapping[bytes, str], addresses: Sequence[PeerAddressRow]) -> None:
+        """Go on with the *holders* whom the backup names. The member who was asked may have shown an old roster."""
         known = self._connection[1].state.members if self._connection else {}
-        ranked = rank_members(coop.state, self.identity.member_id)[:MAX_CANDIDATES]
-        newer = [member_id for member_id in ranked if member_id not in known]
+        newer = [member_id for member_id in holders if member_id not in known]
         if newer or not self.answered >= self.awaited.keys():
             await self._ask_within_deadline(addresses)
         reached = {address.member_id for address in addresses if address.url in self._answered_urls}
-        self.awaited |= {member_id: _get_name(coop, member_id) for member_id in newer if member_id not in reached}
+        self.awaited |= {member_id: holders[member_id] for member_id in newer if member_id not in reached}
 
     def add_sources(self, downloader: LogDownloader) -> None:
         """Give the downloader the members who have answered since the last call."""
@@ -410,3 +412,17 @@ def _find_identities(context: NodeContext, recovery_seed: bytes) -> list[MemberI
             coop=coop.state.name,
         )
     ).for_field("recovery_key")
+
+
+def list_holder_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressRow]:
+    """Return the addresses of the members who may hold a member's backup."""
+    if (coop := local_coop_state.load_coop(tx)) is None:
+        return []
+    ranked = rank_holders(tx, coop.state, member_id, MAX_SEARCHED_MEMBERS)
+    return [replace(address, member_id=holder_id) for holder_id in ranked for address in ranked[holder_id]]
+
+
+def name_holders(coop: LocalCoopView, member_id: bytes) -> dict[bytes, str]:
+    """Return the names of the members who may hold a member's backup, by ID."""
+    ranked = rank_members(coop.state, member_id)[:MAX_CANDIDATES]
+    return {holder_id: _get_name(coop, holder_id) for holder_id in ranked}
