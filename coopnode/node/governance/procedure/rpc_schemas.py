@@ -6,6 +6,7 @@ from typing import Annotated
 
 from msgspec import Struct, field
 
+from coopnode.common.i18n import Message
 from coopnode.common.inputs import Argument
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
@@ -98,6 +99,7 @@ class GiveProxy(RpcRequest[ProxyOverview], tag="proxy.give"):
     """Let another member vote for this one in open polls, replacing any earlier proxy."""
 
     permission = Permission.GOVERNANCE_VOTE
+    sensitive_action = Message("Gave a proxy")
     holder: str
     duration_ms: int
 

@@ -334,5 +334,5 @@ def _create_member_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other("/admin/proxy", done=AWAITING_BLOCK)
 
     page = AdminPage(admin, "/admin/proxy", "admin/proxy.html", load)
-    yield page.route(procedure_schemas.GiveProxy)
-    yield page.form("", submit, procedure_schemas.GiveProxy)
+    yield page.route(procedure_schemas.RevokeProxy)
+    yield page.form("", submit, procedure_schemas.RevokeProxy)
