@@ -170,9 +170,10 @@ async def test_outbound_peer_that_relays_nothing_is_dropped(
             monkeypatch.setattr(connection, "_next_message", lambda _link: None)
     monkeypatch.setattr(overlay, "ROTATE_AFTER_ITEMS", 2)
     monkeypatch.setattr(overlay, "ROTATE_AFTER_MS", 0)
-    anna.node.gossiper.broadcaster.reset_stats(ours)
     publisher = next(node for node in nodes if node not in (anna, other))
-    for number in range(6):
+    for number in range(7):
+        if number == 1:  # What the peer had sent before it fell silent has arrived by now.
+            anna.node.gossiper.broadcaster.reset_stats(ours)
         await publisher.add_listing(f"article-{number}", "news")
         await wait_until(
             lambda: anna.get_roots()[publisher.context.member_id] == publisher.get_roots()[publisher.context.member_id],
@@ -194,6 +195,9 @@ async def test_outbound_peer_that_relays_nothing_is_dropped(
         back.send(PushMessage([heads[0].data], [], []))
         await wait_until(count_relayed, "for the peer to relay an item")
     anti_entropy = AntiEntropy(anna.context, anna.node.gossiper, lambda _: False)
+    for connection in anna.get_open_connections():
+        if connection is not ours:  # Only one is dropped at a time, and another may have had nothing to relay.
+            broadcaster.reset_stats(connection)
     anti_entropy.rotate_unproductive_peer()
     assert ours.is_open is not mute
     if not mute:

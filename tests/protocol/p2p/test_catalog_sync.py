@@ -412,10 +412,10 @@ def test_forged_child_counts_do_not_implicate_honest_peers() -> None:
     root = next(request for request in sync.next_requests() if request.collection == "listing")
 
     def shift(rows: list[list[Any]]) -> None:
-        rows[0][0] = rows[0][0] - 5
-        rows[1][0] = rows[1][0] + 5
+        rows[0][0] -= 5
+        rows[1][0] += 5
+        rows[3][0] += rows[2][0] - 1
         rows[2][0] = 1
-        rows[3][0] = rows[2][0] + rows[3][0] - 1
 
     assert sync.receive(root, tamper_with_node(shift)(root, make_author_catalog().serve(root))) == []
     while requests := sync.next_requests():

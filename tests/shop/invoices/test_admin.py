@@ -202,7 +202,7 @@ async def test_missing_details_are_asked_for(member: AdminSession, monkeypatch: 
         rpc(AddListing), sku="tin", listing={"title": "Tin", "price_minor": 1_190, "currency": "EUR"}
     )
     monkeypatch.delitem(CUSTOMER, "billing_address")
-    monkeypatch.setitem(globals(), "ORDER_TOKEN", "another-link")
+    monkeypatch.setattr("tests.shop.invoices.invoiced_orders.ORDER_TOKEN", "another-link")
     order = await member.node.perform(place_guest_order)
     path = f"/admin/orders/{order}/new-invoice"
     response = await member.post_form(f"/admin/orders/{order}", action="invoice", side="seller")
