@@ -10,6 +10,7 @@ import msgspec.inspect
 import pytest
 
 import coopnode.node.server.control_operations  # noqa: F401 - (imports the requests that need a running node)
+from coopnode.common.features import list_manifests
 from coopnode.common.rpc import RpcRequest, get_operation_name, get_result_type
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.runtime.registry import find_operation
@@ -60,6 +61,9 @@ def test_handler_returns_the_result_type_of_its_request(name: str) -> None:
 
 
 def test_operation_names_are_unique() -> None:
+    for manifest in list_manifests():
+        if manifest.has_file("web_operations"):
+            manifest.import_file("web_operations")
     counts = Counter(map(get_operation_name, iter_request_types()))
     assert counts.keys() >= OPERATIONS.keys()
     assert [name for name, count in counts.items() if count > 1] == []

@@ -1,4 +1,4 @@
-"""What keeps the bank pages switched on."""
+"""The bank's open work, which the dashboard shows and which keeps the module switched on."""
 
 from __future__ import annotations
 

@@ -65,7 +65,7 @@ def issue_document(
     """
     tx = mailbox.tx
     context = mailbox.context
-    now_ms = mailbox.context.env.now_ms()
+    now_ms = context.env.now_ms()
     category, rate_bp = (credited.tax_category, credited.tax_bp) if credited else _parse_tax(fields["tax"])
     rate = TaxRate(TaxCategory(category or "O"), rate_bp)
     sign = -1 if credited else 1

@@ -278,7 +278,7 @@ def _write_entry(
                 "This action is not possible: {detail}.", detail=record.detail, code=record.reason.value
             )
     tx.table(GoalRoomTable).add_room(room_entry.room_id, room_entry.at_ms)
-    room_entries_added.run_with_disabled(mailbox.tx, mailbox, room_entry.room_id, [room_entry.entry_id])
+    room_entries_added.run_with_disabled(tx, mailbox, room_entry.room_id, [room_entry.entry_id])
     return updated
 
 

@@ -213,7 +213,7 @@ def close_and_purchase(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> No
     """Close a group buy and order the products that reached their minimum, or cancel it if none did."""
     tx = mailbox.tx
     context = mailbox.context
-    state = mailbox.context.require_state()
+    state = context.require_state()
     tx.meta.set(_deadline_key(key), None)
     shares = _load_shares(mailbox, key, group_buy)
     claimed = queries.get_pieces(*(share.request for share in shares))

@@ -56,7 +56,7 @@ def send_rfq(
     """
     tx = mailbox.tx
     context = mailbox.context
-    now_ms = mailbox.context.env.now_ms()
+    now_ms = context.env.now_ms()
     account_id = MEMBER_ACCOUNT if company is None else company.account_id
     items = [" ".join(item.split()) for item in request.items if item.strip()]
     title = " ".join(request.title.split())

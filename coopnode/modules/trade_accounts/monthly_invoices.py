@@ -55,7 +55,7 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
     """
     tx = mailbox.tx
     context = mailbox.context
-    now_ms = mailbox.context.env.now_ms()
+    now_ms = context.env.now_ms()
     now = datetime.fromtimestamp(now_ms / 1_000, context.config.zone)
     month_ms = int(datetime(now.year, now.month, 1, tzinfo=now.tzinfo).timestamp()) * 1_000
     if not mailbox.can_auto_reply:

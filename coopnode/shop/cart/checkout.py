@@ -164,9 +164,9 @@ def check_out(
 ) -> bool:
     """Check out a cart by sending a quote request to every seller.
 
-    Return whether the checkout is new, and the work to do after the transaction commits. Nothing is sent if the access
-    token was already used, or if InvalidInputError or NodeError is raised. *verified_email* is the lowercase address of
-    a buyer who is signed in, which needs no confirmation. *company_seed* signs an approved `BusinessCheckout`.
+    Return whether the checkout is new. Nothing is sent if the access token was already used, or if InvalidInputError or
+    NodeError is raised. *verified_email* is the lowercase address of a buyer who is signed in, which needs no
+    confirmation. *company_seed* signs an approved `BusinessCheckout`.
     """
     checkout_id = hash_access_token(access_token)
     mailbox = MessageBox(tx, context)

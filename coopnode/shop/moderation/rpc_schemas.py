@@ -161,6 +161,6 @@ class DismissReport(RpcRequest[ReportView], tag="moderation.dismiss"):
     """Close REPORT without hiding anything."""
 
     permission = Permission.MODERATION_WRITE
-    # The reporter is told the reason. `report` is a prefix of its ID.
     report: str
+    """A prefix of its ID."""
     reason: Annotated[str, Option("Why you take no action. The reporter sees it.")]

@@ -33,6 +33,7 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.orders import catalog_versions, customers, sending
+from coopnode.shop.orders.loading import is_pickup_route
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.tables.orders import OrderTable, PriceLimitRow
 from coopnode.shop.payments import methods as payment_methods
@@ -190,7 +191,7 @@ def advance_buyer_order(mailbox: MessageBox, thread_id: bytes, order: OrderState
     if (method_index := find_authorized_method(order, authorization)) is None:
         return
     is_share = GROUP_BUY in (order.request or {})  # a group buy share is binding until the group buy ends
-    is_route = "stops" in (order.request or {})  # its module orders it once the stops have responded
+    is_route = is_pickup_route(order)  # its module orders it once the stops have responded
     if is_share or (not is_route and is_request_recent(order, mailbox.context.env.now_ms())):
         place_order(mailbox, thread_id, order, method_index)
 
@@ -260,7 +261,7 @@ def _choose_payment_method(quote: QuoteBody, placement: EventBody, authorization
 
 def is_waiting_for_stops(order: OrderState, authorization: PriceLimitRow) -> bool:
     """Return whether an order for a pickup route only awaits the responses of the sellers along the route."""
-    return "stops" in (order.request or {}) and find_authorized_method(order, authorization) is not None
+    return is_pickup_route(order) and find_authorized_method(order, authorization) is not None
 
 
 def place_order(

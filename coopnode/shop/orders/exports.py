@@ -22,7 +22,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import TaxCategory, TaxRate, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import rpc_schemas as schemas
-from coopnode.shop.orders.loading import reduce_thread
+from coopnode.shop.orders.loading import is_pickup_route, reduce_thread
 from coopnode.shop.orders.operations import MAX_ORDER_ROWS, build_order_filter, load_order
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
 from coopnode.shop.payments.status import is_awaiting_payment, mark_overdue
@@ -124,7 +124,7 @@ def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPic
     dates = set()
     for row in rows:
         order = reduce_thread(load_thread(tx, row.thread_id))
-        if order is None or "stops" in (order.request or {}):
+        if order is None or is_pickup_route(order):
             continue
         day, _hours = get_delivery_day(order)
         dates.add(day)

@@ -82,8 +82,8 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     """
     tx = mailbox.tx
     context = mailbox.context
-    now_ms = mailbox.context.env.now_ms()
-    thread = load_thread(mailbox.tx, thread_id)
+    now_ms = context.env.now_ms()
+    thread = load_thread(tx, thread_id)
     order = reduce_thread(thread)
     if order is None:
         tx.table(OrderTable).defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))

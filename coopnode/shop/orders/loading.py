@@ -160,5 +160,10 @@ def get_pickups(order: OrderState) -> list[PickupReport]:
 
 def list_pickup_reports(order: OrderState) -> list[list[PickupReport]]:
     """Return every report on the stops of a consolidated delivery, oldest first."""
-    updates = iter_events(order, OrderEventKind.UPDATE_PICKUPS) if "stops" in (order.request or {}) else ()
+    updates = iter_events(order, OrderEventKind.UPDATE_PICKUPS) if is_pickup_route(order) else ()
     return [list(event.body["pickups"]) for event in updates]
+
+
+def is_pickup_route(order: OrderState) -> bool:
+    """Return whether an order asks a member to collect other sellers' goods, rather than for goods of their own."""
+    return "stops" in (order.request or {})

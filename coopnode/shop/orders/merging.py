@@ -118,7 +118,7 @@ def _is_only_answered_twice(mailbox: MessageBox, source: MessageBox, thread_id: 
     if buyer_id == mailbox.context.member_id:
         return False
     their_thread = load_thread(source.tx, thread_id)
-    our_messages = load_thread(mailbox.tx, thread_id).by_author.get(theirs.seller, ())
+    our_messages = load_thread(tx, thread_id).by_author.get(theirs.seller, ())
     only_ours = [message for message in our_messages if not _has_message(source.tx, message)]
     only_theirs = [message for message in their_thread.by_author[theirs.seller] if not _has_message(tx, message)]
     if _has_reached(source.tx, only_theirs, buyer_id):

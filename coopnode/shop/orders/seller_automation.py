@@ -44,6 +44,7 @@ from coopnode.shop.orders import (
 )
 from coopnode.shop.orders.amendments import repricing
 from coopnode.shop.orders.hooks import LocalOrder
+from coopnode.shop.orders.loading import is_pickup_route
 from coopnode.shop.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
 from coopnode.shop.orders.quotes import SOLD_OUT, QuoteDraft
 from coopnode.shop.payments import details_email, providers, revocation, withheld_details
@@ -175,7 +176,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     assert order.request is not None, "an order always starts with a request"
     terms = SellerTerms(tx, context, context.member_id)
     now_ms = context.env.now_ms()
-    if "stops" in order.request or is_group_buy_share(order):  # never at the price of a listing with the same SKU
+    if is_pickup_route(order) or is_group_buy_share(order):  # never at the price of a listing with the same SKU
         sale = LocalOrder(mailbox, thread_id, order, OrderSide.SELLER)
         draft = hooks.quote_sale.run_until_result(tx, sale) or QuoteDraft("", (), (), ())
     else:
@@ -199,7 +200,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     body = draft.to_body(
         now_ms + QUOTE_TTL_MS, reservations.reserve_for_quote(tx, terms, thread_id, order, draft.lines)
     )
-    body |= _apply_discount_code(mailbox.tx, terms, order, draft) | (extra_fields or {})
+    body |= _apply_discount_code(tx, terms, order, draft) | (extra_fields or {})
     body |= {"fee_bp": scheduled_effects.get_fee_bp(state, now_ms), "block": state.slot}
     if statements.is_central_billing_enabled(state.policy):
         if not is_guest_party(order.buyer):

@@ -19,7 +19,8 @@ _SENSITIVE_DESCRIPTIONS = {
 }
 """For actions that are not operations, and operations that only some arguments make sensitive."""
 _ROUTINE_DESCRIPTIONS = {
-    "settings.save": Message("Changed the general settings"),
+    "settings.save_general": Message("Changed the general settings"),
+    "settings.save": Message("Changed the general settings"),  # its name in release 0.3
     "invoice.settings.set": Message("Changed the invoice settings"),
 }
 

@@ -19,13 +19,13 @@ class HideChecklist(RpcRequest[None], tag="onboarding.hide_checklist"):
     permission = Permission.SETTINGS_WRITE
 
 
-class ShowGeneralSettings(RpcRequest[None], tag="settings.show"):
+class ShowGeneralSettings(RpcRequest[None], tag="settings.show_general"):
     """Show the general settings."""
 
     permission = Permission.SETTINGS_READ
 
 
-class SaveGeneralSettings(RpcRequest[None], tag="settings.save"):
+class SaveGeneralSettings(RpcRequest[None], tag="settings.save_general"):
     """Change the general settings."""
 
     permission = Permission.SETTINGS_WRITE

@@ -103,7 +103,7 @@ def _respond(mailbox: MessageBox, first: DirectMessage, trade: TradeKey) -> None
     """Send the requested orders, but only to a treasurer, and only for a trade of ours that is really disputed."""
     tx = mailbox.tx
     context = mailbox.context
-    now_ms = mailbox.context.env.now_ms()
+    now_ms = context.env.now_ms()
     requests, responses = _load_exchange(tx, first.thread_id)
     if not requests or context.member_id not in trade[2:]:
         return
@@ -169,7 +169,7 @@ def _evaluate(mailbox: MessageBox, audit: AuditRow, thread_id: bytes) -> None:
     """Ask each member about the orders that only the other presented, and record the result once it is complete."""
     tx = mailbox.tx
     context = mailbox.context
-    now_ms = mailbox.context.env.now_ms()
+    now_ms = context.env.now_ms()
     own_id = context.member_id
     members = audit.trade[2:]
     exchanges = {
@@ -190,7 +190,7 @@ def _evaluate(mailbox: MessageBox, audit: AuditRow, thread_id: bytes) -> None:
     for member_id, (requests, _) in exchanges.items():
         presented = {item.message.thread_id for item in evidence if item.presenter_id == member_id}
         missing = sorted({item.message.thread_id for item in evidence} - presented)
-        thread = load_thread(mailbox.tx, _get_thread_id(context, audit, member_id))
+        thread = load_thread(tx, _get_thread_id(context, audit, member_id))
         if missing and not requests and thread.next_numbers.get(make_party_id(own_id)) == 1:
             tx.table(TreasuryTotalsTable).save_audit(
                 replace(audit, deadline_ms=now_ms + RESPONSE_PERIOD_MS, proven=None)

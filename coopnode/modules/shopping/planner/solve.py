@@ -73,7 +73,6 @@ def build_plan(
     schedule = route.compute_schedule(tour)
     assert schedule is not None  # Both engines return feasible tours.
     planned_stops = []
-    leave_s = 0
     for seller, arrive_s, wait_s in zip(stops, schedule.arrive_s, schedule.wait_s, strict=True):
         leave_s = arrive_s + wait_s + problem.shops[sellers[seller].shop].service_time_s
         planned_stops.append(PlannedStop(sellers[seller].shop, arrive_s, wait_s, leave_s))

@@ -231,7 +231,7 @@ class CheckName(RpcRequest[AvailableName], tag="coop.check_name"):
 
 
 class MembershipChange(Struct):
-    """A change to this member's status that takes effect with the next block."""
+    """Acknowledges a change to this member's status or to their copy of the chain."""
 
     coop: str
 

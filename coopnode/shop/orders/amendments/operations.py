@@ -28,6 +28,7 @@ from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import reservations, seller_automation, sending
 from coopnode.shop.orders.amendments import drafts, repricing, views
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
+from coopnode.shop.orders.loading import is_pickup_route
 from coopnode.shop.orders.offers import check_quantity
 from coopnode.shop.orders.rpc_schemas import OrderView
 from coopnode.shop.orders.schemas import AmendmentSchema
@@ -87,7 +88,7 @@ def _change_quantities(mailbox: MessageBox, thread_id: bytes, order: OrderState,
     if not quantities:
         return order
     is_shared = not repricing.has_catalog_prices(order)
-    if "stops" in (order.request or {}) or (is_shared and quantities.keys() - current.keys()):
+    if is_pickup_route(order) or (is_shared and quantities.keys() - current.keys()):
         raise InvalidInputError("Products cannot be added to a group buy's order, nor changed on a pickup route.")
     for sku, quantity in quantities.items():
         _check_quantity(mailbox.tx, mailbox.context, thread_id, order, sku, quantity)

@@ -79,7 +79,8 @@ class SettingsPage(Struct, frozen=True):
                 settings.save(values)
                 if (new_name := settings.load_saved().name) != old_name:
                     await update_profile(self.admin, request, name=new_name)
-                    await self.admin.record_action(request, "settings.save", self.path)  # beside the profile's entry
+                    # beside the profile's entry
+                    await self.admin.record_action(request, "settings.save_general", self.path)
         if errors:
             return await self.render(request, form, errors, terms_url=terms_url)
         return see_other(self.path, done=_SETTINGS_SAVED)
