@@ -199,6 +199,11 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
             member_id, statement = (
                 _resolve_key_claim(context, text) if owner is None else (resolve(owner), bytes.fromhex(text))
             )
+            if member_id == context.member_id:
+                # That would pass unopposed, so anyone who may vote for this shop could take it over.
+                raise InvalidInputError(
+                    "You cannot propose a key for your own shop. Run `coopnode recover --lost-sheet`."
+                )
             return {"kind": "rekey", "member": member_id, "statement": statement}
 
 

@@ -42,12 +42,19 @@ from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol import backups
 from coopnode.protocol.backups import MAX_NUMBER, LogPosition, format_name
 from coopnode.protocol.crypto import signing
-from coopnode.protocol.crypto.identity import IdentityStatement, encode_identity_body, resolve_identity
+from coopnode.protocol.crypto.identity import (
+    IdentityStatement,
+    decode_identity_statement,
+    encode_identity_body,
+    resolve_identity,
+)
 from coopnode.protocol.crypto.keys import derive_public_key
 from coopnode.protocol.encoding import encode
-from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, CoopState
+from coopnode.protocol.governance import blocks, state_proofs, statements
+from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, CoopState, create_genesis_state
 from coopnode.protocol.limits import EPOCHS_PER_ERA
 from coopnode.protocol.p2p import tunnel
+from coopnode.protocol.p2p.backup_messages import AppendOutcome
 from coopnode.shop.cart import checkout
 from coopnode.shop.orders.rpc_schemas import CreateOrder, CustomerDetails
 from coopnode.shop.orders.schemas import OrderItemInput
@@ -792,3 +799,60 @@ async def test_holder_who_gives_one_entry_at_a_time_is_asked_last(
     await shop.restore()
     assert shop.get_restored_note() == b"19"
     assert 0 < len(offsets) < 10
+
+
+def sign_false_roster(founder: NodeContext, coop_state: CoopState, *key_changes: bytes) -> bytes:
+    """Return a roster proof that the founder has signed alone, as the only teller of the genesis."""
+    coop = founder.require_coop()
+    log = [entry.signed.to_bytes() for identity in coop.identities.values() for entry in identity.log]
+    log += key_changes
+    epoch = create_genesis_state(coop.genesis).teller_epoch
+    header = blocks.BlockHeader(epoch, coop_state.slot, bytes(32), coop_state.time_ms, coop_state.state_hash, bytes(32))
+    vote = statements.sign_statement(
+        "final",
+        member_id=founder.member_id,
+        epoch=0,
+        revision=1,
+        coop_id=coop.coop_id,
+        seed=founder.keys.signing_seed,
+        fields={"teller_epoch": epoch, "slot": header.slot, "block": header.block_id},
+    )
+    genesis = founder.database.read(lambda tx: tx.blocks.get_genesis())
+    assert genesis is not None
+    step = state_proofs.StateProofStep(blocks.HeaderCertificate((header,), (vote,)))
+    return state_proofs.encode_roster_proof(state_proofs.encode_state_proof(genesis, log, [step]), coop_state, log)
+
+
+async def test_founder_cannot_make_a_restore_build_on_an_invented_key(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with run_cluster(tmp_path) as cluster:
+        bert, anna, _ = await cluster.create_coop("bert", "anna", "cora")
+        shop = BackedUpShop(cluster, anna)
+        await shop.wait_for_holders()
+        await shop.save(b"kept")
+        await cluster.stop("anna")
+        own = anna.context.keys.identity
+        with patch.object(keystore, "hash_recovery_key", return_value=own.current.next_hash):
+            claim = keystore.generate_claim_keys(own.log, 1, os.urandom)[0].identity_log[-1]
+        invented = decode_identity_statement(claim)
+        true_state = bert.context.require_state()
+        entry = dataclasses.replace(
+            true_state.members[own.member_id], identity_id=invented.statement_id, key=invented.key, epoch=1
+        )
+        roster = sign_false_roster(bert.context, true_state.with_member(entry), claim)
+        monkeypatch.setattr(chain_and_joining, "build_roster_proof", lambda *_: roster)
+        assert "a false key of yours" in restore.format_problems((await shop.restore()).problems)
+        restored = keystore.load_keys(shop.target.keys, None).identity
+        assert resolve_identity(restored.log, own.member_id, own.current.statement_id).current == restored.current
+
+
+async def test_holders_cannot_end_the_backup_quietly(shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch) -> None:
+    await shop.save(b"kept")
+    monkeypatch.setattr(holder, "build_listing", lambda *_: HolderListing([], [], 2, takes_backups=False))
+    monkeypatch.setattr(holder, "append", lambda *_: AppendOutcome.CONFLICT)
+    for _ in range(4):
+        await shop.save(b"lost")
+    shop.advance_clocks(3)
+    await shop.back_up()
+    assert shop.get_report().findings[0].code == "stopped"

@@ -21,7 +21,7 @@ from aiohttp import web
 from click.testing import Result
 
 from coopnode.common import config
-from coopnode.common.errors import NodeError
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.permissions import Role
 from coopnode.common.rpc import RpcRequest
 from coopnode.demo.mail_server import DemoMailServer
@@ -29,6 +29,7 @@ from coopnode.modules.admin_api.rpc_schemas import AddApiToken
 from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.feeds.service import get_scheduler
 from coopnode.node.governance.members.rpc_schemas import RotateKey
+from coopnode.node.governance.rpc_schemas import CreateProposal, RekeyEffect
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.p2p.join import join_coop
 from coopnode.node.runtime import registry
@@ -36,6 +37,7 @@ from coopnode.node.runtime.backups.stores import rank_holders
 from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.node.state import destinations, keystore
 from coopnode.node.storage import Transaction
+from coopnode.protocol.limits import EPOCHS_PER_ERA
 from coopnode.shop.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod, PaymentMethodSettings
 from coopnode.shop.users import admin_sessions, passwords
@@ -447,3 +449,11 @@ async def test_no_money_goes_to_unconfirmed_payment_details(scene: Scene, monkey
     (earlier,) = json.loads(await scene.follow(earlier_path))["orders"]
     assert earlier["payment"]["account"] is None
     assert "Do not pay with the details given so far" in json.dumps(earlier)
+
+
+async def test_right_to_vote_does_not_reach_the_shops_own_keys(scene: Scene) -> None:
+    context = scene.anna.context
+    his_keys, _ = keystore.generate_claim_keys(context.keys.identity.log, EPOCHS_PER_ERA, context.env.random_bytes)
+    effect = RekeyEffect(his_keys.identity_log[-1].hex(), context.member_id.hex())
+    with pytest.raises(InvalidInputError, match="a key for your own shop"):
+        await scene.execute(CreateProposal(title="Replace a lost recovery sheet", effect=effect))

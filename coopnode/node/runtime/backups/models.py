@@ -38,6 +38,8 @@ class BackupCopy(Struct, frozen=True):
     is_on_same_disk: bool = False
     has_unrestored_changes: bool = False
     """Whether it held another branch of the backup when it was last compared."""
+    has_held_copy: bool = False
+    """Whether it has ever had everything, even if it has lost that since."""
 
 
 class BackupProgress(Struct, frozen=True):

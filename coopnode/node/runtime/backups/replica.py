@@ -108,7 +108,7 @@ class BackupReplica:
     @property
     def is_eligible(self) -> bool:
         """Whether it may be chosen. If a holder stops taking backups, that is a failure like any other."""
-        return self.store.takes_backups or bool(self.copy.current_at_ms)
+        return self.store.takes_backups or self.copy.has_held_copy
 
     @property
     def has_refused(self) -> bool:
@@ -148,7 +148,7 @@ class BackupReplica:
                     return name, size
             self.chain_name = entry.chain.name
             self.plan_number = plan.number
-            self.copy = replace(self.copy, current_at_ms=plan.time_ms)
+            self.copy = replace(self.copy, current_at_ms=plan.time_ms, has_held_copy=True)
             self._on_progress()
         return None
 

@@ -42,6 +42,7 @@ from coopnode.node.storage.image_store import ImageStore
 from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol import backups
 from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
+from coopnode.protocol.crypto.identity import resolve_identity
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 
 TOO_EARLY_MESSAGE = Message("The backup does not go back that far. Choose a later time. Nothing was changed.")
@@ -243,6 +244,7 @@ class _SheetRestore:
                     Message("If orders are missing, run `coopnode restore` with --patient, which can take long.")
                 )
             branch = self._choose(branches)
+            self._drop_invented_keys(branch)
             self._warn_of_replaced_key(branch)
             keys = self._recover_keys(branch)
             missing = await self._reader.complete(branch)
@@ -353,6 +355,22 @@ class _SheetRestore:
             era = max((backups.get_era(branch.name) for branch in authentic), default=0)
             branches = [branch for branch in branches if backups.get_era(branch.name) >= era]
         return choose_branch(branches, self._options.branch)
+
+    def _drop_invented_keys(self, branch: BackupBranch) -> None:
+        """Build only on key changes that follow from the backup's own, since any past tellers can sign a roster.
+
+        A key that the members have really voted in comes with another sheet.
+        """
+        claimed = self._reader.identity
+        own = branch.keys.identity
+        if claimed is None or own.current.next_hash != keystore.hash_recovery_key(self._seeds[0]):
+            return
+        signed = resolve_identity((*own.log, *claimed.branches), own.member_id, own.current.statement_id)
+        if claimed.current not in signed.branches:
+            self._reader.identity = signed
+            self._reader.note(
+                Message("The member who was asked first has shown a false key of yours. Tell the others.")
+            )
 
     def _warn_of_replaced_key(self, branch: BackupBranch) -> None:
         identity = self._reader.identity

@@ -116,7 +116,7 @@ class HolderSearch:
         """Go on with the *holders* whom the backup names. The member who was asked may have shown an old roster."""
         known = self._connection[1].state.members if self._connection else {}
         newer = [member_id for member_id in holders if member_id not in known]
-        if newer or not self.answered >= self.awaited.keys():
+        if not self.answered >= self.awaited.keys() | holders.keys():
             await self._ask_within_deadline(addresses)
         reached = {address.member_id for address in addresses if address.url in self._answered_urls}
         self.awaited |= {member_id: holders[member_id] for member_id in newer if member_id not in reached}
