@@ -67,9 +67,9 @@ class GossipItemTable(Table):
 
     def get_by_slot(self, kind: ItemKind, slot: bytes) -> bytes | None:
         """Return the encoded gossip item stored under the key *slot*, or None."""
-        return self._get(
-            bytes, "SELECT /* cached */ data FROM gossip_items WHERE kind = ? AND slot = ?", (kind.value, slot)
-        )
+        sql = "SELECT /* cached */ data FROM gossip_items WHERE kind = ? AND slot = ?"
+        row = self._db.execute(sql, (kind.value, slot)).fetchone()
+        return None if row is None else bytes(row[0])
 
     def get_by_id(self, item_id: bytes) -> StoredItem | None:
         """Return the gossip item with this ID, or None."""
