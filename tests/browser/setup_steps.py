@@ -44,7 +44,7 @@ class Person:
 
     async def fill(self, values: dict[str, str | Path | bool]) -> None:
         for label, value in values.items():
-            field = self.page.get_by_label(re.compile(f"^{re.escape(label)}")).filter(visible=True).first
+            field = self.page.get_by_label(re.compile(rf"^\s*{re.escape(label)}")).filter(visible=True).first
             if isinstance(value, bool):
                 await field.check()
             elif isinstance(value, Path):

@@ -75,7 +75,7 @@ async def test_seller_adds_a_product_with_variants_on_a_phone(browser: Browser, 
         await page.get_by_role("link", name="← All products").click()
         await page.get_by_label("Select Apron - L").check()
         await page.get_by_role("button", name="Unpublish").click()
-        await expect(page.get_by_role("row", name="Apron - L")).to_contain_text(re.compile(r"Unpublished\s+€19.90"))
+        await expect(page.get_by_role("row", name="Apron - L")).to_contain_text(re.compile(r"Unpublished\s*€19.90"))
     await context.close()
 
 

@@ -19,7 +19,7 @@ from tests.support.web_harness import LocalCoop, running_node
 pytestmark = pytest.mark.also_hosted
 
 PACKAGE = Path(coopnode.__file__).parent
-PAGE_FILES = r"web/(admin|rendering|setup|shop)/|modules/.*/(admin|shop|account_pages|forms|panels)[/.]"
+PAGE_FILES = r"(shop|modules)/.*/(admin|pages|account_pages|forms|panels|rendering)[/.]"
 NOT_CALLED_BY_PAGES = {
     "AcceptFeedChanges": "The feed page wakes the scheduler instead of waiting for the run.",
     "AddListing": "The product editor saves all variants of a product in one operation.",
