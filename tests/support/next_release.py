@@ -68,9 +68,9 @@ MODULE = Module(
 )
 """,
     "handlers.py": """
-from coopnode.node.p2p.messaging.send_receive import MessageHandler
+from coopnode.node.p2p.messaging.send_receive import MessageHandler, load_thread
 def handle(box, thread_id):
-    row = thread_id, box.load_thread(thread_id).first_message.recipients[0][:20].hex()
+    row = thread_id, load_thread(box.tx, thread_id).first_message.recipients[0][:20].hex()
     box.tx.connection.execute("INSERT OR IGNORE INTO greetings (id, recipient) VALUES (?, ?)", row)
     box.tx.messages.set_timer(thread_id, "greeting", box.context.env.now_ms() + 60_000)
 HANDLERS = {"greeting": MessageHandler(lambda *_: None, handle, lambda _: None, lambda _: True)}
