@@ -11,6 +11,7 @@ from typing import Any
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.governance import ballot_status, labels, proposal_checks
+from coopnode.node.state import sheet_replacement
 from coopnode.node.state.consensus import own_ballots
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -24,6 +25,7 @@ from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.protocol.governance.state import DORMANT, NEWCOMER
 from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.governance.tally.majority import YES
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,6 +120,10 @@ def cast_ballot(
             raise NodeError("You are recused from this vote because you are its subject or payee. You can comment.")
         require_voting_rights(context)
         raise NodeError("You are not eligible for this poll: it opened before you gained voting rights.")
+    if choice == YES and _gives_away_own_keys(tx, context, poll):
+        raise NodeError(
+            "This proposal gives your shop to a key that this node has not asked for. You cannot vote for it."
+        )
     if is_final and poll.rules_version < 2:
         raise InvalidInputError("This poll opened under rules version 1 and cannot close early. Cast a normal ballot.")
     if isinstance(choice, int) and not poll.low <= choice <= poll.high:
@@ -145,6 +151,13 @@ def cast_ballot(
         fields["final"] = True
     item = context.sign_statement(tx, statements.BALLOT, fields, revision)
     return statements.decode_statement(item.data)
+
+
+def _gives_away_own_keys(tx: Transaction, context: NodeContext, poll: PollState) -> bool:
+    effect = poll.effect
+    if effect["kind"] != "rekey" or effect["member"] != context.member_id:
+        return False
+    return effect["statement"] != sheet_replacement.get_own_statement(tx)
 
 
 def _encrypt_ballot(

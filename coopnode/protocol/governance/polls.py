@@ -132,8 +132,11 @@ class PollState(Struct, frozen=True, dict=True):
 
     @property
     def allows_proxies(self) -> bool:
-        """Whether proxies apply. They cannot in a secret poll, where nobody knows the holder's choice."""
-        return self.secret is None
+        """Whether proxies apply. They cannot in a secret poll, where nobody knows the holder's choice.
+
+        Nor do they in an own key request, where each voter must check the new key for themselves.
+        """
+        return self.secret is None and not self.is_own_key_request
 
     def is_controlled_by(self, member_id: bytes) -> bool:
         """Return whether the member can withdraw or amend alone: the proposer, until a majority amends the proposal."""
@@ -152,7 +155,10 @@ class PollState(Struct, frozen=True, dict=True):
     def count_ballots(self, ballots: Sequence[SignedStatement]) -> CountResult:
         """Count the open ballots, of which there must be at most one per voter, and the proxies that they carry."""
         result = tally.count_choices(self.question, self.list_choices(ballots))
-        if sum(ballot.fields["choice"] == YES for ballot in ballots) < self.min_own_yes:
+        supporters = {ballot.member_id for ballot in ballots if ballot.fields["choice"] == YES}
+        if self.effect["kind"] == "rekey":  # A key that is said to be lost is no witness.
+            supporters.discard(self.effect["member"])
+        if len(supporters) < self.min_own_yes:
             return dataclasses.replace(result, passed=False)
         return result
 
@@ -385,7 +391,9 @@ def advance_poll(poll: PollState, tally: PollTally, now_ms: int) -> tuple[PollSt
 def _advance_own_key_request(poll: PollState, tally: PollTally, now_ms: int) -> tuple[PollState, PollResult | None]:
     """Let a quorum decide as usual. Without one, wait longer, and then go by the ballots that there are, if any."""
     has_yes_or_no = tally.count.voters > tally.count.abstain
-    is_decided = tally.has_quorum and has_yes_or_no
+    # One member with another's old disk must not be able to cut the wait short.
+    is_lone_yes = tally.count.passed and tally.count.voters - tally.count.abstain < min(2, len(poll.voters))
+    is_decided = tally.has_quorum and has_yes_or_no and not is_lone_yes
     if not is_decided and poll.voters and not poll.is_reopened:
         closes_ms = now_ms + OBJECTION_WINDOWS * poll.rule.window_ms
         return replace(poll, closes_at_ms=closes_ms, is_reopened=True), None

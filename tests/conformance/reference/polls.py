@@ -285,7 +285,8 @@ def conclude_count(
         return
     if "rules" in poll and names_own_key(get_proposal(poll)):
         is_silent = number == abstentions
-        if voters and not poll["reopened"] and (is_silent or not reached):
+        is_lone = has_result and number - abstentions == 1 and len(voters) > 1
+        if voters and not poll["reopened"] and (is_silent or not reached or is_lone):
             poll.update(reopened=True, closes=now + 3 * poll["rule"][1])
         elif is_silent or has_result:
             poll["enact"] = now + poll["rule"][4]
@@ -371,7 +372,12 @@ def op_tally(inputs: VectorInput) -> VectorOutput:
     own = {item["member"]: item["choice"] for item in single}
     by_proxy = [own[holder] for giver, holder in poll["proxies"] if holder in own and giver not in own]
     result = tally_choices(get_question(poll), [*own.values(), *by_proxy])
-    if list(own.values()).count("yes") < count_own_yes_needed(poll):
+    needed = count_own_yes_needed(poll)
+    effect = get_proposal(poll)["effect"]
+    if "rules" in poll and effect["kind"] == "rekey" and poll["interested"] is None:
+        own.pop(effect["member"], None)
+        needed = min(2, len(set(get_voters(poll)) - {effect["member"]}))
+    if list(own.values()).count("yes") < needed:
         result["passed"] = False
     reached = result["voters"] >= get_quorum(poll)
     return {

@@ -162,7 +162,12 @@ def build_own_key_request_vectors() -> list[Vector]:
     poll = make_poll(propose("anna"), STATE)
     strict = structs.replace(poll, rule=structs.replace(poll.rule, quorum=Fraction(2, 3)))
     reopened = structs.replace(strict, is_reopened=True)
-    add_count("quorum for it", "it passes at once", poll, "y--")
+    add_count("quorum for it", "it passes at once", poll, "yy-")
+    add_count("one yes", "it is reopened, although that is a quorum", poll, "y--")
+    proxy = ProxyEntry(make_member_id("bert"), STATE.state.time_ms, poll.closes_at_ms + DAY_MS, epoch=0, revision=1)
+    add_opening(
+        "proxy", "it does not apply", propose("anna"), STATE.with_changes(proxies={make_member_id("cleo"): proxy})
+    )
     add_count("quorum against it", "it is rejected at once", poll, "n--")
     add_count("only abstentions", "it is reopened for three periods", poll, "aa-")
     add_count("no quorum", "likewise", strict, "y--")
@@ -188,6 +193,7 @@ def build_rekey_vectors() -> list[Vector]:
     vectors = []
     for name, text, counted, voters in (
         ("one yes", "nobody takes over a member alone", poll, ["anna"]),
+        ("own yes", "the member's old key is no second supporter", poll, ["anna", "dora"]),
         ("two yes", "it passes", poll, ["anna", "cleo"]),
         ("co-op of two", "the only other voter suffices", pair, ["anna"]),
         ("version 1", "one yes vote suffices", make_poll(make_proposal(effect, "anna", secret=False)), ["anna"]),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from typing import Any
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
@@ -17,7 +18,8 @@ from coopnode.node.governance.members.rpc_schemas import (
     RotateKey,
     SetKeyPassphrase,
 )
-from coopnode.node.governance.rpc_schemas import CreateProposal, SecondProposal
+from coopnode.node.governance.procedure.rpc_schemas import GiveProxy
+from coopnode.node.governance.rpc_schemas import CreateProposal, RekeyEffect, SecondProposal
 from coopnode.node.runtime.rpc_schemas import GetStatus
 from coopnode.node.state import keystore, suspect_threads
 from coopnode.node.state.charter_presets import CHARTER_PRESETS
@@ -26,6 +28,7 @@ from coopnode.node.state.publisher import NUMBER_SERIES_KEY, PublisherPhase
 from coopnode.node.state.vault import derive_secret
 from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
 from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.limits import EPOCHS_PER_ERA
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.key_recovery import start_recovery
 from tests.support.members import InMemoryCoop, MemberNode, make_environment
@@ -137,7 +140,7 @@ def test_only_the_new_sheet_works_after_a_vote(net: InMemoryCoop, monkeypatch: p
     old_keys = net["anna"].context.keys
     new_key = ask_for_sheet(net)
     wait_days(net, 4)
-    cast_ballots(net, get_poll_id(net), bert="yes")
+    cast_ballots(net, get_poll_id(net), bert="yes", cora="yes")
     wait_days(net, 7)
     assert is_in_effect(net, new_key)
     for operation in (GetRecoverySheet, RotateKey):
@@ -226,7 +229,7 @@ def test_member_without_a_vote_gets_a_sheet(
         net.run_operation("bert", rpc(SecondProposal), proposal=proposal["id"])
     wait_days(net, 4)
     assert get_alert_codes(net, "cora") == ["sheet_pending"]
-    cast_ballots(net, get_poll_id(net), bert="yes")
+    cast_ballots(net, get_poll_id(net), bert="yes", cora="yes")
     wait_days(net, 7)
     assert is_in_effect(net, new_key, "cora")
 
@@ -278,7 +281,7 @@ def test_disk_image_from_before_the_request_sells_and_says_so(
     sync_all(net)
     new_key = ask_for_sheet(net)
     wait_days(net, 4)
-    cast_ballots(net, get_poll_id(net), bert="yes")
+    cast_ballots(net, get_poll_id(net), bert="yes", cora="yes")
     wait_days(net, 7)
     net.stop("anna")
     net.restore("anna", "image")
@@ -309,7 +312,7 @@ def test_owner_sees_the_request_of_a_stolen_copy_and_voids_it(
     if rules_version == 2:
         with pytest.raises(NodeError, match="recused"):
             cast_ballots(net, get_poll_id(net), thief="yes")
-    cast_ballots(net, get_poll_id(net), bert="yes")
+    cast_ballots(net, get_poll_id(net), bert="yes", cora="yes")
     net.stop("thief")
     net.start("anna")
     sync_all(net)
@@ -425,3 +428,31 @@ def test_owner_is_told_that_the_old_sheet_works_until_its_replacement_is_recorde
     sync_all(net)
     advance_time(net, 60)
     assert "old_sheet_valid" not in get_alert_codes(net)
+
+
+def test_one_member_cannot_shorten_the_wait(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    found_coop(net, monkeypatch, 4)
+    net.run_operation("dora", rpc(GiveProxy), holder=net["bert"].member_id.hex(), duration_ms=100 * DAY_MS)
+    new_key = ask_for_sheet(net)
+    wait_days(net, 4)
+    cast_ballots(net, get_poll_id(net), bert="yes")
+    wait_days(net, 25)
+    assert not is_in_effect(net, new_key)
+    wait_days(net, 4)
+    assert is_in_effect(net, new_key)
+
+
+def test_shop_cannot_vote_its_keys_away(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    found_coop(net, monkeypatch, 3)
+    anna = net["anna"].context
+    keys, _ = keystore.generate_claim_keys(anna.keys.identity.log, EPOCHS_PER_ERA, os.urandom)
+    effect = msgspec.to_builtins(RekeyEffect(keys.identity_log[-1].hex(), anna.member_id.hex()))
+    poll_id = net.run_operation("bert", rpc(CreateProposal), title="New key", effect=effect)["id"]
+    net.run_operation("cora", rpc(SecondProposal), proposal=poll_id)
+    advance_time(net, 2)
+    wait_days(net, 4)
+    with pytest.raises(NodeError, match="You cannot vote for it"):
+        cast_ballots(net, poll_id, anna="yes")
+    cast_ballots(net, poll_id, bert="yes")
+    wait_days(net, 14)
+    assert is_in_effect(net, get_old_key(net))
