@@ -25,7 +25,7 @@ from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.protocol.governance.state import DORMANT, NEWCOMER
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.governance.tally.majority import YES
+from coopnode.protocol.governance.tally.majority import NO
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,9 +120,9 @@ def cast_ballot(
             raise NodeError("You are recused from this vote because you are its subject or payee. You can comment.")
         require_voting_rights(context)
         raise NodeError("You are not eligible for this poll: it opened before you gained voting rights.")
-    if choice == YES and _gives_away_own_keys(tx, context, poll):
+    if choice != NO and _gives_away_own_keys(tx, context, poll):
         raise NodeError(
-            "This proposal gives your shop to a key that this node has not asked for. You cannot vote for it."
+            "This proposal gives your shop to a key that this node has not asked for. You can only vote no."
         )
     if is_final and poll.rules_version < 2:
         raise InvalidInputError("This poll opened under rules version 1 and cannot close early. Cast a normal ballot.")

@@ -134,9 +134,9 @@ class PollState(Struct, frozen=True, dict=True):
     def allows_proxies(self) -> bool:
         """Whether proxies apply. They cannot in a secret poll, where nobody knows the holder's choice.
 
-        Nor do they in an own key request, where each voter must check the new key for themselves.
+        Nor do they in a version 2 `rekey`, where each voter must check the new key for themselves.
         """
-        return self.secret is None and not self.is_own_key_request
+        return self.secret is None and not (self.rules_version >= 2 and self.effect["kind"] == "rekey")
 
     def is_controlled_by(self, member_id: bytes) -> bool:
         """Return whether the member can withdraw or amend alone: the proposer, until a majority amends the proposal."""
@@ -172,6 +172,9 @@ class PollState(Struct, frozen=True, dict=True):
         if self.effect["kind"] in _TWO_VOTE_EFFECTS:
             return min(2, len(self.voters))
         effect = self.effect
+        if self.rules_version >= 2 and effect["kind"] in ("admit", "reinstate"):
+            # These skip probation, so one member could otherwise give a second identity a vote.
+            return min(2, len(self.voters))
         if self.rules_version >= 2 and effect["kind"] == "rekey" and effect["member"] != self.proposal.member_id:
             # Whoever holds the new key gets the member's shop and vote. A member without keys cannot help to pass it.
             return min(2, len(self.electorate - {effect["member"]}))

@@ -149,6 +149,7 @@ def get_question(poll: dict[str, Any]) -> dict[str, Any]:
         if [candidate, True] in poll["revisions"][6]
     ]
     needs_two = proposal["effect"]["kind"] in ("spend", "suspend", "hold", "expel", "recall")
+    needs_two |= "rules" in poll and proposal["effect"]["kind"] in ("admit", "reinstate")
     if "rules" in poll and proposal["effect"]["kind"] == "rekey" and poll["interested"] is None:
         needs_two = len(set(get_voters(poll)) - {proposal["effect"]["member"]}) > 1
     return {
@@ -296,7 +297,7 @@ def conclude_count(
     if not reached and not poll["reopened"]:
         poll.update(reopened=True, closes=now + poll["closes"] - poll["opens"])
         return
-    record_absences(state, voters, voted)
+    record_absences(state, voters, voted, 3 if "rules" in poll else 0)
     state.absence_salt = poll["proposal"][:16]
     if not passed:
         state.close_poll(poll_id, "rejected" if reached else "no_quorum")
@@ -327,7 +328,7 @@ def check_result(poll: dict[str, Any], result: list[Any], voted: int) -> None:
     require(abstain < voters or (abstain == voters and not passed), "wrong_count")
 
 
-def record_absences(state: ReferenceState, voters: list[bytes], voted: list[bytes]) -> None:
+def record_absences(state: ReferenceState, voters: list[bytes], voted: list[bytes], must_remain: int) -> None:
     now = state.time_ms
     limit = state.get_number("dormant_ms")
     dormant = []
@@ -339,7 +340,7 @@ def record_absences(state: ReferenceState, voters: list[bytes], voted: list[byte
         member_row["absent_ms"] = member_row["absent_ms"] or now
         if limit and now - member_row["absent_ms"] >= limit and state.is_active(voter):
             dormant.append(voter)
-    if not set(state.teller_candidates()) <= set(dormant):
+    if not set(state.teller_candidates()) <= set(dormant) and len(state.active()) - len(dormant) >= must_remain:
         for voter in dormant:
             state.members[voter].update(status="dormant", since_slot=state.slot, ready_ms=None)
 

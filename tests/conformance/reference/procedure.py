@@ -8,7 +8,7 @@ from typing import Any
 from tests.conformance.reference.effects import check_effect, get_proposal
 from tests.conformance.reference.encoding import require
 from tests.conformance.reference.identity import parse_statement
-from tests.conformance.reference.polls import draw_lots, get_period, get_question, get_voters, names_own_key
+from tests.conformance.reference.polls import draw_lots, get_period, get_question, get_voters
 from tests.conformance.reference.state import DAY, ReferenceState, StateRow
 from tests.conformance.reference.tally import check_question
 
@@ -172,8 +172,8 @@ def update_proxies(state: ReferenceState) -> None:
             continue
         impartial = [voter for voter in get_voters(poll) if voter != poll["interested"]]
         pairs: list[list[bytes]] = []
-        is_own_key_request = "rules" in poll and names_own_key(get_proposal(poll))
-        for giver, holder in [] if poll["secret"] or is_own_key_request else list_valid_proxies(state):
+        is_rekey = "rules" in poll and get_proposal(poll)["effect"]["kind"] == "rekey"
+        for giver, holder in [] if poll["secret"] or is_rekey else list_valid_proxies(state):
             has_room = sum(pair[1] == holder for pair in pairs) < state.get_number("max_proxies")
             if has_room and giver in impartial and holder in impartial and state.proxies[giver][2] >= poll["closes"]:
                 pairs.append([giver, holder])

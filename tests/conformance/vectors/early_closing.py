@@ -8,7 +8,7 @@ from typing import Any
 from msgspec import structs
 
 from coopnode.protocol.governance.polls import InterimResult, PollState
-from coopnode.protocol.governance.state import DORMANT, ProxyEntry, VersionEntry
+from coopnode.protocol.governance.state import ASSOCIATE, DORMANT, ProxyEntry, VersionEntry
 from tests.conformance.vectors.actions import AT_MS, BASE_STATE, COOP, add_block_vector
 from tests.conformance.vectors.builders import Vector, make_identity, make_key_change, make_member_id, make_vector
 from tests.conformance.vectors.coop_builders import DAY_MS, StateFixture, make_member_entry, mark_passed
@@ -204,6 +204,27 @@ def build_rekey_vectors() -> list[Vector]:
     return vectors
 
 
+def build_lone_voter_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+    with_associate = STATE.with_changes(make_member_entry("emil", ASSOCIATE))
+    poll = make_poll(make_proposal(make_member_effect("reinstate", "emil"), "anna", secret=False), with_associate)
+    for name, text, voters in (("one yes", "it fails", ["anna"]), ("two yes", "it passes", ["anna", "bert"])):
+        ballots = [make_ballot(voter, "yes", poll=poll).hex() for voter in voters]
+        inputs = with_associate.with_polls(poll).to_inputs()
+        vectors.append(
+            make_vector(f"reinstate: {name}", text, "tally", **inputs, poll=poll.poll_id.hex(), ballots=ballots)
+        )
+    absent = [make_member_entry(name, absent_since_ms=1) for name in ("anna", "bert", "cleo", "dora")]
+    closing = structs.replace(POLL, count_index=1)
+    fixture = STATE.with_changes(*absent).with_polls(closing)
+    for name, text, votes in (("three", "the other becomes dormant", "yyy-"), ("two", "nobody does", "yy--")):
+        actions = [make_count_action(closing, votes)]
+        add_block_vector(
+            vectors, f"dormancy: {name} would remain", text, actions, fixture=fixture, at_ms=closing.closes_at_ms
+        )
+    return vectors
+
+
 def build_early_closing_vectors() -> list[Vector]:
     return [
         *build_early_count_vectors(),
@@ -213,4 +234,5 @@ def build_early_closing_vectors() -> list[Vector]:
         *build_late_enactment_vectors(),
         *build_own_key_request_vectors(),
         *build_rekey_vectors(),
+        *build_lone_voter_vectors(),
     ]

@@ -48,6 +48,9 @@ from coopnode.protocol.limits import (
     MAX_TELLERS,
 )
 
+MIN_REMAINING_VOTERS = 3
+"""With fewer, one yes could decide about a member, so missed polls must not lead there."""
+
 _OPEN: dict[str, validation.FieldValidator] = {
     "kind": validation.one_of("open"),
     "proposal": validation.blob(65, MAX_SIGNED_BYTES),
@@ -357,7 +360,8 @@ def _record_participation(state: CoopState, poll: PollState, voters: frozenset[b
             changed.append(entry)
         if since_ms and entry.is_active and 0 < limit_ms <= now_ms - since_ms:
             dormant.append(entry.without_readiness(state.slot, DORMANT))
-    if state.members.teller_candidates.difference(entry.member_id for entry in dormant):
+    leaves_enough = poll.rules_version < 2 or len(state.active) - len(dormant) >= MIN_REMAINING_VOTERS
+    if leaves_enough and state.members.teller_candidates.difference(entry.member_id for entry in dormant):
         changed += dormant
     # Only members know the proposal's signature, and every node derives the same salt from it.
     return replace(state.with_members(changed), absence_salt=poll.proposal.signed.signature[:16])

@@ -229,7 +229,7 @@ def test_member_without_a_vote_gets_a_sheet(
         net.run_operation("bert", rpc(SecondProposal), proposal=proposal["id"])
     wait_days(net, 4)
     assert get_alert_codes(net, "cora") == ["sheet_pending"]
-    cast_ballots(net, get_poll_id(net), bert="yes", cora="yes")
+    cast_ballots(net, get_poll_id(net), bert="yes", anna="yes")
     wait_days(net, 7)
     assert is_in_effect(net, new_key, "cora")
 
@@ -451,8 +451,9 @@ def test_shop_cannot_vote_its_keys_away(net: InMemoryCoop, monkeypatch: pytest.M
     net.run_operation("cora", rpc(SecondProposal), proposal=poll_id)
     advance_time(net, 2)
     wait_days(net, 4)
-    with pytest.raises(NodeError, match="You cannot vote for it"):
-        cast_ballots(net, poll_id, anna="yes")
+    for choice in ("yes", "abstain"):
+        with pytest.raises(NodeError, match="You can only vote no"):
+            cast_ballots(net, poll_id, anna=choice)
     cast_ballots(net, poll_id, bert="yes")
     wait_days(net, 14)
     assert is_in_effect(net, get_old_key(net))
