@@ -19,18 +19,14 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.shop.cart import checkout as cart_checkout
 from coopnode.shop.cart.checkout import CheckoutOrderView
-from coopnode.shop.cart.checkout_service import (
-    build_destination,
-    create_checkout_service,
-    respond_with_transfer_file,
-    to_seller_order,
-)
+from coopnode.shop.cart.checkout_service import build_destination, create_checkout_service, to_seller_order
 from coopnode.shop.cart.endpoints import CART_ESTIMATE, CHECKOUT, CHECKOUT_ORDERS, ORDER_EVENT, TRANSFER_FILE
 from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.schemas import CartEstimateRequest, CheckoutRequest, CheckoutResponse
 from coopnode.shop.orders.schemas import BuyerOrderSchema, OrderEventRequest
 from coopnode.shop.payments.providers import RETURN_PATH
 from coopnode.shop.payments.schemas import TransferFileRequest
+from coopnode.shop.payments.transfer_download import respond_with_transfer_file
 from coopnode.shop.products.locations import locate_delivery, parse_location
 
 

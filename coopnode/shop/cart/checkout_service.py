@@ -20,7 +20,6 @@ from coopnode.node.catalog.models import SearchLocation
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.runtime.node_runtime import NodeRuntime
-from coopnode.node.server.headers import download_response
 from coopnode.node.server.middleware.rate_limit import ClientRateLimiter, get_client_key
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
@@ -28,7 +27,7 @@ from coopnode.protocol.crypto.discount_codes import derive_code_key
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.buyers.guest_quota import GuestQuota
 from coopnode.shop.cart import checkout, estimate
-from coopnode.shop.cart.checkout import SellerOrderDraft, list_checkout_orders
+from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.cart.models import ShoppingCart, StorefrontReferral, validate_item_quantity
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.cart.schemas import CartEstimateResponse, SellerOrderInput
@@ -36,8 +35,6 @@ from coopnode.shop.discounts import codes
 from coopnode.shop.orders import buyer_automation
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.tables.orders import OrderTable
-from coopnode.shop.payments import pain, transfers
-from coopnode.shop.payments.schemas import TransferFileRequest
 
 SELLER_WAIT_MS = 4_000
 """How long checkout waits for sellers to respond. Most do within a second."""
@@ -223,19 +220,6 @@ def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
         delivery_date=order.delivery_date,
         discount_key=bytes.fromhex(order.discount_key),
     )
-
-
-async def respond_with_transfer_file(
-    node: NodeRuntime, access_token: str, account: TransferFileRequest, *, guests_only: bool
-) -> web.Response:
-    """Return a download of the pain.001 file that pays a checkout's orders. Raises NodeError."""
-
-    def build(tx: Transaction) -> str:
-        thread_ids = [row.thread_id for row in list_checkout_orders(tx, access_token, guests_only=guests_only)]
-        debtor = transfers.parse_party(account.account_holder, account.iban, account.bic)
-        return transfers.build_transfer_file(tx, node.context, thread_ids, debtor, account.execution_date).xml
-
-    return download_response(await node.read(build), "transfers.xml", pain.MEDIA_TYPE)
 
 
 def create_checkout_service(services: WebServices) -> CheckoutService:

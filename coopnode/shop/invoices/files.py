@@ -2,18 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
-from coopnode.shop.invoices import cii_invoice, ubl
 from coopnode.shop.invoices.models import DocumentFormat, DocumentKind, Invoice, OrderDocument
 
-_UBL_RENDERERS: dict[DocumentKind, Callable[[OrderDocument], str]] = {
-    DocumentKind.ORDER: ubl.render_order,
-    DocumentKind.CONFIRMATION: ubl.render_order_response,
-    DocumentKind.PACKING_SLIP: ubl.render_despatch_advice,
-}
 _SUFFIXES = {DocumentFormat.UBL: ".xml", DocumentFormat.CII: ".cii.xml", DocumentFormat.PDF: ".pdf"}
 
 
@@ -28,12 +20,19 @@ def _render(document: OrderDocument, file_format: DocumentFormat) -> bytes:
         from coopnode.shop.invoices import pdf  # loads the PDF library and the fonts
 
         return pdf.render_pdf(document)
+    from coopnode.shop.invoices import cii_invoice, ubl  # load the XML library
+
     if isinstance(document, Invoice):
         syntax = cii_invoice if file_format is DocumentFormat.CII else ubl
         return str(syntax.render_invoice(document)).encode()
     if file_format is DocumentFormat.CII:
         raise InvalidInputError("Only invoices and credit notes are available as CII. Choose UBL or PDF.")
-    return _UBL_RENDERERS[document.kind](document).encode()
+    renderers = {
+        DocumentKind.ORDER: ubl.render_order,
+        DocumentKind.CONFIRMATION: ubl.render_order_response,
+        DocumentKind.PACKING_SLIP: ubl.render_despatch_advice,
+    }
+    return renderers[document.kind](document).encode()
 
 
 def get_filename(kind: DocumentKind, order_number: str, number: str, file_format: DocumentFormat) -> str:

@@ -31,7 +31,7 @@ from coopnode.shop.buyers.pages.session import SIGN_IN_PATH, BuyerAuth
 from coopnode.shop.buyers.tables.buyer_accounts import BuyerAccountTable
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import CheckoutOrderView
-from coopnode.shop.cart.checkout_service import AWAITING_SELLER, respond_with_transfer_file
+from coopnode.shop.cart.checkout_service import AWAITING_SELLER
 from coopnode.shop.cart.pages.cart import prepare_payment
 from coopnode.shop.invoices.pages import render_document
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
@@ -40,6 +40,7 @@ from coopnode.shop.orders import order_file
 from coopnode.shop.orders.tables.orders import GUEST_SIDE
 from coopnode.shop.payments.providers import RETURN_PATH
 from coopnode.shop.payments.schemas import TransferFileRequest
+from coopnode.shop.payments.transfer_download import respond_with_transfer_file
 from coopnode.shop.products.pages.catalog import find_alternatives
 from coopnode.shop.site import csrf
 from coopnode.shop.site.admin.auth import AdminAuth, read_form
