@@ -84,7 +84,7 @@ def _explain_open_ballots(poll: PollState, state: CoopState) -> str:
     """Say why an undecided poll is not secret if the charter leads members to expect that; otherwise return ""."""
     if not secrecy.is_secrecy_expected(state, poll.decision) or poll.due_ms is None or poll.poll_id in state.outcomes:
         return ""
-    if poll.is_own_key_request:
+    if poll.needs_personal_ballots:
         return ""
     if poll.proposal.fields.get("secret") is False:
         return _("This vote is not secret: the proposer chose open ballots.")

@@ -131,12 +131,14 @@ class PollState(Struct, frozen=True, dict=True):
         return self.revisions.base_id or self.poll_id
 
     @property
-    def allows_proxies(self) -> bool:
-        """Whether proxies apply. They cannot in a secret poll, where nobody knows the holder's choice.
+    def needs_personal_ballots(self) -> bool:
+        """Whether ballots can be neither secret nor by proxy, because each voter vouches for a member's new key."""
+        return self.rules_version >= 2 and self.effect["kind"] == "rekey"
 
-        Nor do they in a version 2 `rekey`, where each voter must check the new key for themselves.
-        """
-        return self.secret is None and not (self.rules_version >= 2 and self.effect["kind"] == "rekey")
+    @property
+    def allows_proxies(self) -> bool:
+        """Whether proxies apply. They cannot in a secret poll, where nobody knows the holder's choice."""
+        return self.secret is None and not self.needs_personal_ballots
 
     def is_controlled_by(self, member_id: bytes) -> bool:
         """Return whether the member can withdraw or amend alone: the proposer, until a majority amends the proposal."""
@@ -172,8 +174,8 @@ class PollState(Struct, frozen=True, dict=True):
         if self.effect["kind"] in _TWO_VOTE_EFFECTS:
             return min(2, len(self.voters))
         effect = self.effect
-        if self.rules_version >= 2 and effect["kind"] in ("admit", "reinstate"):
-            # These skip probation, so one member could otherwise give a second identity a vote.
+        if self.rules_version >= 2 and effect["kind"] in ("admit", "reinstate", "grant_vote"):
+            # These skip or end probation, so one member could otherwise give a second identity a vote.
             return min(2, len(self.voters))
         if self.rules_version >= 2 and effect["kind"] == "rekey" and effect["member"] != self.proposal.member_id:
             # Whoever holds the new key gets the member's shop and vote. A member without keys cannot help to pass it.

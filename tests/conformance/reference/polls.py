@@ -96,7 +96,7 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
         values.append(state.get_number("rules_version"))
     poll = dict(zip(POLL_FIELDS, values, strict=False))
     check_question(get_question(poll))
-    if not is_own_key:
+    if not ("rules" in poll and proposal["effect"]["kind"] == "rekey"):
         secret_polls.decide_secrecy(state, poll)
     for second in (parse_statement(item, "second") for item in seconds):
         require(second["proposal"] == proposal["id"], "bad_action")
@@ -149,7 +149,7 @@ def get_question(poll: dict[str, Any]) -> dict[str, Any]:
         if [candidate, True] in poll["revisions"][6]
     ]
     needs_two = proposal["effect"]["kind"] in ("spend", "suspend", "hold", "expel", "recall")
-    needs_two |= "rules" in poll and proposal["effect"]["kind"] in ("admit", "reinstate")
+    needs_two |= "rules" in poll and proposal["effect"]["kind"] in ("admit", "reinstate", "grant_vote")
     if "rules" in poll and proposal["effect"]["kind"] == "rekey" and poll["interested"] is None:
         needs_two = len(set(get_voters(poll)) - {proposal["effect"]["member"]}) > 1
     return {

@@ -11,7 +11,13 @@ from coopnode.protocol.governance.polls import InterimResult, PollState
 from coopnode.protocol.governance.state import ASSOCIATE, DORMANT, ProxyEntry, VersionEntry
 from tests.conformance.vectors.actions import AT_MS, BASE_STATE, COOP, add_block_vector
 from tests.conformance.vectors.builders import Vector, make_identity, make_key_change, make_member_id, make_vector
-from tests.conformance.vectors.coop_builders import DAY_MS, StateFixture, make_member_entry, mark_passed
+from tests.conformance.vectors.coop_builders import (
+    DAY_MS,
+    StateFixture,
+    make_member_entry,
+    mark_passed,
+    parse_statement,
+)
 from tests.conformance.vectors.proposals import make_election_effect, make_member_effect, make_poll, make_proposal
 from tests.conformance.vectors.voting import make_ballot, make_count_action
 
@@ -158,6 +164,7 @@ def build_own_key_request_vectors() -> list[Vector]:
     add_opening("opens", "without seconders, secrecy or its author's vote", propose("anna", secret=True), seconded)
     add_opening("dormant author", "they need no vote", propose("dora"), dormant)
     add_opening("for another member", "it needs seconders", propose("anna", "bert"), seconded, "bad_action")
+    add_opening("for another, in secret", "it opens with open ballots", propose("anna", "bert", secret=True), STATE)
     add_opening("version 1", "it needs seconders", propose("anna"), BASE_STATE.with_policy(seconders=1), "bad_action")
     poll = make_poll(propose("anna"), STATE)
     strict = structs.replace(poll, rule=structs.replace(poll.rule, quorum=Fraction(2, 3)))
@@ -214,6 +221,13 @@ def build_lone_voter_vectors() -> list[Vector]:
         vectors.append(
             make_vector(f"reinstate: {name}", text, "tally", **inputs, poll=poll.poll_id.hex(), ballots=ballots)
         )
+    grant = make_proposal(make_member_effect("grant_vote", "emil"), "bert", secret=False)
+    objection = structs.replace(poll, proposal=parse_statement(grant))
+    inputs = with_associate.with_polls(objection).to_inputs()
+    ballots = [make_ballot("anna", "yes", poll=objection).hex()]
+    vectors.append(
+        make_vector("objection: one yes", "it fails", "tally", **inputs, poll=objection.poll_id.hex(), ballots=ballots)
+    )
     absent = [make_member_entry(name, absent_since_ms=1) for name in ("anna", "bert", "cleo", "dora")]
     closing = structs.replace(POLL, count_index=1)
     fixture = STATE.with_changes(*absent).with_polls(closing)

@@ -47,7 +47,7 @@ def is_secret(poll: PollState, state: CoopState) -> bool:
     Raises ProtocolError (bad_action, wrong_method) if the proposal asks for secret ballots that cannot be had, or
     avoids those that the charter requires.
     """
-    if poll.is_own_key_request:  # It needs its totals even without a quorum, when those would reveal the ballots.
+    if poll.needs_personal_ballots:
         return False
     requested = poll.proposal.fields.get("secret")
     if not is_secrecy_expected(state, poll.decision, requested):
