@@ -111,7 +111,7 @@ def _check_status(coop: Coop, group: Sequence[Machine]) -> None:
         present = {teller["name"] for teller in tellers["tellers"]}.intersection(list_names(coop.list_voters(group)))
         for finding in status["liveness"]["findings"]:
             if finding["code"] == "restored_tellers":  # They abstain, since a thief or an older disk may have voted.
-                present = {name for name in present if name not in finding["text"]}
+                present = {name for name in present if name not in str(finding["text"])}
         allowed = {"upgrade_needed"}
         if len(present) < tellers["quorum"] or member is coop.left_behind:
             allowed.add("old_sheet_valid")  # It lasts until this member sees a block that records the recovery.
