@@ -93,6 +93,13 @@ async def test_one_good_holder_is_enough_and_none_is_believed(shop: BackedUpNode
     old_ms = Environment().now_ms()
     await shop.save(b"new")
     data = shop.list_held()[0].read_bytes()
+    asked_first = next(file for file in shop.list_held() if "bert" in file.parts)
+    asked_first.write_bytes(bytes(len(data)))
+    await shop.restore()
+    assert shop.get_restored_note() == b"new"
+    asked_first.write_bytes(data)
+    shutil.rmtree(shop.target.path)
+
     damaged = {"old": data[:size], "truncated": data[:-1], "forged": data[:-8] + bytes(100)}[fault]
     for file, note in zip(shop.list_held(), (b"new", b"old"), strict=True):
         file.write_bytes(damaged)
