@@ -124,7 +124,7 @@ def _build_invoice(tx: Transaction, context: NodeContext, record: BillRecord, fi
     config = context.config
     net = record.net_minor
     one = Decimal(1)
-    (seller, account) = _load_issuer(tx, context, key)
+    seller, account = _load_issuer(tx, context, key)
     buyer = parties.parse_party(fields, member=key.debtor.hex())
     buyer = replace(
         buyer,
@@ -149,7 +149,7 @@ def _build_invoice(tx: Transaction, context: NodeContext, record: BillRecord, fi
         quoted_minor=net,
         quoted_price_minor=Decimal(net),
     )
-    (year, month) = divmod(key.month, 100)
+    year, month = divmod(key.month, 100)
     gross = net + record.tax_minor
     first, last = (datetime(year, month, day, 12, tzinfo=config.zone) for day in (1, monthrange(year, month)[1]))
     totals = models.DocumentTotals(lines_minor=net, net_minor=net, tax_minor=record.tax_minor, gross_minor=gross)

@@ -60,7 +60,7 @@ def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportB
         name = truncate_input(request.format)
         choices = ", ".join(schemas.EXPORT_FORMATS)
         raise InvalidInputError("Unknown file format '{name}'. Choose one of: {choices}.", name=name, choices=choices)
-    (first, last) = _parse_period(context, request.period)
+    first, last = _parse_period(context, request.period)
     books = service.load_books(
         tx, context, last, OrderSide.BUYER if request.format == "purchases" else OrderSide.SELLER
     )

@@ -91,8 +91,8 @@ class _Table:
     def evaluate_row(self, name: str) -> RowResult:
         try:
             likely = self._get_row(name, self._likely, {}).bounds[0]
-            (low, above_low) = self._minimize(name, 1, likely)
-            (high, below_high) = self._minimize(name, -1, -likely)
+            low, above_low = self._minimize(name, 1, likely)
+            high, below_high = self._minimize(name, -1, -likely)
             texts = [_format_number(value) for value in (low, likely, -high, above_low, -below_high)]
             return RowResult(texts[0], texts[1], texts[2], is_outer_bound=texts[3:] != [texts[0], texts[2]])
         except (InvalidInputError, ParseError) as error:
@@ -244,8 +244,8 @@ def _chain(bounds: Interval, *terms: tuple[_Value, Interval]) -> _Value:
     slopes: dict[str, Interval] = {}
     for operand, derivative in terms:
         for key, slope in operand.slopes.items():
-            (low, high) = _times(slope, derivative)
-            (sum_low, sum_high) = slopes.get(key, _ZERO)
+            low, high = _times(slope, derivative)
+            sum_low, sum_high = slopes.get(key, _ZERO)
             slopes[key] = sum_low + low, sum_high + high
     return _Value(bounds, slopes)
 
@@ -269,7 +269,7 @@ def _negate(value: _Value) -> _Value:
 
 def _power(base: _Value, exponent: _Value) -> _Value:
     bounds = _raise(base.bounds, exponent.bounds)
-    (low, high) = exponent.bounds
+    low, high = exponent.bounds
     by_base = by_exponent = (-math.inf, math.inf)  # The derivatives are unbounded at a base of zero.
     if low >= 1 or not base.bounds[0] <= 0 <= base.bounds[1]:
         by_base = _times(exponent.bounds, _raise(base.bounds, (low - 1, high - 1)))

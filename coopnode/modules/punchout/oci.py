@@ -27,7 +27,7 @@ def write_cart(session: PunchOutSession, lines: Sequence[CartLine]) -> dict[str,
     form = dict(session.oci_fields)
     for index, line in enumerate(lines, 1):
         item = line.item
-        (price, price_unit) = _scale_price(line.item.unit_price or Decimal(0))
+        price, price_unit = _scale_price(line.item.unit_price or Decimal(0))
         fields = {
             "DESCRIPTION": line.title[:MAX_DESCRIPTION_CHARS],
             "QUANTITY": f"{item.quantity:.3f}",

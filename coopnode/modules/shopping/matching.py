@@ -404,8 +404,8 @@ def _find_rival(
 
 def _is_equivalent(candidate: _ScoredProduct, best: _ScoredProduct) -> bool:
     """Return whether a product fits as well as the best match, so that the price may decide between them."""
-    (product, score) = candidate
-    (best_product, best_score) = best
+    product, score = candidate
+    best_product, best_score = best
     listing = product.best_offer.listing
     best_listing = best_product.best_offer.listing
     if score.log_odds >= best_score.log_odds - EQUIVALENCE_MARGIN:

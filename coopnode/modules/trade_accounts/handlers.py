@@ -44,7 +44,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     message = load_thread(mailbox.tx, thread_id).first_message
     if message is None:
         return
-    (seller, home) = trade_accounts.get_seller_and_home(message)
+    seller, home = trade_accounts.get_seller_and_home(message)
     body = message.body
     is_seller = seller == mailbox.context.member_id
     if is_seller and not mailbox.can_auto_reply and body["type"] in CUSTOMER_TYPES and home != seller:

@@ -50,7 +50,7 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
 @state_hooks.list_tasks.implement
 def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[state_hooks.MemberTask]:
     """Count the applications and the customers with overdue invoices."""
-    (pending, overdue) = views.count_tasks(tx, context)
+    pending, overdue = views.count_tasks(tx, context)
     path = "/admin/customers?status="
     yield state_hooks.MemberTask(_("Trade account applications"), pending, f"{path}pending", "invoices:read")
     yield state_hooks.MemberTask(_("Customers with overdue invoices"), overdue, f"{path}overdue", "invoices:read")

@@ -130,7 +130,7 @@ def build_search_url(server_url: str, text: str, home: tuple[int, int] | None) -
 
 
 def _to_place(feature: _Feature) -> FoundPlace:
-    (lon, lat) = feature.geometry.coordinates
+    lon, lat = feature.geometry.coordinates
     properties = feature.properties
     parts = dict.fromkeys(str(properties[name]) for name in _LABEL_PROPERTIES if properties.get(name))
     label = str(properties.get("display_name") or ", ".join(parts))

@@ -95,8 +95,8 @@ def list_invoices_to_credit(order: OrderState) -> list[OrderInvoice]:
 
 def is_repriced(invoiced: LinePrice, current: LinePrice) -> bool:
     """Return whether a line's price has changed in a way that needs a new invoice, and not just a credit note."""
-    (old_price, old_allowance) = _get_terms(invoiced)
-    (price, allowance) = _get_terms(current)
+    old_price, old_allowance = _get_terms(invoiced)
+    price, allowance = _get_terms(current)
     return price != old_price or allowance < old_allowance
 
 

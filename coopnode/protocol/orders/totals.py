@@ -351,8 +351,8 @@ def _round_net(gross_minor: int, tax: TaxRate) -> int:
 
 def _scale(value: int, multiplier: ExactNumber, divisor: ExactNumber) -> int:
     """Return value x multiplier / divisor, rounded half up. Several times faster than the same with `Fraction`."""
-    (multiplier_top, multiplier_bottom) = multiplier.as_integer_ratio()
-    (divisor_top, divisor_bottom) = divisor.as_integer_ratio()
+    multiplier_top, multiplier_bottom = multiplier.as_integer_ratio()
+    divisor_top, divisor_bottom = divisor.as_integer_ratio()
     numerator = value * multiplier_top * divisor_bottom
     denominator = multiplier_bottom * divisor_top
     return (2 * numerator + denominator) // (2 * denominator)

@@ -206,8 +206,8 @@ def apply_proof(
 
     Evidence can be incomplete, so what a member has admitted in their own report still counts.
     """
-    (seller_entry, buyer_entry) = reported
-    (proven_sales, proven_purchases) = proven
+    seller_entry, buyer_entry = reported
+    proven_sales, proven_purchases = proven
     is_admitted = seller_entry.sold.count and seller_entry.sold.fee_minor > proven_sales.sold.fee_minor
     sold = seller_entry.sold if is_admitted else proven_sales.sold
     claimed = seller_entry.billed_sales

@@ -330,8 +330,8 @@ def compare_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]
     discrepancies = []
     for trade, seller_entry, buyer_entry in iter_trades(accounts):
         month, currency, seller, buyer = trade
-        (sold, shares_minor) = _get_sales(seller_entry)
-        (bought, goods_minor) = _get_purchases(buyer_entry)
+        sold, shares_minor = _get_sales(seller_entry)
+        bought, goods_minor = _get_purchases(buyer_entry)
         if seller != buyer and is_disputed(seller_entry, buyer_entry):
             discrepancies.append(build_discrepancy(trade, seller_entry, buyer_entry))
         if not sold.count and (seller == buyer or not bought.count):

@@ -100,8 +100,8 @@ def _render_purchase_order(number: str) -> str:
 
 
 def _render_party(name: str, party: DocumentParty) -> str:
-    (scheme, endpoint) = party.electronic_address
-    (first, second, third) = party.address_lines
+    scheme, endpoint = party.electronic_address
+    first, second, third = party.address_lines
     contact = _value("TelephoneUniversalCommunication/CompleteNumber", party.phone) + _value(
         "EmailURIUniversalCommunication/URIID", party.email
     )

@@ -197,7 +197,7 @@ def _decide(
 def list_reports(tx: Transaction, context: NodeContext, request: rpc_schemas.ListReports) -> rpc_schemas.ReportList:
     """Return one page of the operator's queue."""
     catalog = CatalogReader(tx, context)
-    (total, open_count) = tx.table(ListingReportTable).count()
+    total, open_count = tx.table(ListingReportTable).count()
     rows = tx.table(ListingReportTable).list_page(max(request.limit, 0), max(request.offset, 0))
     views = [serialize_report(catalog, row) for row in rows if request.include_decided or row.decided_ms is None]
     return rpc_schemas.ReportList(total if request.include_decided else open_count, open_count, views)

@@ -131,7 +131,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         session = await buyer_auth.find_session(request)
 
         def add_event(tx: Transaction) -> None:
-            (kind, fields) = _parse_buyer_event(form)
+            kind, fields = _parse_buyer_event(form)
             thread_id = form.get("order", "")
             user_id = None if session is None else session.user.user_id
             checkout.submit_buyer_event(tx, node.context, access_token, thread_id, kind, fields, user_id=user_id)

@@ -130,7 +130,7 @@ def is_within_limit(tx: Transaction, context: NodeContext, thread_id: bytes, ord
     booking = _get_booking(order)
     if booking is None or tx.table(DeliveryBookingTable).get(thread_id) == booking:
         return True
-    (method, day) = booking
+    method, day = booking
     terms = SellerTerms(tx, context, context.member_id)
     schedule = load_schedules(terms).get(method)
     percent = limits.get_share_percent(tx, thread_id)

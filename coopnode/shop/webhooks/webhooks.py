@@ -107,7 +107,7 @@ def remove_webhook(
 def rotate_secret(tx: Transaction, context: NodeContext, request: schemas.RotateWebhookSecret) -> schemas.IssuedSecret:
     """Replace an endpoint's signing secret and return the new one."""
     row = _require_endpoint(tx, request.name)
-    (secret, encrypted) = _generate_secret(context)
+    secret, encrypted = _generate_secret(context)
     until_ms = context.env.now_ms() + ROTATION_OVERLAP_MS
     tx.table(WebhookTable).save_endpoint(
         replace(row, secret=encrypted, previous_secret=row.secret, previous_until_ms=until_ms)

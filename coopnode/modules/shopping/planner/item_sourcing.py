@@ -236,8 +236,8 @@ class GreedySourcingSolver:
 
     def get_alternatives(self, open_bits: int, index: int) -> list[DemandSourcing]:
         """Return ways to buy the item that take various quantities, up to its stock, from the seller at *index*."""
-        (cost, stock) = self._supply[index]
-        (seller, offer, _, price) = self._lots[index]
+        cost, stock = self._supply[index]
+        seller, offer, _, price = self._lots[index]
         others, _ = self._fill_greedily(open_bits & ~(1 << index))
         alternatives = []
         for quantity in sorted({stock - stock * part // QUANTITY_SAMPLES for part in range(QUANTITY_SAMPLES)}):

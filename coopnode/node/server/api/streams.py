@@ -116,7 +116,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 while not node.recent_changes.is_closed:
                     changes = node.recent_changes.get_changes_after(seq)
                     previous = shown
-                    (shown, hidden) = await node.read(_find_hidden_changes, node, changes or ())
+                    shown, hidden = await node.read(_find_hidden_changes, node, changes or ())
                     for member_id in sorted({target.member_id for target in shown.targets ^ previous.targets}):
                         await response.write(
                             _encode_event({"kind": CatalogChangeKind.CATALOG, "member": member_id.hex()})

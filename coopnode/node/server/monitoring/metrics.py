@@ -91,7 +91,7 @@ def _read_database_metrics(tx: Transaction, context: NodeContext) -> metric_defi
     from coopnode.node.governance import views
 
     coop = context.coop
-    (message_count, since_ms) = tx.messages.get_backlog()
+    message_count, since_ms = tx.messages.get_backlog()
     governance = None if coop is None else views.GovernanceView(tx, context, CatalogReader(tx, context))
     return metric_definitions.DatabaseMetrics(
         members=0 if coop is None else len(coop.state.current),

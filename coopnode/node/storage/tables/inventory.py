@@ -101,7 +101,7 @@ class InventoryTable(Table):
         self, inventory_filter: InventoryFilter, sort: str, limit: int, offset: int = 0
     ) -> tuple[list[str], int]:
         """Return a page of the SKUs of matching products, and their total number. *sort* is a key of `SORT_ORDERS`."""
-        (condition, values) = _build_where(inventory_filter)
+        condition, values = _build_where(inventory_filter)
         order = SORT_ORDERS[sort]
         is_text = bool(inventory_filter.text.strip())
         max_sorted = _MAX_SORTED_TEXT_MATCHES if is_text else _MAX_SORTED_CATEGORY_MATCHES

@@ -74,7 +74,7 @@ def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | Non
     is_invoiced = kind is PaymentKind.INVOICE and order.invoices  # the buyer may well have the goods
     if is_guest and not is_invoiced and is_collected_in_person(order.quote, order.placement):
         since_ms = latest.message.sent_at_ms
-        (day, _hours) = delivery_days.get_delivery_day(order)
+        day, _hours = delivery_days.get_delivery_day(order)
         if day:  # the end of the pickup day, to within the time zone's offset
             since_ms = max(since_ms, schedules.to_timestamp_ms(date.fromisoformat(day), 0, UTC) + DAY_MS)
         return OrderExpiry(since_ms + limits.load_limits(tx).pickup_days * DAY_MS, automatic_texts.NOT_COLLECTED)

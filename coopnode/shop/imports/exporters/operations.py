@@ -70,7 +70,7 @@ class InventorySnapshot:
         for key, value in self._records[STOCK].items():
             try:
                 fields = records.decode_record(STOCK, key, value)
-                (sku, location) = records.split_stock_key(key)
+                sku, location = records.split_stock_key(key)
             except ProtocolError:
                 continue
             level = ImportedStockLevel(location, fields.get("quantity_milli"), fields.get("available"))

@@ -156,7 +156,7 @@ def format_cell(value: object, number_format: str = "") -> str:
         digits = iter(text.zfill(width))
         return "".join("".join(next(digits) for _ in part) if index % 2 else part for index, part in enumerate(parts))
     number = Decimal(text).scaleb(2 * is_percent)
-    (integer, _, fraction) = parts[1].partition(".")
+    integer, _, fraction = parts[1].partition(".")
     rounded = number.quantize(Decimal(1).scaleb(-len(fraction[:9])), ROUND_HALF_UP)
     is_calculated = len(text.partition(".")[2]) > 4
     if not (is_percent or integer.isalpha()) and (is_calculated or abs(rounded - number) * 100 <= number):
