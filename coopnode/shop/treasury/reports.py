@@ -21,10 +21,11 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.office_records import OfficeTerm
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.state import ASSOCIATE, CoopState
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury import journal, refunds
 from coopnode.protocol.treasury.journal import COST_COLLECTION, COST_KEY, MAX_MONTH, TREASURER_OFFICE, JournalEntryKind
+from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.treasury.totals import AccountingPeriod, LedgerSnapshot
 
 
@@ -50,6 +51,16 @@ def get_payee(entry: journal.JournalEntry, catalog: CatalogReader) -> str:
     return catalog.get_member_name(entry.member_id) if entry.member_id else str(entry.record.get("name", ""))
 
 
+def _has_equal_share(state: CoopState, member_id: bytes, period: AccountingPeriod, *, has_traded: bool) -> bool:
+    """Return whether a member shares a year's surplus. Anybody can invite, so an invitation alone must not suffice."""
+    entry = state.members[member_id]
+    probation = state.probations.get(member_id)
+    if entry.status == ASSOCIATE or (probation is not None and not probation.supported_ms):
+        return False
+    # A reinstatement changes the date of admission.
+    return has_traded or to_month(entry.since_ms) <= period.last
+
+
 def compute_refunds(
     tx: Transaction, context: NodeContext, year: int, currency: str, last_month: int = MAX_MONTH
 ) -> dict[bytes, int]:
@@ -72,11 +83,15 @@ def compute_refunds(
     ledger = LedgerSnapshot(tx, coop).apply_audits()
     members = set(coop.state.current)
     summary = journal.summarize_journal(entries, currency, period.first, period.last)
+    totals_by_member = ledger.reconcile(period).totals
     unpaid = {
         member_id: totals.fee_minor - summary.fees_paid[member_id]
-        for (member_id, code), totals in ledger.reconcile(period).totals.items()
+        for (member_id, code), totals in totals_by_member.items()
         if code == currency
     }
+    if basis == "equal":
+        traders = {member_id for member_id, _currency in totals_by_member}
+        members = {key for key in members if _has_equal_share(coop.state, key, period, has_traded=key in traders)}
     if first:  # Joining or leaving later must not distribute the same surplus again.
         members -= {key for key in members - unpaid.keys() if coop.state.members[key].since_ms > first.at_ms}
         members |= {row.member_id for row in paid if row.member_id and period.contains(row.accounting_month)}
