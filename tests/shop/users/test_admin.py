@@ -300,7 +300,8 @@ async def test_changes_to_a_user_apply_at_once(owner: AdminSession, coop: LocalC
     assert not await is_logged_in(ben), "enabling a user does not revive their sessions"
     ben = await accept(await submit(owner, "/admin/users/change", username="ben", action="reset"))
     assert (await log_in(node, username="ben", password=NEW_PASSWORD)).status == 403
-    await submit(owner, "/admin/users/change", username="ben", action="remove")
+    response = await submit(owner, "/admin/users/change", username="ben", action="remove")
+    assert response.headers["Location"].startswith("/admin/audit-log?actor=ben&sensitive=1"), "what they set up stays"
     await node.node.execute(AddUser("ben", Role.MANAGER))
     assert not await is_logged_in(ben)
 

@@ -27,6 +27,10 @@ ENTRIES_PER_PAGE = 50
 MAX_PAGE = 1_000_000
 _AUDIT_FILTERS = ("actor", "channel", "q", "since", "sensitive")
 _USER_CHANGED = flash("user_changed", "Saved. The change applies at once.")
+_USER_LOCKED_OUT = flash(
+    "user_locked_out",
+    "The user is locked out. Check what they set up: feeds, tokens, webhooks and proxies stay until you remove them.",
+)
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -70,6 +74,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             await admin.execute(request, rpc_schemas.SetUser(username, is_disabled=action == "disable"))
         else:
             await admin.execute(request, rpc_schemas.SetUser(username, _parse_role(form), "can_vote" in form))
+        if action in ("remove", "disable"):
+            return see_other(AUDIT_LOG_PATH, actor=username, sensitive="1", done=_USER_LOCKED_OUT)
         return see_other(PATH, done=_USER_CHANGED)
 
     async def show_audit_log(request: web.Request) -> web.StreamResponse:
