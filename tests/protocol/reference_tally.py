@@ -22,6 +22,9 @@ def tally(question: Json, choices: list[Any]) -> Json:
         return {**result, "passed": False, "chosen": [], "rounds": []}
     count = METHODS[question["method"]] if question.get("accepted") is None else tally_election
     passed, chosen, rounds = count(question, ballots)
+    if len(ballots) < question.get("min_yes", 1):
+        passed = False
+        chosen = []
     return {**result, "passed": passed, "chosen": chosen, "rounds": [list(round_) for round_ in rounds]}
 
 
@@ -62,6 +65,8 @@ def tally_yes_no(question: Json, ballots: list[str]) -> Any:
 
 def tally_median(question: Json, ballots: list[int]) -> Any:
     median = sorted(ballots)[(len(ballots) - 1) // 2]
+    if len(ballots) == 2 and question.get("min_yes") == 2 and question.get("baseline") is not None:
+        median = min(max(question["baseline"], min(ballots)), max(ballots))
     distribution = [
         sum(value < median for value in ballots),
         ballots.count(median),

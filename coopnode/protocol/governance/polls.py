@@ -25,13 +25,13 @@ from coopnode.protocol.governance.effect_types import Effect
 from coopnode.protocol.governance.revisions import ProposalRevisions
 from coopnode.protocol.governance.secret_ballots.progress import SecretProgress, SecretStep
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.governance.tally import BallotChoice, CountResult, PollQuestion
-from coopnode.protocol.governance.tally.majority import YES
+from coopnode.protocol.governance.tally import ABSTAIN, BallotChoice, CountResult, PollQuestion
+from coopnode.protocol.governance.tally.majority import NO
 from coopnode.protocol.governance.tally.ties import CountTie, find_ties
 
 _TWO_VOTE_EFFECTS = frozenset({"suspend", "hold", "expel", "recall", "spend"})
 """No member can remove another or spend money on a single vote. This does not depend on who is recused, because the
-subject may be dormant and the proposer may conceal the payee."""
+subject may be dormant and the proposer may conceal the payee. Version 2 extends it; see `PollState.min_supporters`."""
 OBJECTION_WINDOWS = 3
 """For how many voting periods an undecided own key request is reopened. By default it then takes 31 days in all."""
 
@@ -103,6 +103,8 @@ class PollState(Struct, frozen=True, dict=True):
     """None if the ballots are open."""
     rules_version: int = 1
     """The rules version under which the poll opened. It applies to the poll's ballots and counts until the end."""
+    baseline: int | None = None
+    """For a version 2 `set_by_median`, the parameter's value when the poll opened."""
 
     @property
     def poll_id(self) -> bytes:
@@ -157,30 +159,31 @@ class PollState(Struct, frozen=True, dict=True):
     def count_ballots(self, ballots: Sequence[SignedStatement]) -> CountResult:
         """Count the open ballots, of which there must be at most one per voter, and the proxies that they carry."""
         result = tally.count_choices(self.question, self.list_choices(ballots))
-        supporters = {ballot.member_id for ballot in ballots if ballot.fields["choice"] == YES}
+        supporters = {ballot.member_id for ballot in ballots if ballot.fields["choice"] not in (NO, ABSTAIN)}
         if self.effect["kind"] == "rekey":  # A key that is said to be lost is no witness.
             supporters.discard(self.effect["member"])
         if len(supporters) < self.min_own_yes:
-            return dataclasses.replace(result, passed=False)
+            return dataclasses.replace(result, passed=False, chosen=())
         return result
 
     @property
     def min_own_yes(self) -> int:
-        """How many members must vote yes themselves. A holder and their proxies are only one person."""
-        return self._count_required_supporters() if self.rules_version >= 2 else 0
+        """How many members must support it themselves. A holder and their proxies are only one person."""
+        return self.min_supporters if self.rules_version >= 2 else 0
 
-    def _count_required_supporters(self) -> int:
-        """Return the yes votes that this kind of decision needs besides its majority, or 0."""
-        if self.effect["kind"] in _TWO_VOTE_EFFECTS:
-            return min(2, len(self.voters))
+    @property
+    def min_supporters(self) -> int:
+        """How many ballots other than no and abstain the poll needs besides its majority (section 1.5).
+
+        A quarter of a small co-op is one member, who could otherwise decide whatever the others overlook.
+        """
         effect = self.effect
-        if self.rules_version >= 2 and effect["kind"] in ("admit", "reinstate", "grant_vote"):
-            # These skip or end probation, so one member could otherwise give a second identity a vote.
-            return min(2, len(self.voters))
-        if self.rules_version >= 2 and effect["kind"] == "rekey" and effect["member"] != self.proposal.member_id:
-            # Whoever holds the new key gets the member's shop and vote. A member without keys cannot help to pass it.
-            return min(2, len(self.electorate - {effect["member"]}))
-        return 0
+        if self.rules_version >= 2 and effect["kind"] == "rekey":
+            # A member without keys cannot help to pass it.
+            return 0 if self.is_own_key_request else min(2, len(self.electorate - {effect["member"]}))
+        # A resolution changes nothing by itself, and a rule without a quorum says that one ballot suffices.
+        is_binding = self.rules_version >= 2 and effect["kind"] != "resolve" and self.rule.quorum > 0
+        return min(2, len(self.voters)) if is_binding or effect["kind"] in _TWO_VOTE_EFFECTS else 0
 
     @cached_property
     def question(self) -> PollQuestion:
@@ -200,7 +203,8 @@ class PollState(Struct, frozen=True, dict=True):
             self.rule.threshold,
             self.low,
             self.high,
-            min_yes=max(1, self._count_required_supporters()),
+            min_yes=max(1, self.min_supporters),
+            baseline=self.baseline,
             accepted=accepted,
         )
 
@@ -265,7 +269,7 @@ class PollState(Struct, frozen=True, dict=True):
             self.interested_id,
             [list(pair) for pair in self.proxies],
             msgspec.to_builtins(self.secret, builtin_types=(bytes,)),
-            *([self.rules_version] if self.rules_version >= 2 else []),
+            *([self.rules_version, self.baseline] if self.rules_version >= 2 else []),
         ]
 
 

@@ -163,7 +163,8 @@ def _parse_outcome(poll_id: bytes, row: list[Any]) -> state.PollOutcome:
 def _parse_poll(row: list[Any]) -> PollState:
     proposal, decision, rule, slot, opens_ms, closes_ms, extension_ms, voters, tie_break_order, bounds, *rest = row
     count_index, last_count, is_extended, is_reopened, enact_ms, chosen, *rest = rest
-    revisions_row, interested_id, proxies, secret, *rules_version = rest
+    revisions_row, interested_id, proxies, secret, *rest = rest
+    rules_version, baseline = rest or (1, None)
     revisions = parse_revisions(revisions_row)
     return PollState(
         proposal=revise_proposal(
@@ -189,5 +190,6 @@ def _parse_poll(row: list[Any]) -> PollState:
         interested_id=interested_id,
         proxies=tuple(map(tuple, proxies)),
         secret=None if secret is None else msgspec.convert(secret, SecretProgress),
-        rules_version=rules_version[0] if rules_version else 1,
+        rules_version=rules_version,
+        baseline=baseline,
     )

@@ -94,6 +94,8 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
     ]
     if state.get_number("rules_version") >= 2:
         values.append(state.get_number("rules_version"))
+        effect = proposal["effect"]
+        values.append(state.get_number(effect["name"]) if effect["kind"] == "set_by_median" else None)
     poll = dict(zip(POLL_FIELDS, values, strict=False))
     check_question(get_question(poll))
     if not ("rules" in poll and proposal["effect"]["kind"] == "rekey"):
@@ -149,7 +151,7 @@ def get_question(poll: dict[str, Any]) -> dict[str, Any]:
         if [candidate, True] in poll["revisions"][6]
     ]
     needs_two = proposal["effect"]["kind"] in ("spend", "suspend", "hold", "expel", "recall")
-    needs_two |= "rules" in poll and proposal["effect"]["kind"] in ("admit", "reinstate", "grant_vote")
+    needs_two |= "rules" in poll and proposal["effect"]["kind"] not in ("resolve", "rekey") and poll["rule"][2][0] > 0
     if "rules" in poll and proposal["effect"]["kind"] == "rekey" and poll["interested"] is None:
         needs_two = len(set(get_voters(poll)) - {proposal["effect"]["member"]}) > 1
     return {
@@ -160,6 +162,7 @@ def get_question(poll: dict[str, Any]) -> dict[str, Any]:
         "threshold": poll["rule"][3],
         "low": poll["bounds"][0],
         "high": poll["bounds"][1],
+        "baseline": poll.get("baseline"),
         "min_yes": 2 if needs_two and len(get_voters(poll)) > 1 else 1,
         "accepted": accepted if proposal["effect"]["kind"] == "elect" else None,
     }
@@ -378,8 +381,8 @@ def op_tally(inputs: VectorInput) -> VectorOutput:
     if "rules" in poll and effect["kind"] == "rekey" and poll["interested"] is None:
         own.pop(effect["member"], None)
         needed = min(2, len(set(get_voters(poll)) - {effect["member"]}))
-    if list(own.values()).count("yes") < needed:
-        result["passed"] = False
+    if sum(choice not in ("no", "abstain") for choice in own.values()) < needed:
+        result.update(passed=False, chosen=[])
     reached = result["voters"] >= get_quorum(poll)
     return {
         "count": result,

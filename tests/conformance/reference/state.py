@@ -176,7 +176,7 @@ POLL_FIELDS = (
         "lead",
     ),
     *("extended", "reopened", "enact", "chosen", "revisions", "interested", "proxies", "secret"),
-    "rules",  # absent under version 1
+    *("rules", "baseline"),  # absent under version 1
 )
 QUORUM_SIZES = {1: 1, 2: 2, 3: 3, 4: 3, 5: 4, 6: 4, 7: 5, 10: 7, 13: 9}
 StateRow = dict[str, Any]

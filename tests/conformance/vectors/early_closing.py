@@ -239,6 +239,37 @@ def build_lone_voter_vectors() -> list[Vector]:
     return vectors
 
 
+def build_supporter_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+    policy = open_poll({"kind": "set_parameter", "name": "fee_bp", "value": 50})
+    quorum_free = structs.replace(policy, rule=structs.replace(policy.rule, quorum=Fraction(0)))
+    median = open_poll({"kind": "set_by_median", "name": "rank_title"}, method="number")
+    election = open_poll(make_election_effect("anna"), method="approval", options=["Anna"])
+    opening = {"kind": "open", "proposal": median.proposal.signed.to_bytes(), "seconds": []}
+    add_block_vector(vectors, "median under version 2", "its entry records the baseline", [opening], fixture=STATE)
+    cases: list[tuple[str, str, PollState, list[Any]]] = [
+        ("policy, one yes", "it fails, although an abstention makes the quorum", policy, ["yes", "abstain"]),
+        ("policy, two yes", "it passes", policy, ["yes", "yes"]),
+        ("rule without a quorum", "one yes suffices", quorum_free, ["yes"]),
+        ("resolution", "one yes suffices", POLL, ["yes"]),
+        ("election, one ballot", "nobody elects themselves", election, [[0]]),
+        ("election, two ballots", "it passes", election, [[0], [0]]),
+        ("one number", "it fails", median, [0, "abstain"]),
+        ("two numbers around the baseline", "it stays at 60", median, [0, 70]),
+        ("two lower numbers", "both support 50", median, [0, 50]),
+        ("two higher numbers", "both support 70", median, [70, 100]),
+        ("three numbers", "the median decides", median, [0, 10, 70]),
+    ]
+    for name, text, poll, choices in cases:
+        votes = zip(("anna", "bert", "cleo"), choices, strict=False)
+        ballots = [make_ballot(voter, choice, poll=poll).hex() for voter, choice in votes]
+        inputs = STATE.with_polls(poll).to_inputs()
+        vectors.append(
+            make_vector(f"supporters: {name}", text, "tally", **inputs, poll=poll.poll_id.hex(), ballots=ballots)
+        )
+    return vectors
+
+
 def build_early_closing_vectors() -> list[Vector]:
     return [
         *build_early_count_vectors(),
@@ -249,4 +280,5 @@ def build_early_closing_vectors() -> list[Vector]:
         *build_own_key_request_vectors(),
         *build_rekey_vectors(),
         *build_lone_voter_vectors(),
+        *build_supporter_vectors(),
     ]

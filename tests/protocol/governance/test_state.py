@@ -234,7 +234,7 @@ def test_every_part_of_state_affects_hash() -> None:
     }
     state = replace(state, proxies={b"giver": ProxyEntry(b"holder", 1, 2, 3, 4)}, resignations={(b"a", "board"): (1,)})
     lines |= {"proxies": b"giver", "resignations": (b"a", "board")}
-    state = state.with_poll(structs.replace(poll, secret=SecretProgress((), 1)))
+    state = state.with_poll(structs.replace(poll, secret=SecretProgress((), 1), rules_version=2))
     others = [replace(state, teller_epoch=99), replace(state, elected=state.elected[::-1])]
     for name, key in lines.items():
         others += [replace(state, **{name: table}) for table in make_table_variants(getattr(state, name), key)]  # type: ignore[arg-type]

@@ -67,9 +67,11 @@ def serialize_procedure(
 def _iter_notes(governance: GovernanceView, poll: PollState, member_id: bytes, is_running: bool) -> Iterator[str]:
     if interest := history.describe_interest(poll):
         yield interest(governance.get_member_name).translate()
+    elif poll.question.min_yes > 1 and poll.question.method != "yes_no":
+        yield _("At least two members must make a choice themselves.")
     elif poll.question.min_yes > 1:
         yield _("Passing needs at least two yes votes.")
-    if poll.min_own_yes > 1 and poll.proxies:
+    if poll.min_own_yes > 1 and poll.proxies and poll.question.method == "yes_no":
         yield _("Two members must vote yes themselves, not by proxy.")
     if not is_running:
         return

@@ -139,6 +139,9 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
     voters, interested_id = recusal.select_voters(proposal, state)
     is_candidate = proposal.member_id in list_candidates(proposal.effect)
     low, high = effects.get_ballot_range(proposal, state)
+    baseline = None
+    if state.rules_version >= 2 and proposal.effect["kind"] == "set_by_median":
+        baseline = parameters.get_int_parameter(state.policy, proposal.effect["name"])
     poll = PollState(
         proposal=proposal,
         decision=decision,
@@ -154,6 +157,7 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
         revisions=revisions.ProposalRevisions(responses=((proposal.member_id, True),) if is_candidate else ()),
         interested_id=interested_id,
         rules_version=state.rules_version,
+        baseline=baseline,
     )
     tally.check_question(poll.question)
     return secrecy.apply_secrecy(poll, state)

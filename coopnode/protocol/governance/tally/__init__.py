@@ -95,13 +95,20 @@ def count_choices(question: PollQuestion, choices: Iterable[BallotChoice]) -> Co
     abstain = ballots.pop(ABSTAIN, 0)
     if not ballots:
         return CountResult(voters, abstain, False, (), ())
+    passed, chosen, rounds = _apply_method(question, ballots)
+    if ballots.total() < question.min_yes:
+        return CountResult(voters, abstain, False, (), rounds)
+    return CountResult(voters, abstain, passed, chosen, rounds)
+
+
+def _apply_method(question: PollQuestion, ballots: Counter[Any]) -> MethodResult:
     count = METHODS[question.method].count
     if question.accepted is None:
-        return CountResult(voters, abstain, *count(question, ballots))
+        return count(question, ballots)
     support_round = support.count_support(question, ballots)
     electable = tuple(option for option in question.tie_break_order if option in support_round[2])
     passed, chosen, rounds = count(replace(question, tie_break_order=electable), ballots)
-    return CountResult(voters, abstain, passed, chosen, (*rounds, support_round))
+    return passed, chosen, (*rounds, support_round)
 
 
 def _out_of_range_error(detail: str) -> ProtocolError:

@@ -30,7 +30,10 @@ def count_median(question: PollQuestion, ballots: Mapping[int, int]) -> MethodRe
     """Return the lower median."""
     values = sorted(Counter(ballots).elements())
     median = values[(len(values) - 1) // 2]
+    if len(values) == question.min_yes == 2 and question.baseline is not None:
+        # The lower of two voters would decide alone. This way, the value moves only as far as both want.
+        median = sorted([*values, question.baseline])[1]
     below = sum(number < median for number in values)
-    equal = ballots[median]
+    equal = ballots.get(median, 0)
     above = len(values) - below - equal
     return True, (median,), (CountRound("median", chosen=(median,), figures=(below, equal, above)),)

@@ -51,9 +51,11 @@ class PollQuestion:
     high: int
     """For number: the highest allowed value."""
     min_yes: int = 1
-    """For yes_no: the fewest yes votes that can carry the motion."""
+    """The fewest yes votes that can carry a motion. Other methods need as many ballots that do not abstain."""
     accepted: frozenset[int] | None = None
     """For an election: the candidates who have accepted their nomination. None for any other poll."""
+    baseline: int | None = None
+    """For number: the value in force, if there is one."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -60,7 +60,7 @@ def _iter_ties(
     electable = last_round.chosen if last_round.kind == support.SUPPORT_ROUND else range(question.option_count)
     if kind == "votes" and totals[0] == totals[1]:
         yield CountTie("result", "no_majority")
-    elif kind == "median" and totals[0] + totals[1] == totals[2]:
+    elif kind == "median" and totals[1] and totals[0] + totals[1] == totals[2]:
         yield CountTie("result", "lower_value")
     elif kind in ("approvals", "scores") and chosen:
         tied = tuple(option for option in electable if totals[option] == totals[chosen[-1]])
