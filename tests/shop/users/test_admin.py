@@ -301,7 +301,7 @@ async def test_changes_to_a_user_apply_at_once(owner: AdminSession, coop: LocalC
     ben = await accept(await submit(owner, "/admin/users/change", username="ben", action="reset"))
     assert (await log_in(node, username="ben", password=NEW_PASSWORD)).status == 403
     response = await submit(owner, "/admin/users/change", username="ben", action="remove")
-    assert response.headers["Location"].startswith("/admin/audit-log?actor=ben&sensitive=1"), "what they set up stays"
+    assert "Check what they set up" in parse_page(await owner.get(response.headers["Location"])).text
     await node.node.execute(AddUser("ben", Role.MANAGER))
     assert not await is_logged_in(ben)
 
