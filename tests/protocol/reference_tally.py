@@ -38,6 +38,7 @@ def tally_election(question: Json, ballots: list[list[int]]) -> Any:
     votes_for = [sum(option in ballot for ballot in named) for option in options]
     against = [sum(option not in ballot for ballot in strict) for option in options]
     electable = [option for option in sorted(question["accepted"]) if votes_for[option] > against[option]]
+    electable = [option for option in electable if votes_for[option] >= question.get("min_yes", 1)]
     question = {
         **question,
         "tie_break_order": [option for option in question["tie_break_order"] if option in electable],

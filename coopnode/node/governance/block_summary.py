@@ -250,6 +250,13 @@ def _iter_ended_polls(before: CoopState, after: CoopState) -> Iterator[BlockChan
                 title=_quote_title(poll),
             )
             yield BlockChange("ended", text, poll)
+        elif poll.min_supporters == 1 and _has_returning_member(before, after):
+            text = make_phrase("{title} is void: another member can vote again.", title=_quote_title(poll))
+            yield BlockChange("ended", text, poll)
+
+
+def _has_returning_member(before: CoopState, after: CoopState) -> bool:
+    return any(entry.status == DORMANT != after.members[key].status for key, entry in before.members.items())
 
 
 def _iter_policy_changes(before: CoopState, after: CoopState) -> Iterator[BlockChange]:

@@ -135,14 +135,16 @@ def get_open_appeals(poll: PollState, state: CoopState) -> list[PollState]:
 
 
 def enact_appeal(effect: effect_types.Appeal, poll: PollState, state: CoopState) -> CoopState:
-    """Cancel the appealed expulsion and lift the member's suspension, unless another expulsion is pending."""
-    expulsion = state.polls[effect["poll"]]
-    assert expulsion.effect["kind"] == "expel", "checked by check_appeal"
-    entry = state.require_member(expulsion.effect["member"])
-    after = state.with_outcome(expulsion, PollResult.VOID)
-    if entry.member_id in get_pending_expulsions(after):
-        return after
-    return after.with_member(replace(entry, suspended_until_ms=0))
+    """Cancel the appealed expulsion. Raises ProtocolError (not_member) if the appellant has gone meanwhile."""
+    state.require_member(poll.proposal.member_id)
+    return void_poll(state.polls[effect["poll"]], state)
+
+
+def void_poll(poll: PollState, state: CoopState) -> CoopState:
+    """End a poll without effect. If it was a member's only pending expulsion, this lifts their suspension."""
+    after = state.with_outcome(poll, PollResult.VOID)
+    spared = get_pending_expulsions(state) - get_pending_expulsions(after)
+    return after.with_members(replace(after.members[member_id], suspended_until_ms=0) for member_id in spared)
 
 
 def check_rekey(effect: effect_types.KeyReplacement, proposal: SignedStatement, state: CoopState) -> None:

@@ -19,10 +19,17 @@ REQUIRED_SUPPORTERS = 2
 
 def begin_probation(state: CoopState, member_id: bytes, inviter_id: bytes) -> CoopState:
     """Put a member whom an invitation has just admitted on probation, if that applies."""
-    if state.members[member_id].status != NEWCOMER or len(state.active) < REQUIRED_SUPPORTERS or _is_founding(state):
+    if state.members[member_id].status != NEWCOMER:
         return state
-    # An inviter without a vote may be the supporter's own creation.
-    return state.with_probation(member_id, ProbationEntry(inviter_id if state.is_active(inviter_id) else None, 0))
+    is_founding = _is_founding(state)
+    if len(state.active) >= REQUIRED_SUPPORTERS and not is_founding:
+        # An inviter without a vote may be the supporter's own creation.
+        return state.with_probation(member_id, ProbationEntry(inviter_id if state.is_active(inviter_id) else None, 0))
+    is_by_founder = state.members[inviter_id].sponsor is None
+    if state.rules_version < 2 or (is_founding and is_by_founder) or len(state.current) <= REQUIRED_SUPPORTERS:
+        return state
+    # No second supporter is needed, but whoever returns or gets their vote during the wait can still object.
+    return state.with_probation(member_id, ProbationEntry(inviter_id, state.time_ms))
 
 
 def _is_founding(state: CoopState) -> bool:

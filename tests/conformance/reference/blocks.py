@@ -105,6 +105,10 @@ def apply_admit(state: ReferenceState, invitation_data: bytes, application_data:
     is_founded = state.time_ms >= founded_ms or any(outcome[0] == "admission" for outcome in state.outcomes.values())
     if is_founded and len(state.active()) > 1 and not application.get("associate"):
         state.probations[application["member"]] = [invitation["member"] if inviter["status"] == "active" else None, 0]
+    elif state.get_number("rules_version") >= 2 and not application.get("associate"):
+        has_others = sum(map(state.is_member, state.members)) > 2
+        if has_others and (is_founded or inviter["sponsor"] is not None):
+            state.probations[application["member"]] = [invitation["member"], state.time_ms]
 
 
 def apply_attestation(state: ReferenceState, data: bytes) -> None:
@@ -166,7 +170,7 @@ def apply_status_change(state: ReferenceState, kind: str, data: bytes) -> None:
         state.departures[member] = state.time_ms + state.get_number("leave_ms")
     if kind == "reactivate":
         require(state.departures.pop(member, None) is not None or member_row["status"] == "dormant", "bad_action")
-    if kind != "leave" and member_row["status"] == "dormant":
+    if kind in ("ready", "reactivate") and member_row["status"] == "dormant":
         add_returning_voter(state, member)
     if kind == "reactivate" and member_row["status"] == "dormant":
         member_row.update(status="active", absent_ms=0)
@@ -178,13 +182,27 @@ def apply_status_change(state: ReferenceState, kind: str, data: bytes) -> None:
 
 
 def add_returning_voter(state: ReferenceState, member: bytes) -> None:
-    for poll in state.polls.values():
+    for poll_id, poll in list(state.polls.items()):
         effect = get_proposal(poll)["effect"]
         is_named = member == effect.get("payee" if effect["kind"] == "spend" else "member")
         is_interested = is_named and effect["kind"] in ("spend", "suspend", "hold", "expel", "recall")
         is_interested = is_interested or member == poll["interested"]
         if "rules" in poll and poll["secret"] is None and state.time_ms < poll["opens"] and not is_interested:
             poll["voters"] = b"".join(sorted({*get_voters(poll), member}))
+        elif "rules" in poll and member not in get_voters(poll) and rests_on_one_vote(poll):
+            require(poll["slot"] < state.slot, "bad_action")
+            state.close_poll(poll_id, "void")
+            if effect["kind"] == "expel" and poll["enact"] and effect["member"] not in pending_expulsions(state):
+                state.members[effect["member"]]["suspended_ms"] = 0
+
+
+def rests_on_one_vote(poll: dict[str, Any]) -> bool:
+    effect = get_proposal(poll)["effect"]
+    if effect["kind"] == "rekey":
+        return poll["interested"] is None and len(set(get_voters(poll)) - {effect["member"]}) == 1
+    if effect["kind"] in ("resolve", "appeal", "grant_vote") or len(get_voters(poll)) != 1:
+        return False
+    return effect["kind"] in ("spend", "suspend", "hold", "expel", "recall") or poll["rule"][2][0] > 0
 
 
 def apply_readiness(state: ReferenceState, member_row: dict[str, Any], until_ms: int) -> None:

@@ -222,6 +222,10 @@ def build_admission_vectors() -> list[Vector]:
 
     add_case("proof under version 1", "it has no effect", "ok", admit_with(proof))
     add_case("under version 2", "the new member supports it", "ok", admit_with(proof), fixture=version_2)
+    founding = version_2.with_policy(founding_ms=3_660 * DAY_MS)
+    for name, text, sponsor in (("founder", "no probation", None), ("member", "objections", make_member_id("anna"))):
+        fixture = founding.with_changes(make_member_entry("bert", sponsor=sponsor))
+        add_case(f"invited by a {name} during the founding", text, "ok", admit_with(proof), fixture=fixture)
     for name, description, expect, action in (
         ("no proof", "version 2 needs the secret", "invitation_void", admit_with()),
         ("copied proof", "it names another applicant", "invitation_void", admit_with(proof, name="kurt")),

@@ -119,6 +119,16 @@ def build_returning_voter_vectors() -> list[Vector]:
         ("older poll", "it opened under version 1", structs.replace(poll, rules_version=1)),
     ):
         add_block_vector(vectors, f"returning voter: {name}", text, [offer], fixture=fixture.with_polls(case))
+    expulsion = structs.replace(announce(make_member_effect("expel", "dora")), voters=(make_member_id("anna"),))
+    passed = mark_passed(expulsion, AT_MS + DAY_MS)
+    suspended = make_member_entry("dora", status=DORMANT, ready_ms=None, suspended_until_ms=AT_MS + DAY_MS)
+    for name, text, before in (
+        ("announced", "it is void", fixture.with_polls(expulsion)),
+        ("passed", "it is void, and the suspension ends", fixture.with_changes(suspended).with_polls(passed)),
+    ):
+        add_block_vector(vectors, f"returning voter: a sole voter's expulsion, {name}", text, [offer], fixture=before)
+    fresh = fixture.with_polls(structs.replace(expulsion, slot=slot + 1))
+    add_block_vector(vectors, "returning voter: same block", "it cannot end yet", [offer], "bad_action", fixture=fresh)
     text = "their node does not support version 2"
     add_block_vector(vectors, "returning voter: not upgraded", text, [offer], "bad_action", fixture=outdated)
     action = {"kind": "reactivate", "statement": reactivate}
@@ -245,6 +255,7 @@ def build_supporter_vectors() -> list[Vector]:
     quorum_free = structs.replace(policy, rule=structs.replace(policy.rule, quorum=Fraction(0)))
     median = open_poll({"kind": "set_by_median", "name": "rank_title"}, method="number")
     election = open_poll(make_election_effect("anna"), method="approval", options=["Anna"])
+    ranked = open_poll(make_election_effect("anna", "bert"), method="ranked", options=["Anna", "Bert"])
     opening = {"kind": "open", "proposal": median.proposal.signed.to_bytes(), "seconds": []}
     add_block_vector(vectors, "median under version 2", "its entry records the baseline", [opening], fixture=STATE)
     cases: list[tuple[str, str, PollState, list[Any]]] = [
@@ -254,6 +265,7 @@ def build_supporter_vectors() -> list[Vector]:
         ("resolution", "one yes suffices", POLL, ["yes"]),
         ("election, one ballot", "nobody elects themselves", election, [[0]]),
         ("election, two ballots", "it passes", election, [[0], [0]]),
+        ("ranked election", "the only candidate who accepted has one supporter", ranked, [[0], [1], [1]]),
         ("one number", "it fails", median, [0, "abstain"]),
         ("two numbers around the baseline", "it stays at 60", median, [0, 70]),
         ("two lower numbers", "both support 50", median, [0, 50]),

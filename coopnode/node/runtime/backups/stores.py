@@ -342,7 +342,9 @@ def rank_members(state: CoopState, owner_id: bytes) -> list[bytes]:
         set(state.current) - {owner_id}, key=lambda member_id: hashlib.sha256(owner_id + member_id).digest()
     )
     pairs = zip(sorted(shuffled, key=get_seniority), shuffled, strict=True)
-    return list(dict.fromkeys(chain.from_iterable(pairs)))
+    # One member can invite any number of these.
+    unsupported = {member_id for member_id, entry in state.probations.items() if not entry.supported_ms}
+    return sorted(dict.fromkeys(chain.from_iterable(pairs)), key=unsupported.__contains__)
 
 
 def rank_holders(tx: Transaction, state: CoopState, owner_id: bytes, limit: int) -> dict[bytes, list[PeerAddressRow]]:

@@ -26,7 +26,7 @@ from coopnode.protocol.governance import (
     statements,
 )
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
-from coopnode.protocol.governance.member_effects import record_key_change
+from coopnode.protocol.governance.member_effects import record_key_change, void_poll
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, CoopState
 from coopnode.protocol.limits import MAX_SIGNED_BYTES, MAX_SILENT_MEMBERS
 
@@ -111,8 +111,8 @@ def apply_reactivate(action: Action, state: CoopState, block_context: BlockConte
     if not state.can_reactivate(entry):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the member is not dormant")
     if entry.status == DORMANT:
-        entry = replace(entry, status=ACTIVE, absent_since_ms=0)
-        state = _join_announced_polls(state, entry.member_id)
+        state = _include_in_polls(state, entry.member_id)
+        entry = replace(state.members[entry.member_id], status=ACTIVE, absent_since_ms=0)
     return state.with_member(replace(entry, since_slot=state.slot)).with_departure(entry.member_id, None)
 
 
@@ -123,21 +123,28 @@ def apply_ready(action: Action, state: CoopState, block_context: BlockContext) -
     if not presence.can_become_ready(entry, state) or statement.fields["until_ms"] < state.time_ms:
         raise ProtocolError(RejectionReason.BAD_ACTION, "the statement has expired, or the member cannot become ready")
     if entry.status == DORMANT:
-        entry = replace(entry, status=ACTIVE, since_slot=state.slot)
-        state = _join_announced_polls(state, entry.member_id)
+        state = _include_in_polls(state, entry.member_id)
+        entry = replace(state.members[entry.member_id], status=ACTIVE, since_slot=state.slot)
     return state.with_member(replace(entry, ready_ms=state.time_ms))
 
 
-def _join_announced_polls(state: CoopState, member_id: bytes) -> CoopState:
-    """Let a member who returns from dormancy vote in the polls that are still in their notice period.
+def _include_in_polls(state: CoopState, member_id: bytes) -> CoopState:
+    """Give a member who returns from dormancy a say in the unfinished polls. See protocol/spec/voting.md §12.2.
 
-    See protocol/spec/voting.md, section 12.2.
+    They join those that are in their notice period. What one member was about to decide alone must be proposed again.
     """
     for poll in state.polls.values():
+        if poll.rules_version < 2 or member_id in poll.electorate:
+            continue
         # The setup of a secret poll depends on its voters.
-        is_joinable = poll.rules_version >= 2 and poll.secret is None and state.time_ms < poll.opens_at_ms
+        is_joinable = poll.secret is None and state.time_ms < poll.opens_at_ms
         if is_joinable and member_id not in (poll.interested_id, recusal.get_interested_id(poll.effect)):
             state = state.with_poll(structs.replace(poll, voters=tuple(sorted({*poll.voters, member_id}))))
+        # Ending an appeal or an objection would let through what it contests.
+        elif poll.min_supporters == 1 and poll.effect["kind"] not in ("appeal", "grant_vote"):
+            if poll.slot == state.slot:  # The minutes describe a block by comparing each poll before and after it.
+                raise ProtocolError(RejectionReason.BAD_ACTION, "the poll was opened in this block")
+            state = void_poll(poll, state)
     return state
 
 

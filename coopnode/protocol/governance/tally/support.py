@@ -32,9 +32,10 @@ def build_support_round(question: PollQuestion, votes_for: Sequence[int], votes_
     """Return the round that chooses the candidates who can be elected. It affects those who have not accepted."""
     accepted = question.accepted or frozenset()
     options = range(question.option_count)
+    supported = [option for option in options if votes_for[option] >= max(votes_against[option] + 1, question.min_yes)]
     return CountRound(
         SUPPORT_ROUND,
         affected=tuple(option for option in options if option not in accepted),
-        chosen=tuple(option for option in options if option in accepted and votes_for[option] > votes_against[option]),
+        chosen=tuple(option for option in supported if option in accepted),
         figures=(*votes_for, *votes_against),
     )
