@@ -29,7 +29,8 @@ _AUDIT_FILTERS = ("actor", "channel", "q", "since", "sensitive")
 _USER_CHANGED = flash("user_changed", "Saved. The change applies at once.")
 _USER_LOCKED_OUT = flash(
     "user_locked_out",
-    "The user is locked out. Check what they set up: feeds, tokens, webhooks and proxies stay until you remove them.",
+    "The user is locked out. Check what they set up or knew: discount codes, feeds, tokens, webhooks, proxies "
+    "and your calendar link stay valid until you change them.",
 )
 
 
@@ -75,7 +76,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         else:
             await admin.execute(request, rpc_schemas.SetUser(username, _parse_role(form), "can_vote" in form))
         if action in ("remove", "disable"):
-            return see_other(AUDIT_LOG_PATH, actor=username, sensitive="1", done=_USER_LOCKED_OUT)
+            return see_other(AUDIT_LOG_PATH, actor=username, done=_USER_LOCKED_OUT)
         return see_other(PATH, done=_USER_CHANGED)
 
     async def show_audit_log(request: web.Request) -> web.StreamResponse:
