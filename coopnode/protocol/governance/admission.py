@@ -51,6 +51,8 @@ def check_invitation(
     inviter = state.members.get(invitation.member_id)
     if inviter is None or inviter.status not in (ACTIVE, NEWCOMER) or inviter.suspended_until_ms:
         raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation was not issued by an active member")
+    if state.rules_version >= 2 and not state.is_vouched_for(inviter.member_id):
+        raise ProtocolError(RejectionReason.INVITATION_VOID, "the inviter still lacks two members' support")
     state.verify_statement(invitation, get_identity)
     if application.fields["invitation"] != invitation.slot:
         raise ProtocolError(RejectionReason.INVITATION_VOID, "the application refers to a different invitation")

@@ -19,17 +19,27 @@ REQUIRED_SUPPORTERS = 2
 
 def begin_probation(state: CoopState, member_id: bytes, inviter_id: bytes) -> CoopState:
     """Put a member whom an invitation has just admitted on probation, if that applies."""
-    if state.members[member_id].status != NEWCOMER:
+    if state.members[member_id].status != NEWCOMER or _is_exempt(state, inviter_id):
         return state
-    is_founding = _is_founding(state)
-    if len(state.active) >= REQUIRED_SUPPORTERS and not is_founding:
-        # An inviter without a vote may be the supporter's own creation.
-        return state.with_probation(member_id, ProbationEntry(inviter_id if state.is_active(inviter_id) else None, 0))
-    is_by_founder = state.members[inviter_id].sponsor is None
-    if state.rules_version < 2 or (is_founding and is_by_founder) or len(state.current) <= REQUIRED_SUPPORTERS:
+    # An inviter without a vote may be the supporter's own creation.
+    supporter_id = inviter_id if state.is_active(inviter_id) else None
+    supported_ms = state.time_ms if state.active == (inviter_id,) else 0
+    return state.with_probation(member_id, ProbationEntry(supporter_id, supported_ms))
+
+
+def end_sole_support(state: CoopState) -> CoopState:
+    """Make a sole voter's newcomers wait for a second supporter. Call this before a dormant member becomes active."""
+    if state.rules_version < 2 or len(state.active) >= REQUIRED_SUPPORTERS:
         return state
-    # No second supporter is needed, but whoever returns or gets their vote during the wait can still object.
-    return state.with_probation(member_id, ProbationEntry(inviter_id, state.time_ms))
+    for member_id, entry in state.probations.items():
+        state = state.with_probation(member_id, ProbationEntry(entry.supporter_id, 0))
+    return state
+
+
+def _is_exempt(state: CoopState, inviter_id: bytes) -> bool:
+    if state.rules_version < 2:
+        return len(state.active) < REQUIRED_SUPPORTERS or _is_founding(state)
+    return _is_founding(state) and state.members[inviter_id].sponsor is None
 
 
 def _is_founding(state: CoopState) -> bool:

@@ -415,6 +415,12 @@ class CoopState:
         """Return whether a member is dormant or has given notice to leave."""
         return entry.status == DORMANT or entry.member_id in self.departures
 
+    def is_vouched_for(self, member_id: bytes) -> bool:
+        """Return whether a member has a vote, or only waits for it. Anybody can invite any number of the others."""
+        probation = self.probations.get(member_id)
+        is_supported = probation is None or probation.supported_ms > 0
+        return is_supported and self.is_member(member_id) and self.members[member_id].status != ASSOCIATE
+
     def get_voting_start_ms(self, newcomer: MemberEntry) -> int | None:
         """Return the time at which a new member gains voting rights, or None while that awaits support or a poll.
 
@@ -422,12 +428,14 @@ class CoopState:
         member joined, counted from the second member's admission, so that a sole founder does not decide alone at
         first.
         """
-        if (probation := self.probations.get(newcomer.member_id)) is not None:
-            if not probation.supported_ms or newcomer.member_id in self.objections:
-                return None
-            return probation.supported_ms + parameters.get_int_parameter(self.policy, "wait_ms")
-        coop_age_ms = newcomer.since_ms - self.members.second_member_since_ms
-        return newcomer.since_ms + min(parameters.get_int_parameter(self.policy, "wait_ms"), coop_age_ms)
+        full_wait_ms = parameters.get_int_parameter(self.policy, "wait_ms")
+        wait_ms = min(full_wait_ms, newcomer.since_ms - self.members.second_member_since_ms)
+        probation = self.probations.get(newcomer.member_id)
+        if probation is None:
+            return newcomer.since_ms + wait_ms
+        if not probation.supported_ms or newcomer.member_id in self.objections:
+            return None
+        return probation.supported_ms + (wait_ms if self.rules_version >= 2 else full_wait_ms)
 
     def require_member(self, member_id: bytes) -> MemberEntry:
         """Return a current member's entry. Raises ProtocolError (not_member)."""

@@ -21,7 +21,7 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.office_records import OfficeTerm
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.governance.state import ASSOCIATE, CoopState
+from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury import journal, refunds
 from coopnode.protocol.treasury.journal import COST_COLLECTION, COST_KEY, MAX_MONTH, TREASURER_OFFICE, JournalEntryKind
@@ -52,13 +52,9 @@ def get_payee(entry: journal.JournalEntry, catalog: CatalogReader) -> str:
 
 
 def _has_equal_share(state: CoopState, member_id: bytes, period: AccountingPeriod, *, has_traded: bool) -> bool:
-    """Return whether a member shares a year's surplus. Anybody can invite, so an invitation alone must not suffice."""
-    entry = state.members[member_id]
-    probation = state.probations.get(member_id)
-    if entry.status == ASSOCIATE or (probation is not None and not probation.supported_ms):
-        return False
     # A reinstatement changes the date of admission.
-    return has_traded or to_month(entry.since_ms) <= period.last
+    was_member = has_traded or to_month(state.members[member_id].since_ms) <= period.last
+    return was_member and state.is_vouched_for(member_id)
 
 
 def compute_refunds(

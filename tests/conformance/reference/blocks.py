@@ -95,6 +95,7 @@ def apply_admit(state: ReferenceState, invitation_data: bytes, application_data:
     require(state.time_ms <= invitation["until_ms"] and used < invitation["uses"], "invitation_void")
     require(not invitation.get("revoked"), "invitation_void")
     if state.get_number("rules_version") >= 2:
+        require(state.probations.get(invitation["member"], [None, 1])[1] > 0, "invitation_void")
         applicant = sha256(signing_input("invitation-proof", state.coop, application["member"]))
         signed = [(sha256(item["by"])[:16], item["next"]) for item in map(parse_identity_statement, application["log"])]
         require((invitation["nonce"], applicant) in signed, "invitation_void")
@@ -103,12 +104,14 @@ def apply_admit(state: ReferenceState, invitation_data: bytes, application_data:
 
     founded_ms = sorted(row["since_ms"] for row in state.members.values())[1] + state.get_number("founding_ms")
     is_founded = state.time_ms >= founded_ms or any(outcome[0] == "admission" for outcome in state.outcomes.values())
-    if is_founded and len(state.active()) > 1 and not application.get("associate"):
-        state.probations[application["member"]] = [invitation["member"] if inviter["status"] == "active" else None, 0]
-    elif state.get_number("rules_version") >= 2 and not application.get("associate"):
-        has_others = sum(map(state.is_member, state.members)) > 2
-        if has_others and (is_founded or inviter["sponsor"] is not None):
-            state.probations[application["member"]] = [invitation["member"], state.time_ms]
+    is_exempt = len(state.active()) < 2 or not is_founded
+    if state.get_number("rules_version") >= 2:
+        is_exempt = not is_founded and inviter["sponsor"] is None
+    if not is_exempt and not application.get("associate"):
+        state.probations[application["member"]] = [
+            invitation["member"] if inviter["status"] == "active" else None,
+            state.time_ms if state.active() == [invitation["member"]] else 0,
+        ]
 
 
 def apply_attestation(state: ReferenceState, data: bytes) -> None:
@@ -182,6 +185,9 @@ def apply_status_change(state: ReferenceState, kind: str, data: bytes) -> None:
 
 
 def add_returning_voter(state: ReferenceState, member: bytes) -> None:
+    if state.get_number("rules_version") >= 2 and len(state.active()) < 2:
+        for entry in state.probations.values():
+            entry[1] = 0
     for poll_id, poll in list(state.polls.items()):
         effect = get_proposal(poll)["effect"]
         is_named = member == effect.get("payee" if effect["kind"] == "spend" else "member")
@@ -270,11 +276,14 @@ def is_equivocation(first: dict[str, Any], second: dict[str, Any]) -> bool:
 def activate_newcomers(state: ReferenceState) -> None:
     second_join_ms = sorted(row["since_ms"] for row in state.members.values())[:2][-1]
     for member, row in state.members.items():
-        start_ms = row["since_ms"] + min(state.get_number("wait_ms"), row["since_ms"] - second_join_ms)
+        wait_ms = min(state.get_number("wait_ms"), row["since_ms"] - second_join_ms)
+        start_ms = row["since_ms"] + wait_ms
         if member in state.probations:
             if state.probations[member][1] == 0 or member in state.objections().values():
                 continue
-            start_ms = state.probations[member][1] + state.get_number("wait_ms")
+            if state.get_number("rules_version") < 2:
+                wait_ms = state.get_number("wait_ms")
+            start_ms = state.probations[member][1] + wait_ms
         if row["status"] == "newcomer" and start_ms <= state.time_ms:
             row["status"] = "active"
 

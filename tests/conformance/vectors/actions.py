@@ -8,7 +8,16 @@ from typing import Any
 
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.governance.invitation import compute_nonce, sign_proof
-from coopnode.protocol.governance.state import ASSOCIATE, DORMANT, EXPELLED, LEFT, NEWCOMER, AttestationEntry, NameEntry
+from coopnode.protocol.governance.state import (
+    ASSOCIATE,
+    DORMANT,
+    EXPELLED,
+    LEFT,
+    NEWCOMER,
+    AttestationEntry,
+    NameEntry,
+    ProbationEntry,
+)
 from tests.conformance.vectors.builders import (
     NOW_MS,
     Vector,
@@ -222,10 +231,18 @@ def build_admission_vectors() -> list[Vector]:
 
     add_case("proof under version 1", "it has no effect", "ok", admit_with(proof))
     add_case("under version 2", "the new member supports it", "ok", admit_with(proof), fixture=version_2)
-    founding = version_2.with_policy(founding_ms=3_660 * DAY_MS)
-    for name, text, sponsor in (("founder", "no probation", None), ("member", "objections", make_member_id("anna"))):
-        fixture = founding.with_changes(make_member_entry("bert", sponsor=sponsor))
-        add_case(f"invited by a {name} during the founding", text, "ok", admit_with(proof), fixture=fixture)
+    for name, text, sponsor, age_ms in (
+        ("a founder on the first day", "no probation", None, DAY_MS - 1),
+        ("a founder on the second day", "probation", None, DAY_MS),
+        ("another member on the first day", "probation", make_member_id("anna"), DAY_MS - 1),
+    ):
+        roster = (replace(row, sponsor=sponsor, since_ms=AT_MS - age_ms) for row in version_2.state.members.values())
+        fixture = version_2.with_policy(founding_ms=DAY_MS).with_changes(*roster)
+        add_case(f"invited by {name}", text, "ok", admit_with(proof), fixture=fixture)
+    unsupported = version_2.with_changes(
+        make_member_entry("bert", "newcomer"), probations={make_member_id("bert"): ProbationEntry(None, 0)}
+    )
+    add_case("inviter lacks support", "under version 2", "invitation_void", admit_with(proof), fixture=unsupported)
     for name, description, expect, action in (
         ("no proof", "version 2 needs the secret", "invitation_void", admit_with()),
         ("copied proof", "it names another applicant", "invitation_void", admit_with(proof, name="kurt")),

@@ -8,7 +8,7 @@ from typing import Any
 from msgspec import structs
 
 from coopnode.protocol.governance.polls import InterimResult, PollState
-from coopnode.protocol.governance.state import ASSOCIATE, DORMANT, ProxyEntry, VersionEntry
+from coopnode.protocol.governance.state import ASSOCIATE, DORMANT, NEWCOMER, ProbationEntry, ProxyEntry, VersionEntry
 from tests.conformance.vectors.actions import AT_MS, BASE_STATE, COOP, add_block_vector
 from tests.conformance.vectors.builders import Vector, make_identity, make_key_change, make_member_id, make_vector
 from tests.conformance.vectors.coop_builders import (
@@ -127,6 +127,12 @@ def build_returning_voter_vectors() -> list[Vector]:
         ("passed", "it is void, and the suspension ends", fixture.with_changes(suspended).with_polls(passed)),
     ):
         add_block_vector(vectors, f"returning voter: a sole voter's expulsion, {name}", text, [offer], fixture=before)
+    alone = fixture.with_changes(
+        *(make_member_entry(name, DORMANT) for name in ("bert", "cleo")),
+        make_member_entry("emil", NEWCOMER, since_ms=AT_MS),
+        probations={make_member_id("emil"): ProbationEntry(make_member_id("anna"), AT_MS)},
+    )
+    add_block_vector(vectors, "returning voter: a sole voter's invitee", "they need support", [offer], fixture=alone)
     fresh = fixture.with_polls(structs.replace(expulsion, slot=slot + 1))
     add_block_vector(vectors, "returning voter: same block", "it cannot end yet", [offer], "bad_action", fixture=fresh)
     text = "their node does not support version 2"

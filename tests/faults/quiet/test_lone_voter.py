@@ -8,11 +8,14 @@ from typing import Any
 
 import pytest
 
-from coopnode.node.governance.members.rpc_schemas import CallToReconvene, ObjectToMember
+from coopnode.node.governance.members.rpc_schemas import CallToReconvene, CreateInvitation, SupportMember
 from coopnode.node.governance.rpc_schemas import CreateProposal, SecondProposal
+from coopnode.node.runtime.backups import holder
 from coopnode.node.runtime.backups.stores import rank_members
 from coopnode.node.state import keystore
 from coopnode.node.state.charter_presets import CHARTER_PRESETS
+from coopnode.protocol.backups import MAX_NUMBER, format_name
+from coopnode.protocol.p2p.backup_messages import AppendOutcome
 from tests.node.governance.admissions import get_status, invite
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
@@ -92,16 +95,38 @@ def test_returning_member_keeps_their_keys(net: InMemoryCoop) -> None:
 
 
 @pytest.mark.on_file
-@pytest.mark.parametrize(("inviter", "objector"), [("anna", "bert"), ("bert", "anna")], ids=["sole voter", "founding"])
-def test_newcomer_who_needs_no_support_can_be_refused(net: InMemoryCoop, inviter: str, objector: str) -> None:
-    if inviter == "anna":
-        go_on_without_bert(net)
-    invite(net, "eve", by=inviter)
-    if inviter == "anna":
+@pytest.mark.parametrize(("does_return", "status"), [(False, "active"), (True, "newcomer")])
+def test_sole_voters_support_lasts_until_another_returns(net: InMemoryCoop, does_return: bool, status: str) -> None:
+    go_on_without_bert(net)
+    invite(net, "eve", by="anna")
+    if does_return:
         bring_bert_back(net)
-    net.run_operation(objector, rpc(ObjectToMember), member="eve")
-    wait_days(net, 20)
-    assert get_status(net, "eve") == "associate"
+    wait_days(net, 31)
+    assert get_status(net, "eve") == status
+
+
+def test_only_the_founders_invitation_on_the_first_day_suffices(net: InMemoryCoop) -> None:
+    invite(net, "cora", by="anna")
+    invite(net, "eve", by="bert")
+    wait_days(net, 1)
+    invite(net, "fay", by="anna")
+    invite(net, "dora", by="anna")
+    net.run_operation("bert", rpc(SupportMember), member="dora")
+    wait_days(net, 2)
+    assert [get_status(net, name) for name in ("cora", "dora", "eve", "fay")] == ["active"] * 2 + ["newcomer"] * 2
+    created = net.run_operation("eve", rpc(CreateInvitation), endpoints=["https://eve.example"])
+    assert "admits nobody" in str(created["warning"])
+
+
+def test_unsupported_newcomers_leave_room_for_backups(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(holder, "MAX_OWNERS", 2)
+    for name in ("eve", "fay"):
+        invite(net, name, by="bert")
+    log = format_name(0, MAX_NUMBER, bytes(4))
+    outcomes = [
+        holder.append(net["anna"].context, net[name].member_id, log, 0, b"x") for name in ("eve", "fay", "bert")
+    ]
+    assert outcomes == [AppendOutcome.STORED, AppendOutcome.FULL, AppendOutcome.STORED]
 
 
 def test_unsupported_newcomers_are_the_last_to_hold_backups(net: InMemoryCoop) -> None:

@@ -31,6 +31,7 @@ from coopnode.protocol.governance.state import (
     LEFT,
     NEWCOMER,
     CoopState,
+    ProbationEntry,
     ProxyEntry,
 )
 from tests.protocol.builders import FAST_SETTINGS, make_coop, make_member
@@ -268,3 +269,11 @@ def test_state_hash_is_independent_of_python_hash_seed() -> None:
         printed.append(run.stdout.split())
     state = make_populated_coop().state
     assert printed == [[state.state_hash.hex(), state.block_id.hex()]] * 3
+
+
+def test_member_is_vouched_for_unless_their_probation_lacks_support() -> None:
+    state = make_populated_coop().state
+    member_id = state.active[0]
+    assert state.is_vouched_for(member_id)
+    assert not state.is_vouched_for(bytes(20))
+    assert not state.with_probation(member_id, ProbationEntry(None, 0)).is_vouched_for(member_id)

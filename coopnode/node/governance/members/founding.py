@@ -56,7 +56,10 @@ def create_invitation(
     urls = _list_endpoints(tx, context, request.endpoints)
     text = context.create_invitation(tx, request.uses, request.days, urls)
     admission = parameters.get_choice_parameter(context.require_state().policy, "admission")
-    return rpc_schemas.CreatedInvitation(text, request.uses, request.days, urls, admission, _check_urls(urls))
+    warning = _check_urls(urls)
+    if context.require_state().rules_version >= 2 and not context.require_state().is_vouched_for(context.member_id):
+        warning = Message("This invitation admits nobody until two members support your own membership.")
+    return rpc_schemas.CreatedInvitation(text, request.uses, request.days, urls, admission, warning)
 
 
 def list_invitations(

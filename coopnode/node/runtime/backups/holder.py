@@ -97,8 +97,15 @@ def append(context: NodeContext, owner_id: bytes, name: str, offset: int, data: 
     if not data or not re.fullmatch(NAME_PATTERN, name) or get_era(name) != era:
         return AppendOutcome.CONFLICT
 
+    quota_bytes = context.config.backup_quota_mb * 1_000_000
+    max_owners = MAX_OWNERS
+    min_free_bytes = MIN_FREE_BYTES
+    if not context.require_state().is_vouched_for(owner_id):  # Their number is unlimited, so they must leave room.
+        max_owners //= 2
+        min_free_bytes += quota_bytes
+
     def is_over(sizes: Collection[int], shares: int) -> bool:
-        has_no_room = sum(sizes) + len(data) > shares * context.config.backup_quota_mb * 1_000_000
+        has_no_room = sum(sizes) + len(data) > shares * quota_bytes
         return has_no_room or (not offset and len(sizes) >= shares * MAX_LOGS)
 
     try:
@@ -109,8 +116,8 @@ def append(context: NodeContext, owner_id: bytes, name: str, offset: int, data: 
                 # A recovery gets a quota of its own, because a thief may have used up the previous one.
                 or is_over([size for other, size in sizes.items() if get_era(other) == era], 1)
                 or is_over(sizes.values(), 2)
-                or context.data_dir.get_free_bytes() < MIN_FREE_BYTES
-                or (not sizes and len(_list_owners(context.data_dir)) >= MAX_OWNERS)
+                or context.data_dir.get_free_bytes() < min_free_bytes
+                or (not sizes and len(_list_owners(context.data_dir)) >= max_owners)
             ):
                 return AppendOutcome.FULL
             directory.append(name, offset, data, context.get_confirmed_time_ms())

@@ -193,7 +193,15 @@ class ContinuousBackup:
             for replica in self._list_remote()
             if replica.failing_since_ms is None or (self._is_connected(replica) and not replica.has_refused)
         ]
-        return sorted(available, key=lambda replica: (not self._is_connected(replica), replica.latency_ms))
+        return sorted(
+            available,
+            key=lambda replica: (not self._is_connected(replica), self._lacks_support(replica), replica.latency_ms),
+        )
+
+    def _lacks_support(self, replica: BackupReplica) -> bool:
+        """Return whether the holder may be just another identity of whoever invited them."""
+        member = replica.copy.member
+        return bool(member) and not self._context.require_state().is_vouched_for(bytes.fromhex(member))
 
     # Writing and sending
 
@@ -290,13 +298,14 @@ class ContinuousBackup:
             replica.is_chosen and replica.chain_name and not replica.failing_since_ms for replica in members
         )
 
-        def rank(replica: BackupReplica) -> tuple[bool, bool, int, bool]:
+        def rank(replica: BackupReplica) -> tuple[bool, bool, int, bool, bool]:
             grace_ms = MAX_OUTAGE_MS if has_working and replica.copy.current_at_ms else 0
             has_failed = replica.failing_since_ms is not None and now_ms >= replica.failing_since_ms + grace_ms
             return (
                 now_ms < replica.rejected_until_ms,
                 has_failed and not self._is_connected(replica),
                 replica.tried_ms if has_failed else 0,  # They take turns, so that the first to come back is found.
+                self._lacks_support(replica),
                 not replica.copy.current_at_ms,
             )
 

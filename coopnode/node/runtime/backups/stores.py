@@ -342,9 +342,7 @@ def rank_members(state: CoopState, owner_id: bytes) -> list[bytes]:
         set(state.current) - {owner_id}, key=lambda member_id: hashlib.sha256(owner_id + member_id).digest()
     )
     pairs = zip(sorted(shuffled, key=get_seniority), shuffled, strict=True)
-    # One member can invite any number of these.
-    unsupported = {member_id for member_id, entry in state.probations.items() if not entry.supported_ms}
-    return sorted(dict.fromkeys(chain.from_iterable(pairs)), key=unsupported.__contains__)
+    return sorted(dict.fromkeys(chain.from_iterable(pairs)), key=state.is_vouched_for, reverse=True)
 
 
 def rank_holders(tx: Transaction, state: CoopState, owner_id: bytes, limit: int) -> dict[bytes, list[PeerAddressRow]]:

@@ -111,7 +111,7 @@ def apply_reactivate(action: Action, state: CoopState, block_context: BlockConte
     if not state.can_reactivate(entry):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the member is not dormant")
     if entry.status == DORMANT:
-        state = _include_in_polls(state, entry.member_id)
+        state = _include_in_polls(probation.end_sole_support(state), entry.member_id)
         entry = replace(state.members[entry.member_id], status=ACTIVE, absent_since_ms=0)
     return state.with_member(replace(entry, since_slot=state.slot)).with_departure(entry.member_id, None)
 
@@ -123,7 +123,7 @@ def apply_ready(action: Action, state: CoopState, block_context: BlockContext) -
     if not presence.can_become_ready(entry, state) or statement.fields["until_ms"] < state.time_ms:
         raise ProtocolError(RejectionReason.BAD_ACTION, "the statement has expired, or the member cannot become ready")
     if entry.status == DORMANT:
-        state = _include_in_polls(state, entry.member_id)
+        state = _include_in_polls(probation.end_sole_support(state), entry.member_id)
         entry = replace(state.members[entry.member_id], status=ACTIVE, since_slot=state.slot)
     return state.with_member(replace(entry, ready_ms=state.time_ms))
 
