@@ -70,13 +70,15 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     if revocation.revoke_foreign_details(mailbox, thread_id, order) or withheld_details.send_details(mailbox, order):
         return
     terms = SellerTerms(mailbox.tx, context, context.member_id)
-    if not codes.update_use(
+    has_use = codes.update_use(
         mailbox.tx,
         context,
         thread_id,
         order,
         lambda: reservations.can_hold(mailbox.tx, context, terms, thread_id, order),
-    ):
+    )
+    # A buyer who was asked to pay first may have done so. Their price stays, and the seller decides.
+    if not has_use and not _was_asked_to_prepay(order):
         send_quote(mailbox, thread_id, order)
         return
     if order.status is OrderStatus.REQUESTED:
@@ -84,7 +86,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
             send_quote(mailbox, thread_id, order)
         return  # sending the quote triggers this handler again
     is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox.tx, context, terms, thread_id, order)
-    if order.status is OrderStatus.ORDERED and not is_waiting:
+    if order.status is OrderStatus.ORDERED and has_use and not is_waiting:
         is_near = customers.is_within_radius(mailbox.tx, context, order)
         if is_near is False or not customers.is_deliverable(mailbox.tx, order):
             reject_order(
@@ -271,6 +273,11 @@ def require_recovered(mailbox: MessageBox, thread_id: bytes | None = None) -> No
         raise NodeError(
             "This node is still recovering its orders, and could sell the same stock twice. Try again in a minute."
         )
+
+
+def _was_asked_to_prepay(order: OrderState) -> bool:
+    texts = (event.body.get("text") for event in order.history if event.side is OrderSide.SELLER)
+    return automatic_texts.NOT_RESERVED in texts
 
 
 def _can_honor_quote(

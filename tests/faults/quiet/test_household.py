@@ -184,6 +184,15 @@ async def test_unpaid_orders_do_not_use_up_a_discount_code(shop: RunningNode) ->
     assert (await shop.perform(rpc(ListDiscountCodes)))["codes"][0]["use_count"] == 5
 
 
+async def test_prepaid_order_keeps_its_price_when_the_code_runs_out(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetDiscountCode), code="SPRING", amount="1", max_uses=2)
+    key = derive_code_key("SPRING", shop.node.context.member_id).hex()
+    _, second, third = [(await check_out(shop, BUYER, discount_key=key)).json()["orders"][0] for _ in range(3)]
+    await shop.perform(rpc(SubmitOrderAction), order=third["id"], action="accept")
+    paid = await shop.perform(rpc(SubmitOrderAction), order=second["id"], action="confirm_payment")
+    assert (paid["status"], paid["total"]["minor"]) == ("ordered", 400)
+
+
 async def test_large_carts_displace_only_the_households_own(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("coopnode.shop.cart.large_carts.MAX_COOKIE_CHARS", 0)
     monkeypatch.setattr("coopnode.shop.cart.large_carts.MAX_STORED_CARTS", 5)
