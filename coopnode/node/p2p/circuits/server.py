@@ -162,7 +162,10 @@ class CircuitRelayServer:
             return
         status = self._check_member(member_id)
         if member_id not in self._reservations and status is ReservationStatus.ACCEPTED:
-            if len(self._reservations) < self._context.config.max_circuit_members:
+            capacity = self._context.config.max_circuit_members
+            if not self._context.require_state().is_vouched_for(member_id):
+                capacity -= capacity // 2  # One member's invitees must leave room for the others.
+            if len(self._reservations) < capacity:
                 calls = CallLimiter(self._context.config.requests_per_minute)
                 self._reservations[member_id] = Reservation(connection, calls)
             else:
