@@ -19,7 +19,6 @@ from coopnode.modules.assistants import profiles, schemas
 from coopnode.modules.assistants.catalog import UcpCatalog
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.server.api.catalog import get_site_url
-from coopnode.node.server.api.products import MAX_SHORT_SEARCH_CHARS
 from coopnode.node.server.middleware import fair_queue
 from coopnode.node.server.middleware.rate_limit import get_client_key
 from coopnode.node.server.request_bodies import read_body
@@ -163,9 +162,6 @@ class McpServer:
                 from coopnode.modules.assistants import shopping_lists
 
                 return await shopping_lists.plan_list(node, arguments)
-            case schemas.SearchCatalog(search) if len(search.query) <= MAX_SHORT_SEARCH_CHARS:
-                if not search.pagination.cursor and search.filters == schemas.CatalogFilters():
-                    return await node.read_search(read)
         return await node.read(read)
 
     def _read_catalog(self, arguments: schemas.ToolArguments, tx: Transaction) -> Json:

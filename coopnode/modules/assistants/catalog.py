@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from fractions import Fraction
 
 from coopnode.common.errors import NotFoundError
-from coopnode.common.inline_work import require_thread
 from coopnode.common.money import format_minor
 from coopnode.common.schemas import MAX_LIMIT, Json
 from coopnode.modules.assistants.permalinks import format_variant_id, parse_variant_id
@@ -60,7 +59,6 @@ class UcpCatalog:
         for hit in results.products:
             listing = next(self._load([hit.offer], request), None)
             if not listing and hit.offer_count > 1:
-                require_thread()
                 listing = self._resolve(str(hit.product_id), request)
             if listing:
                 product = self._format_product(hit.product_id, [listing])

@@ -11,19 +11,15 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import combinations
-from math import comb
 
 from msgspec import structs
 
-from coopnode.common.inline_work import check_deadline, require_thread
 from coopnode.node.catalog import product_identity, product_matching
 from coopnode.node.catalog.models import OfferHit, ProductGrouping, ProductHit, SearchResults
 from coopnode.node.catalog.product_identity import ProductMatchKind
 from coopnode.protocol.catalog.listings import ListingRecord
 
 MAX_SIMILAR = 8
-MAX_INLINE_PAIRS = 100
-MAX_INLINE_BYTES = 500
 _CODE_DIGITS = re.compile(r"\d\d+")
 _POSSIBLE_MODEL = re.compile(r"[^\W\d]-?\d[\w-]*\d|\d\d-?[^\W\d]+\d|\d[\d-]{5}")
 
@@ -62,11 +58,10 @@ def find_merge_targets(
     """
     pairs = _list_candidate_pairs(listings)
     paired = {key for pair in pairs for key in pair}
-    profiles = {key: product_matching.build_profile(_check_cost(listings[key])) for key in paired}
+    profiles = {key: product_matching.build_profile(listings[key]) for key in paired}
     kinds = {key: _get_strongest_kind(profile) for key, profile in profiles.items()}
     matches = {key: {key} for key in profiles}
     for first, second in pairs:
-        check_deadline()
         kind = product_matching.match_products(profiles[first], profiles[second])
         if kind is not None and (grouping is ProductGrouping.SIMILAR or kind is not ProductMatchKind.TITLE):
             matches[first].add(second)
@@ -123,7 +118,6 @@ def _list_candidate_pairs(listings: Mapping[int, ListingRecord]) -> set[tuple[in
         return set()
     buckets: dict[object, list[int]] = defaultdict(list)
     for key, listing in listings.items():
-        check_deadline()
         text = f"{listing['title']} {listing.get('mpn', '')}"
         keys: set[object] = (
             {digits for word in text.split() if _POSSIBLE_MODEL.search(word) for digits in _CODE_DIGITS.findall(word)}
@@ -131,20 +125,10 @@ def _list_candidate_pairs(listings: Mapping[int, ListingRecord]) -> set[tuple[in
             else set()
         )
         if len(kinds) > 1:  # otherwise equal fingerprints already have one product ID
-            keys.update(filter(None, product_identity.compute_fingerprints(_check_cost(listing))[1:]))
+            keys.update(filter(None, product_identity.compute_fingerprints(listing)[1:]))
         for bucket in keys:
             buckets[bucket].append(key)
-    if sum([comb(len(keys), 2) for keys in buckets.values()]) > MAX_INLINE_PAIRS:
-        require_thread()
     return {pair for keys in buckets.values() for pair in combinations(keys, 2)}
-
-
-def _check_cost(listing: ListingRecord) -> ListingRecord:
-    """Return a listing that is about to be parsed, which its seller can make slow. See `inline_work`."""
-    check_deadline()
-    if len(repr(listing).encode()) > MAX_INLINE_BYTES:
-        require_thread()
-    return listing
 
 
 def _get_strongest_kind(profile: product_matching.ProductProfile) -> int:

@@ -20,7 +20,6 @@ from msgspec import Struct
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
-from coopnode.common.inline_work import check_deadline
 from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.node.catalog import hooks
@@ -481,7 +480,6 @@ class CatalogReader:
 
     def _load_listing(self, member_id: bytes, sku: str) -> ListingView | None:
         """Load a listing with its stock. The `age_s` fields are left out, because they depend on the current time."""
-        check_deadline()
         seller = self._get_seller(member_id)
         try:
             key = records.make_listing_key(sku)

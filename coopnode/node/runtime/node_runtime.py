@@ -21,7 +21,6 @@ from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 from msgspec import Struct
 
 from coopnode.common.config import HTTPS_AUTO
-from coopnode.common.inline_work import InlineRunner
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.node.catalog.change_feed import ChangeFeed
@@ -87,9 +86,6 @@ T = TypeVar("T")
 log = logging.getLogger(__name__)
 READER_THREADS = 2
 
-# In a larger co-op, a single step of a search could hold up the event loop.
-MAX_INLINE_LISTINGS = 200_000
-MAX_INLINE_MEMBERS = 200
 
 TICK_INTERVAL_S = 5.0
 BULK_PAUSE_S = 0.05
@@ -145,7 +141,6 @@ class NodeRuntime:
         self.failed: asyncio.Future[None] | None = None
         self._writer = ThreadPoolExecutor(1, "writer")
         self._readers = ThreadPoolExecutor(READER_THREADS, "reader")
-        self._inline = InlineRunner(context.env.monotonic_ms)
         self._write_count = self._last_bulk_write = 0
         self._incoming: list[_IngestBatch] = []
         self._batch_due = asyncio.Event()
@@ -279,18 +274,6 @@ class NodeRuntime:
     def open_catalog(self, tx: Transaction) -> CatalogReader:
         """Return a reader of the catalogs at public prices that uses the node's cache."""
         return CatalogReader(tx, self.context, self.catalog_cache)
-
-    async def read_search(self, function: Callable[[Transaction], T]) -> T:
-        """Like `read`, for a search, which in a co-op of moderate size is first tried on the event loop."""
-        context = self.context
-        if (
-            self.scope.replica is not ReplicaMode.FULL
-            or context.config.database_url
-            or self.indexer.index.listing_count > MAX_INLINE_LISTINGS
-            or (context.coop and len(context.coop.state.current) > MAX_INLINE_MEMBERS)
-        ):
-            return await self.read(function)
-        return await self._inline.run(partial(context.database.read, function), partial(self.read, function))
 
     async def run_action(self, action: Callable[[Transaction], T]) -> T:
         """Like `write`, for an action that may need listings from other nodes, or move a deadline of consensus."""

@@ -12,7 +12,6 @@ from itertools import repeat
 import tantivy
 from tantivy import FieldType, Occur, Query
 
-from coopnode.common.inline_work import check_deadline
 from coopnode.node.catalog.search import documents
 
 _MUST = Occur.Must
@@ -96,5 +95,4 @@ def match_all_listings() -> Query:
 
 def count_matches(searcher: tantivy.Searcher, query: Query) -> int:
     """Return the number of documents that match."""
-    check_deadline()
     return int(searcher.search(query, 1).count)  # type: ignore[attr-defined]  # Missing from the type stubs.

@@ -18,7 +18,6 @@ from typing import Any
 from msgspec.structs import replace
 from tantivy import Query
 
-from coopnode.common.inline_work import check_deadline, require_thread
 from coopnode.common.units import BaseUnit
 from coopnode.node.catalog import product_identity
 from coopnode.node.catalog.models import (
@@ -117,8 +116,6 @@ class SearchExecutor:
         search = self._search
         seed = self._cursor.seed if self._cursor else ranking.derive_query_seed(self._context.seed, search.text)
         level, is_partial_match, hits = self._find_matches(seed, max(_MIN_WINDOW, 2 * self._limit))
-        if hits.total > MAX_HITS:
-            require_thread()
         total, is_exact, counts = (hits.total, False, ()) if search.is_lookup else self._count_results(hits, level)
         page, last = self._collect_products(hits)
         shown = self._cursor.shown if self._cursor else frozenset()
@@ -464,7 +461,6 @@ class SearchExecutor:
     def _fetch_by_column(self, column: str, terms: list[str]) -> Mapping[int, _Offers]:
         offers = defaultdict(list)
         if terms:
-            check_deadline()
             query = self._filter(with_score(engine.match_terms(TERMS, terms), 0))
             addresses = [address for _, address in self._searcher.search(query, _MAX_PAGE_OFFERS, count=False).hits]
             if len(addresses) == _MAX_PAGE_OFFERS:  # The largest seller must not use up the limit.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
 from itertools import chain, zip_longest
 from operator import itemgetter
 from typing import Any
@@ -11,7 +12,6 @@ from typing import Any
 import tantivy
 from tantivy import Query
 
-from coopnode.common.inline_work import check_deadline
 from coopnode.node.catalog.search import documents, engine
 
 MAX_FACET_VALUES = 20
@@ -38,10 +38,8 @@ def get_labels(
     searcher: tantivy.Searcher, build_query: Callable[[], Query], name: str, label_ids: Collection[int]
 ) -> dict[int, str]:
     """Return the categories or brands with these IDs, which occur among the at most MAX_COUNTED matches of a query."""
-    try:
+    with suppress(KeyError):
         return {label_id: _labels[label_id] for label_id in label_ids}
-    except KeyError:
-        check_deadline()
     result = searcher.aggregate(build_query(), {name: {"terms": {"field": name, "size": MAX_COUNTED}}})
     labels = {documents.hash_label(bucket["key"]): bucket["key"] for bucket in result[name]["buckets"]}
     if len(_labels) > _MAX_LABELS:
@@ -52,7 +50,6 @@ def get_labels(
 
 def count_values(searcher: tantivy.Searcher, query: Query, names: Collection[str]) -> dict[str, dict[Any, int]]:
     """Count the matches of *query* by the values of each named facet, in one pass."""
-    check_deadline()
     results = searcher.aggregate(query, {name: _AGGREGATIONS[name] for name in names})
     return {
         name: {bucket["key"]: bucket["doc_count"] for bucket in result["buckets"]} for name, result in results.items()
@@ -90,7 +87,6 @@ def choose_by_sellers(searcher: tantivy.Searcher, options: Sequence[Query], own_
 
 def list_listings(searcher: tantivy.Searcher, query: Query, names: Collection[str]) -> dict[str, dict[Any, list[int]]]:
     """Like `count_values`, with the listing hashes instead of their number. For up to MAX_COUNTED matches."""
-    check_deadline()
     nested = {"aggs": {"hashes": {"terms": {"field": documents.LISTING_HASH, "size": MAX_COUNTED}}}}
     results = searcher.aggregate(query, {name: _AGGREGATIONS[name] | nested for name in names})
     get_key = itemgetter("key")

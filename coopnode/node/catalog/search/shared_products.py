@@ -6,7 +6,6 @@ from collections.abc import Collection
 
 from tantivy import Query, Searcher
 
-from coopnode.common.inline_work import require_thread
 from coopnode.node.catalog.search.documents import PRODUCT, TERMS, product_term
 from coopnode.node.catalog.search.facets import MAX_COUNTED
 
@@ -28,7 +27,6 @@ class SharedProducts:
     def list_terms(self, product_ids: Collection[int]) -> list[str]:
         """Return the index terms of at least those products that have several offers. Thread-safe."""
         if self._may_scan and self._lookup_count * _LISTINGS_PER_LOOKUP > self._searcher.num_docs:
-            require_thread()
             self._may_scan = False
             self._shared = self._scan()
         if self._shared is not None:

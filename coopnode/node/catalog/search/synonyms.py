@@ -15,7 +15,6 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from coopnode.common.inline_work import require_thread
 from coopnode.node.catalog.search import tokenizer
 from coopnode.node.catalog.search.stemming import LANGUAGES, stem_word
 
@@ -232,7 +231,6 @@ class ProductThesaurus:
 @cache
 def load_thesaurus() -> ProductThesaurus:
     """Return the bundled thesaurus. The first call takes about 0.1 s."""
-    require_thread()
     return ProductThesaurus(*((DATA_DIRECTORY / name).read_text("utf-8") for name in ("synonyms.txt", "qualities.txt")))
 
 

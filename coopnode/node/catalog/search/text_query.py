@@ -13,7 +13,6 @@ import msgspec
 from msgspec import Struct
 from tantivy import Query
 
-from coopnode.common.inline_work import require_thread
 from coopnode.node.catalog.search import engine, ranking, tokenizer
 from coopnode.node.catalog.search.documents import KEY, LABEL, TERMS, TEXT, TITLE, code_term, gtin_term
 from coopnode.node.catalog.search.engine import with_score
@@ -23,7 +22,6 @@ from coopnode.node.catalog.search.synonyms import load_thesaurus
 from coopnode.node.catalog.search.title_terms import ABSENT, PAIR, REPEATED_PAIR, to_key
 from coopnode.node.catalog.search.vocabulary import (
     CODE_KINDS,
-    MAX_INLINE_POSTINGS,
     RARE_COUNT,
     MatchKind,
     Vocabulary,
@@ -92,8 +90,6 @@ class TextQuery:
         ]
         """The matches of each two adjacent words, written as one."""
         self._add_spanning_matches(expansions)
-        if sum([match.doc_count for matches in self._matches for match in matches]) > MAX_INLINE_POSTINGS:
-            require_thread()
         if len(idfs) != len(expansions):
             total = vocabulary.searcher.num_docs - 1  # One document holds the checkpoint.
             counts = (
@@ -238,7 +234,6 @@ class TextQuery:
         """Return a query for the listings that have *word*, and add a bonus for those that say that they do not."""
         expansion = self._vocabulary.expand_word(QueryWord(word))
         matches = [match for match in expansion.matches if match.field != TEXT and match.kind is not MatchKind.TYPO]
-        require_thread()
         keys = {to_key(word), *(to_key(match.term) for match in matches if match.term)}
         markers = self._vocabulary.look_up_derived(MatchKind.EXACT, sorted(ABSENT + key for key in keys))
         absent = QueryWord(word, is_absent=True)

@@ -18,7 +18,6 @@ from typing import Any, NamedTuple
 import tantivy
 from tantivy import Order, Query
 
-from coopnode.common.inline_work import check_deadline, require_thread
 from coopnode.node.catalog.search import documents, engine, facets, ranking
 from coopnode.node.catalog.search.cursor import SortKey
 from coopnode.node.catalog.search.documents import (
@@ -39,7 +38,6 @@ ROUND_SIZE = 512
 SOLD_OUT_OFFSET = 2**66
 """Added to the sort value of a sold-out listing. It is far above any score or price."""
 _WINDOW_GROWTH = 4
-_MAX_INLINE_WINDOW = 4_000
 _CODE_VALUE = 1 - ranking.CODE_MATCH_SCORE
 _SELLER_MASK = 2**SELLER_BITS - 1
 _ID_COLUMNS = LISTING_HASH, PRODUCT, FAMILY
@@ -184,12 +182,10 @@ class RankedHits:
                 window = min(window * 3 // 2, len(self._hits))
                 matches = matches + self._read(self._hits[start:window], start)
                 continue
-            if (window := min(window * _WINDOW_GROWTH, MAX_HITS)) > _MAX_INLINE_WINDOW:
-                require_thread()
+            window = min(window * _WINDOW_GROWTH, MAX_HITS)
             matches = self._read(self._search(self._query, window).hits)
 
     def _search(self, query: Query, limit: int) -> tantivy.SearchResult:
-        check_deadline()
         if self._order.column:
             return self._searcher.search(query, limit, order_by_field=self._order.column, order=Order.Asc)
         return self._searcher.search(query, limit, weight_by_field=self._order.weight_column)

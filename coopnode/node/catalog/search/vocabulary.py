@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum
 from functools import cached_property
-from operator import itemgetter
 from string import ascii_lowercase
 from typing import NamedTuple
 
@@ -17,7 +16,6 @@ import tantivy
 from msgspec import Struct
 from tantivy import Query
 
-from coopnode.common.inline_work import check_deadline, is_inline, require_thread
 from coopnode.node.catalog.search import engine, facets, title_terms, tokenizer
 from coopnode.node.catalog.search.documents import (
     LABEL,
@@ -44,13 +42,10 @@ RARE_COUNT = 20
 """A word in fewer listings than this may be the start of another word."""
 TYPO_RATIO = 8
 """How many times more frequent than a word its correction must be."""
-MAX_INLINE_POSTINGS = 300_000
-"""A step that reads more pairs of a term and a listing must not run on the event loop."""
 _MAX_TYPO_COUNT = 10
 _MAX_CORRECTIONS = 3
 _SECOND_EDIT_ODDS = 30
 _MAX_TERMS_PER_INITIAL = 5_000
-_MAX_INLINE_TERMS = 5_000
 _MIN_COMPONENT_LENGTH = 3
 _CACHE_SIZE = 4_096
 _MAX_CURRENCY_TERMS = 32
@@ -114,8 +109,6 @@ class Vocabulary:
         self.has_many_currencies = False
         """Set by `get_default_currency`."""
         self._cache: dict[object, WordExpansion] = {}
-        self._small_groups: dict[tuple[str, str], bool] = {}
-        self._is_used_inline = False
         self._terms_by_initial: dict[str, dict[str, int]] = {}
 
     def expand_word(self, word: QueryWord, *, is_open_ended: bool = False) -> WordExpansion:
@@ -168,31 +161,11 @@ class Vocabulary:
 
     def _count_terms(self, field: str, prefix: str, limit: int) -> dict[str, int]:
         """Like `complete`, with each term's frequency. The terms of quick documents follow, and displace none."""
-        counts = dict(self._scan_terms(field, prefix, limit))
+        counts = dict(self.searcher.terms_with_prefix(field, prefix, limit=limit))
         if field in self._quick_fields:
-            for term, count in self._scan_terms(self._quick_fields[field], prefix, limit):
+            for term, count in self.searcher.terms_with_prefix(self._quick_fields[field], prefix, limit=limit):
                 counts[term] = counts.get(term, 0) + count
         return counts
-
-    def _scan_terms(self, field: str, prefix: str, limit: int, within: Query | None = None) -> list[tuple[str, int]]:
-        """Visit all terms with a prefix. A seller could invent millions, so a thread counts them first."""
-        self._is_used_inline |= is_inline()
-        # A derived term starts with a mark. The broadest group comes first, so that few searches must start again.
-        for length in (2, 3) if field == TERMS else (1,):
-            if self._is_small_group(field, prefix[:length]):
-                break
-        else:
-            require_thread()
-        check_deadline()
-        return self.searcher.terms_with_prefix(field, prefix, within, limit)
-
-    def _is_small_group(self, field: str, prefix: str) -> bool:
-        if (field, prefix) not in self._small_groups and self._is_used_inline and len(self._small_groups) < _CACHE_SIZE:
-            require_thread()
-            terms = self.searcher.terms_with_prefix(field, prefix, limit=_MAX_INLINE_TERMS)
-            is_small = len(terms) < _MAX_INLINE_TERMS and sum(map(itemgetter(1), terms)) < MAX_INLINE_POSTINGS
-            self._small_groups[field, prefix] = is_small
-        return self._small_groups.get((field, prefix), False)
 
     def _complete_fairly(self, field: str, prefix: str, limit: int = MAX_EXPANSIONS) -> list[str]:
         """Like `complete`, but if one seller's words take the last places, also return those of the other sellers."""
@@ -204,7 +177,7 @@ class Vocabulary:
         if 2 * max(counts.values(), default=0) <= sum(counts.values()):
             return terms
         others = engine.exclude_sellers(Query.all_query(), [max(counts, key=counts.__getitem__)])
-        displaced = [term for term, count in self._scan_terms(field, prefix, limit, others) if count]
+        displaced = [term for term, count in self.searcher.terms_with_prefix(field, prefix, others, limit) if count]
         return list(dict.fromkeys(terms + displaced))
 
     def get_default_currency(self, own_seller: str) -> str:
@@ -353,7 +326,6 @@ class Vocabulary:
             return []
         terms = self._terms_by_initial.get(word[0])
         if terms is None:
-            require_thread()
             terms = self._count_terms(TITLE, word[0], _MAX_TERMS_PER_INITIAL)
             self._terms_by_initial[word[0]] = terms
         from rapidfuzz import distance, process  # Only needed for typos.

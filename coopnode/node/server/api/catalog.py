@@ -156,13 +156,11 @@ async def respond_from_snapshot(
     etag_suffix: str = "",
     to_json_ld: JsonLdConverter | None = None,
     cacheable: bool = False,
-    is_short_search: bool = False,
 ) -> web.Response:
     """Respond with the payload that `build` reads from a database snapshot, or 304 if the ETag matches.
 
     Set `varies_by_polls` if the payload changes when a poll opens or closes. Set `cacheable` if it depends only on the
-    database. `to_json_ld` converts the payload for clients that prefer JSON-LD. For `is_short_search`, see
-    `NodeRuntime.read_search`.
+    database. `to_json_ld` converts the payload for clients that prefer JSON-LD.
     """
     is_linked = to_json_ld is not None and prefers_type(request, endpoints.JSON_LD, endpoints.JSON)
 
@@ -188,7 +186,7 @@ async def respond_from_snapshot(
             return etag, schemas.to_json(to_json_ld(value)), ""
         return etag, schemas.to_json(value), build_link_header(request, value)
 
-    etag, text, link_header = await (node.read_search(read_snapshot) if is_short_search else node.read(read_snapshot))
+    etag, text, link_header = await node.read(read_snapshot)
     if text is None:
         response = web.Response(status=304)
     else:

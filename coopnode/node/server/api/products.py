@@ -30,7 +30,6 @@ from coopnode.node.server.services import listing_lookup
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.storage import Transaction
 
-MAX_SHORT_SEARCH_CHARS = 50
 _MATCH_NAMES: dict[ProductMatchKind | None, str] = {kind: kind.name.lower() for kind in ProductMatchKind}
 
 
@@ -48,8 +47,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             payload = format_results(catalog, services.search.search(tx, query))
             return payload | {"note": listing_lookup.get_outage_note(node)}
 
-        is_short = len(query.text) <= MAX_SHORT_SEARCH_CHARS and not (query.cursor or query.explain)
-        return await respond(request, build, etag_suffix=_get_hourly_etag_suffix(node), is_short_search=is_short)
+        return await respond(request, build, etag_suffix=_get_hourly_etag_suffix(node))
 
     async def suggest_texts(request: web.Request) -> web.Response:
         """Complete a search text."""

@@ -19,7 +19,6 @@ from dataclasses import dataclass, field
 from itertools import groupby
 from typing import NamedTuple, TypeVar
 
-from coopnode.common.inline_work import check_deadline
 from coopnode.node.storage.rows import build_upsert
 from coopnode.node.storage.trie.chunk_cache import ChunkCache, MissingChunkBodyError, decode_chunk_body
 from coopnode.node.storage.trie.chunk_rows import (
@@ -125,7 +124,6 @@ class CollectionStore:
             body = self._chunk_cache.get(known.ids.get(key_hex[: known.depth], 0))
             if body is not None:
                 return body.get(key)
-        check_deadline()
         # Chunk prefixes do not overlap, so a key can only be in the last chunk that sorts at or before it.
         row = self._db.execute(
             "SELECT /* cached */ id, prefix, recent, size FROM chunks WHERE collection_id = ? AND staged = 0"
