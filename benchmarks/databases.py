@@ -42,9 +42,9 @@ def benchmark_databases(count: int, directory: Path | None = None, workers: int 
 
 def benchmark_raw_queries(server: PostgresServer, count: int) -> Iterator[BenchmarkResult]:
     """Measure a raw chunk read, and a one-word search in PostgreSQL and in tantivy."""
-    from coopnode.modules.hub.postgres import connect, dsn
+    from coopnode.modules.hub.postgres.driver import PostgresDriver
 
-    connection = connect.connect_to_server(dsn.parse_dsn(server.url(Path("bare"))))
+    connection = PostgresDriver(server.url(Path("bare")))
     connection.execute_script(
         "CREATE TABLE body (id bigint PRIMARY KEY, body bytea); ALTER TABLE body ALTER body SET STORAGE EXTERNAL"
     )

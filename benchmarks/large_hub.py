@@ -101,9 +101,9 @@ def _benchmark_replication(
 
 def _time_bare_postgres_insert(server: PostgresServer, rows: list[tuple[bytes, bytes]]) -> float:
     """Return the seconds taken by one durable commit of plain rows in PostgreSQL."""
-    from coopnode.modules.hub.postgres import connect, dsn
+    from coopnode.modules.hub.postgres.driver import PostgresDriver
 
-    connection = connect.connect_to_server(dsn.parse_dsn(server.url(Path("bare"))))
+    connection = PostgresDriver(server.url(Path("bare")))
     connection.execute_script("CREATE TABLE plain (key bytea PRIMARY KEY, value bytea)")
     started = time.perf_counter()
     connection.execute_script("BEGIN")

@@ -59,7 +59,7 @@ OPTIONAL_OR_INDIRECT_LIBRARIES = {
     "async_upnp_client",
     "markupsafe",
     "ortools",
-    "pg8000",
+    "psycopg",
     "requests",
     "stripe",
     "yarl",

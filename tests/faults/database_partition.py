@@ -15,7 +15,7 @@ from contextlib import ExitStack
 from dataclasses import asdict
 from pathlib import Path
 
-from coopnode.modules.hub.postgres.connect import TCP_USER_TIMEOUT_MS
+from coopnode.modules.hub.postgres.driver import TCP_USER_TIMEOUT_MS
 from tests.e2e import namespaces
 from tests.e2e.shop_process import wait_until, write_stock_csv
 from tests.faults.availability import (

@@ -24,7 +24,6 @@ from PIL import Image
 from coopnode.common import config, image_processing
 from coopnode.common.errors import NodeError
 from coopnode.modules.goal_rooms import what_if_tables
-from coopnode.modules.hub.postgres import dsn
 from coopnode.modules.shopping import models as shopping_models
 from coopnode.modules.shopping.match_models import LinePreference
 from coopnode.modules.shopping.parser import parse
@@ -223,14 +222,9 @@ _SETTINGS = (
     b'replica = "scoped"\nreplica_regions = ["46.9,7.4,50"]\n',
     b'email = "a@b.example"\nsmtp_server = "smtp://b.example"\n',
 )
-_DATABASE_URL = b"postgresql://anna:se%40cret@one:5432,[::1]:5433/hub?sslmode=require&connect_timeout=3"
 _BACKUP = json.dumps(
     {"name": "Mill", "member": _MEMBER, "coop": "", "created_at_ms": 2**40, "encrypted": False}
 ).encode()
-
-
-def _parse_database_url(text: str) -> None:
-    dsn.parse_dsn(text, {"HOME": "/nowhere", "PGUSER": "anna"})
 
 
 def _parse_backup_header(case: FuzzCase) -> None:
@@ -363,13 +357,6 @@ INPUT_TARGETS = (
         lambda case: config.load_config(write_scratch_file(case["data"])),
         8 * KIB,
         expected_errors=EXPECTED_ERRORS,
-    ),
-    FuzzTarget(
-        "address of a database",
-        make_seeds(_DATABASE_URL),
-        _wrap_text_parser(_parse_database_url),
-        KIB,
-        expected_errors=(dsn.InvalidDsnError,),
     ),
     FuzzTarget("head of a backup", make_seeds(_BACKUP), _parse_backup_header, 8 * KIB, expected_errors=EXPECTED_ERRORS),
     FuzzTarget("image", _image_seeds, _resize_image, 8 * KIB, expected_errors=EXPECTED_ERRORS),

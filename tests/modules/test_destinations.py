@@ -35,7 +35,7 @@ from tests.support.web_harness import LocalCoop
 SOURCE_DIR = Path(__file__).parents[2] / "coopnode"
 CONNECTS = re.compile(
     r"ClientSession\(|(?<![.\w])(?<!def )open_client\(|post_request\(|aiosmtplib\.send\(|Minio\(|StripeClient\("
-    r"|(create|open)_connection\(|HTTPS?Connection\(|urlopen\(|ClientNetwork\("
+    r"|(create|open)_connection\(|HTTPS?Connection\(|urlopen\(|ClientNetwork\(|psycopg\.connect\("
 )
 CHECKS_SECRET = re.compile(
     r"compare_digest\(|verify_password\(|verify_assertion\(|verify_header\(|\b_hash_\w+\((token|secret)"
@@ -53,7 +53,7 @@ FILES = {
     "modules/feeds/webhooks.py": "feeds",
     "modules/goal_rooms/calendar.py": "goal_rooms",
     "node/runtime/https/acme_client.py": "state",
-    "modules/hub/postgres/connect.py": "state",
+    "modules/hub/postgres/driver.py": "state",
     "modules/punchout/jobs.py": "punchout",
     "modules/stripe/gateway.py": "stripe",
     "node/runtime/backups/own_stores.py": "state",

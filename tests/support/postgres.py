@@ -35,7 +35,7 @@ SETTINGS = {
 
 MAX_SCHEMAS = 40
 """Older schemas are dropped, because each takes several hundred files."""
-MISSING_DRIVER_MESSAGE = "pg8000 is not installed: pip install '.[postgresql]'"
+MISSING_DRIVER_MESSAGE = "psycopg is not installed: pip install '.[postgresql]'"
 
 
 def find_bin_dir() -> Path | None:
@@ -142,9 +142,9 @@ class PostgresServer:
 
     def execute(self, statement: str) -> None:
         """Execute a statement as the superuser."""
-        from coopnode.modules.hub.postgres import connect, dsn
+        from coopnode.modules.hub.postgres.driver import PostgresDriver
 
-        connection = connect.connect_to_server(dsn.parse_dsn(self._base_url))
+        connection = PostgresDriver(self._base_url)
         connection.execute_script(f"SET client_min_messages = error; {statement}")
         connection.close()
 
@@ -234,6 +234,6 @@ def get_server() -> PostgresServer:
         pytest.skip("the hub module is not installed")
     if find_bin_dir() is None:
         pytest.skip("PostgreSQL is not installed: apt install postgresql")
-    if find_spec("pg8000") is None:
+    if find_spec("psycopg") is None:
         pytest.skip(MISSING_DRIVER_MESSAGE)
     return start_server()

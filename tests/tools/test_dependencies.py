@@ -37,7 +37,7 @@ def test_every_extra_for_operators_is_locked() -> None:
         packages = dependencies.read_lock_file(dependencies.ROOT / "requirements" / f"{extra}.lock")
         assert all(package.hashes for package in packages), extra
         pinned = {package.name: package.version for package in packages}
-        for name, minimum in re.findall(r"([\w-]+)>=([\d.]+)", extras[extra]):
+        for name, minimum in re.findall(r"([\w-]+)(?:\[\w+\])?>=([\d.]+)", extras[extra]):
             assert parse_version(pinned[name]) >= parse_version(minimum), extra
 
 

@@ -62,14 +62,14 @@ def migrate(state: CliContext, *, backends: tuple[str, ...], replace: bool) -> N
 
 def _resolve_target(target: str) -> str:
     """Return the value of the `database_url` setting for a migration target."""
-    from coopnode.modules.hub.postgres import dsn
-
     if target == SQLITE:
         return ""
     if target.startswith(_POSTGRES_SCHEMES):
         return target
     if target == POSTGRES and os.environ.get("PGDATABASE"):
-        return dsn.build_dsn_from_environment()
+        from coopnode.modules.hub.postgres.database import build_url_from_environment
+
+        return build_url_from_environment()
     raise InvalidInputError(
         "Invalid target: use a postgresql:// URL, {postgres} if PGDATABASE is set, or {sqlite}.",
         postgres=POSTGRES,

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from pathlib import Path
+from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 
 from coopnode.common import config
-from coopnode.modules.hub.postgres import dsn
 from tests.support import postgres
 from tests.support.cli_runner import VALID_CSV, NodeCli
 
@@ -43,8 +43,8 @@ def test_migrate_to_postgresql_and_back(member: NodeCli, url: str) -> None:
 def test_source_and_target_can_be_given_by_backend_name(
     member: NodeCli, url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    parsed = dsn.parse_dsn(url)
-    pg_env = {"HOST": parsed.hosts[0][0], "USER": parsed.user, "DATABASE": parsed.database, "OPTIONS": parsed.options}
+    parsed = dict(parse_qsl(urlsplit(url).query))
+    pg_env = {"HOST": parsed["host"], "USER": "coopnode", "DATABASE": "postgres", "OPTIONS": parsed["options"]}
     monkeypatch.delenv("PGDATABASE", raising=False)
     assert "if PGDATABASE is set" in member.run_failing("db", "migrate", "sqlite", "postgres")
     with monkeypatch.context() as shell:
@@ -52,7 +52,7 @@ def test_source_and_target_can_be_given_by_backend_name(
             shell.setenv(f"PG{name}", value)
         assert member.invoke("db", "migrate", "sqlite", "postgres").exit_code == 0
         assert "is in postgres" in member.run_failing("db", "migrate", "sqlite", "postgres")
-    assert dsn.parse_dsn(config.load_config(member.home / "config.toml").database_url) == parsed
+    assert "secret" not in config.load_config(member.home / "config.toml").database_url
     assert member.invoke("db", "migrate", "postgres", "sqlite").exit_code == 0
     assert member.list_skus() == ["A1", "B2"]
 

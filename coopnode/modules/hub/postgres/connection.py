@@ -11,10 +11,15 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from coopnode.modules.hub.postgres import connect
-from coopnode.modules.hub.postgres import dsn as postgres_dsn
 from coopnode.modules.hub.postgres.dialect import translate_batch_sql, translate_sql
-from coopnode.modules.hub.postgres.driver import PostgresDriver, PostgresError, encode_columns
+from coopnode.modules.hub.postgres.driver import (
+    INVALID_URL,
+    TLS_UNAVAILABLE,
+    UNTRUSTED_CERTIFICATE,
+    PostgresDriver,
+    PostgresError,
+    list_columns,
+)
 from coopnode.node.storage.database import (
     RejectedValueError,
     StaleDatabaseError,
@@ -22,6 +27,7 @@ from coopnode.node.storage.database import (
     StorageUnavailableError,
     WrappedStorageError,
 )
+from coopnode.node.storage.query_cache import CACHED_SELECT, QueryCache
 
 ADVISORY_LOCK_KEY = 0x636F6F70
 """The writer's advisory lock, one per schema."""
@@ -40,15 +46,6 @@ FETCH_BATCH_ROWS = 2_000
 STATUS_RETRY_DELAY_S = 0.25
 MAX_STATUS_ATTEMPTS = 60
 
-_KEEPALIVE_SQL = (
-    f"SET tcp_keepalives_idle = {connect.KEEPALIVE_IDLE_S}; SET tcp_keepalives_interval = "
-    f"{connect.KEEPALIVE_INTERVAL_S};"
-    f" SET tcp_keepalives_count = {connect.KEEPALIVE_PROBES}; SET tcp_user_timeout = {connect.TCP_USER_TIMEOUT_MS}"
-)
-"""Makes the server detect a dead connection as quickly as we do.
-
-Otherwise it would hold a lost writer's lock for 15 minutes, and a reader's connection slot and snapshot for two hours.
-"""
 _BEGIN_READ_SQL = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"
 
 
@@ -59,6 +56,9 @@ class PostgresConnection:
         self._url = url
         self._driver: PostgresDriver | None = None
         self._has_begun = False
+        self._is_snapshot = False
+        """Whether the latest transaction is read-only."""
+        self._cache = QueryCache()
         self._is_reader = False
         self._synchronous_commit = True
         self._has_lock = False
@@ -85,12 +85,17 @@ class PostgresConnection:
 
         Raises WrappedStorageError.
         """
-        arrays = encode_columns(rows)
+        arrays = list_columns(rows)
         with _translate_errors():
             return self._get_driver().execute(translate_sql(sql), arrays).rows if arrays else []
 
     def execute(self, sql: str, values: Sequence[Any] = ()) -> Any:
-        """Execute one SQLite statement. Raises WrappedStorageError."""
+        """Execute one SQLite statement, unless its result is known. Raises WrappedStorageError."""
+        if sql.startswith(CACHED_SELECT) and self.in_transaction:
+            return self._cache.select(self._send, sql, values)
+        return self._cache.execute(self._send, sql, values)
+
+    def _send(self, sql: str, values: Sequence[Any]) -> Any:
         handler = _EMULATED_STATEMENTS.get(sql)
         with _translate_errors():
             if handler is not None:
@@ -107,13 +112,17 @@ class PostgresConnection:
         batch_sql = translate_batch_sql(sql)
         with _translate_errors():
             driver = self._get_driver()
-            if batch_sql is not None:
-                self.total_changes += driver.execute_batch(batch_sql, rows)
-            else:
-                self.total_changes += sum(driver.execute(translate_sql(sql), row).rowcount for row in rows)
+            try:
+                if batch_sql is not None:
+                    self.total_changes += driver.execute_batch(batch_sql, rows)
+                else:
+                    self.total_changes += sum(driver.execute(translate_sql(sql), row).rowcount for row in rows)
+            finally:  # afterward, because a generator of rows may run queries
+                self._cache.invalidate(sql)
 
     def execute_script(self, sql: str) -> None:
         """Execute native PostgreSQL statements without translation."""
+        self._cache.invalidate("")
         with _translate_errors():
             self._get_driver().execute_script(sql)
 
@@ -157,10 +166,13 @@ class PostgresConnection:
 
     def _begin(self, sql: str) -> None:
         """Begin a transaction, reconnecting if the connection was lost since the previous one."""
+        self._is_snapshot = sql is _BEGIN_READ_SQL
         for is_last_attempt in (self._driver is None, True):
             try:
                 driver = self._get_driver()
-                if sql is not _BEGIN_READ_SQL and not self._has_lock:
+                if not self._has_lock:  # Only the lock rules out writes by others since the last transaction.
+                    self._cache.clear()
+                if not self._is_snapshot and not self._has_lock:
                     self._acquire_writer_lock(driver)
                 driver.execute_script(sql)
                 self._has_begun = True
@@ -207,7 +219,8 @@ class PostgresConnection:
         self._has_begun = False
         if self._driver is not None:
             try:
-                self._driver.execute_script("ROLLBACK")
+                # After a ROLLBACK, psycopg discards all prepared statements.
+                self._driver.execute_script("COMMIT" if self._is_snapshot else "ROLLBACK")
             except PostgresError:
                 self.close()  # Closing also rolls back.
 
@@ -252,12 +265,7 @@ class PostgresConnection:
     def _get_driver(self) -> PostgresDriver:
         """Return the driver, connecting if there is none. Never reconnects within a transaction."""
         if self._driver is None:
-            try:
-                dsn = postgres_dsn.parse_dsn(self._url)
-            except postgres_dsn.InvalidDsnError:
-                raise WrappedStorageError(StorageError(_INVALID_DSN_MESSAGE)) from None
-            self._driver = connect.connect_to_server(dsn)
-            self._driver.execute_script(_KEEPALIVE_SQL)
+            self._driver = PostgresDriver(self._url)
         return self._driver
 
     def _iter_rows(self, sql: str, values: Sequence[Any]) -> Iterator[Any]:
@@ -326,7 +334,7 @@ _STALE_MESSAGE = (
     "The PostgreSQL database is missing recent writes: it was restored from a backup, or a lagging standby "
     "was promoted. The node will restart and fetch the missing data from other members' nodes."
 )
-_INVALID_DSN_MESSAGE = (
+_INVALID_URL_MESSAGE = (
     "The `database_url` setting is not a valid PostgreSQL URI. Expected postgresql://NAME@HOST/DATABASE, optionally "
     "with libpq parameters."
 )
@@ -340,7 +348,6 @@ _TRANSIENT_ERRORS = {
         "automatically."
     ),
     "25006": _READ_ONLY_MESSAGE,
-    connect.WRONG_SERVER_KIND: _READ_ONLY_MESSAGE,
     "40001": "PostgreSQL canceled a query, which can happen on a lagging standby. Try again.",
     "53100": "The PostgreSQL server's disk is full. Free up space there. No data was lost.",
 }
@@ -349,12 +356,13 @@ _AUTH_FAILED_MESSAGE = (
 )
 _PERMANENT_ERRORS = {
     "55P03": "Another node is writing to this PostgreSQL database. Stop it first, or give each node its own schema.",
-    **dict.fromkeys(("28P01", "28000", connect.AUTH_FAILED), _AUTH_FAILED_MESSAGE),
-    connect.TLS_UNAVAILABLE: (
+    "28000": _AUTH_FAILED_MESSAGE,
+    INVALID_URL: _INVALID_URL_MESSAGE,
+    TLS_UNAVAILABLE: (
         "The PostgreSQL server does not support TLS, but `sslmode` in the `database_url` setting requires it. "
         "Enable TLS on the server."
     ),
-    connect.UNTRUSTED_CERTIFICATE: (
+    UNTRUSTED_CERTIFICATE: (
         "The PostgreSQL server's certificate is not trusted. Add its CA certificate to the `database_url` setting "
         "with `sslrootcert=FILE`."
     ),

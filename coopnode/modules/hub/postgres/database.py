@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import cast
+from urllib.parse import quote, urlencode
 
 from coopnode import __version__
 from coopnode.modules.hub.postgres.dialect import GAPLESS_SEQ_TABLE, PRELUDE_SQL
@@ -29,6 +30,7 @@ from coopnode.node.storage.trie.chunk_cache import ChunkCache
 
 try:
     from coopnode.modules.hub.postgres.connection import PostgresConnection
+    from coopnode.modules.hub.postgres.driver import read_environment_params
 except ImportError as error:
     raise StorageError(
         "The `database_url` setting points to PostgreSQL, but the driver is not installed. Run: pip install "
@@ -111,6 +113,13 @@ class ReadOnlyPostgresDatabase(PostgresDatabase):
             return cast(PostgresConnection, self._writer.connection).wait_for_change(seconds)
         except WrappedStorageError as error:
             raise error.storage_error from error
+
+
+def build_url_from_environment() -> str:
+    """Return a URL equivalent to the PG* environment variables, without the password."""
+    params = read_environment_params()
+    params.pop("password", None)
+    return "postgresql://?" + urlencode(params, quote_via=quote)
 
 
 def open_reader_database(path: Path, url: str) -> ReadOnlyPostgresDatabase:

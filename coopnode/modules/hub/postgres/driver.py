@@ -1,26 +1,62 @@
-"""Thin wrapper around one pg8000 connection, with prepared statements and sqlite3-style values.
+"""One psycopg connection that takes and returns values as sqlite3 does.
 
-It never connects or reconnects by itself. If a response is not read completely, the connection is closed, so that the
-response cannot be mistaken for that of a later query.
+libpq reads the URL, the PG* variables and the password file, chooses a server, and handles TLS and authentication.
 """
 
 from __future__ import annotations
 
-import select
+import os
+import re
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from itertools import count
-from socket import socket
-from typing import Any, BinaryIO
+from typing import Any
+from urllib.parse import quote
 
-from pg8000 import native
-from pg8000.core import FLUSH_MSG
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
+from psycopg.types.numeric import Int8Dumper, IntLoader
+from psycopg.types.string import StrDumper
+
+from coopnode.node.storage.query_cache import FetchedRows
 
 MAX_PREPARED_STATEMENTS = 500
-"""Size of the LRU cache of server-side prepared statements."""
 BATCH_BYTES = 1_000_000
 """Approximate payload size of one batch statement."""
-ResultRow = tuple[Any, ...]
+CONNECT_TIMEOUT_S = 10
+
+# TCP keepalive settings that detect a dead server within a minute.
+KEEPALIVE_IDLE_S = 30
+KEEPALIVE_INTERVAL_S = 5
+KEEPALIVE_PROBES = 3
+
+TCP_USER_TIMEOUT_MS = 30_000
+"""How long sent data may remain unacknowledged."""
+_KEEPALIVE_SQL = (
+    f"SET tcp_keepalives_idle = {KEEPALIVE_IDLE_S}; SET tcp_keepalives_interval = {KEEPALIVE_INTERVAL_S};"
+    f" SET tcp_keepalives_count = {KEEPALIVE_PROBES}; SET tcp_user_timeout = {TCP_USER_TIMEOUT_MS}"
+)
+"""Makes the server detect a dead connection as quickly as we do.
+
+Otherwise it would hold a lost writer's lock for 15 minutes, and a reader's connection slot and snapshot for two hours.
+"""
+
+# Error codes for connection failures that have no SQLSTATE.
+INVALID_URL = "url"
+TLS_UNAVAILABLE = "tls"
+UNTRUSTED_CERTIFICATE = "certificate"
+
+_CODES_BY_PATTERN = {
+    r"invalid \w+ value|invalid port number|could not match \d+ port": INVALID_URL,
+    r'authentication failed|no password supplied|pg_hba\.conf|role ".*" (does not exist|is not permitted)': "28000",
+    r'database ".*" does not exist': "3D000",
+    r"permission denied for database": "42501",
+    r"does not support SSL": TLS_UNAVAILABLE,
+    r"certificate verify failed|(root|server) certificate": UNTRUSTED_CERTIFICATE,
+    r"too many (clients|connections)|connection slots": "53300",
+    r"read-only|hot standby mode": "25006",
+}
+"""libpq reports a failure to connect only as text. Any other text counts as a server that may come back."""
 
 
 class PostgresError(Exception):
@@ -31,24 +67,13 @@ class PostgresError(Exception):
         self.code = code
 
 
-class StatementResult:
+class StatementResult(FetchedRows):
     """The rows or affected row count of a statement, with the interface of a sqlite3 cursor."""
 
-    def __init__(self, rows: Iterable[Sequence[Any]] | None, rowcount: int) -> None:
-        self.rows: list[ResultRow] = list(map(tuple, rows or ()))
-        self.rowcount = max(rowcount, 0)
-        self._remaining = iter(self.rows)
-
-    def __iter__(self) -> Iterator[ResultRow]:
-        return self._remaining
-
-    def fetchone(self) -> ResultRow | None:
-        """Return the next row, or None after the last."""
-        return next(self._remaining, None)
-
-    def fetchall(self) -> list[ResultRow]:
-        """Return all remaining rows."""
-        return list(self._remaining)
+    def __init__(self, cursor: psycopg.Cursor) -> None:
+        self.rows = [] if cursor.rownumber is None else cursor.fetchall()
+        self.rowcount = max(cursor.rowcount, 0)
+        super().__init__(self.rows)
 
     @property
     def lastrowid(self) -> int:
@@ -56,152 +81,122 @@ class StatementResult:
         return int(self.rows[0][0])
 
 
-class _StreamWithoutFlush:
-    """Drops the Flush messages that pg8000 puts between the parts of a statement, although a Sync always follows.
-
-    Each makes the server send a packet and wake this process: three times per statement instead of once.
-    """
-
-    def __init__(self, stream: BinaryIO) -> None:
-        self._write = stream.write
-        self.read = stream.read
-        self.flush = stream.flush
-        self.close = stream.close
-
-    def write(self, message: bytes) -> None:
-        if message is not FLUSH_MSG:
-            self._write(message)
-
-
 class PostgresDriver:
-    """An authenticated pg8000 connection and its socket."""
+    """An open connection. It never reconnects, and every method but `close` raises PostgresError."""
 
-    def __init__(self, connection: native.Connection, sock: socket) -> None:
-        self._connection = connection
-        self._socket = sock
-        connection._sock = _StreamWithoutFlush(connection._sock)
-        connection.register_in_adapter(native.NUMERIC, int)  # sum() returns NUMERIC, and all our sums are integers.
-        self._prepared: dict[tuple[str, tuple[int, ...]], tuple[Any, ...]] = {}
+    def __init__(self, url: str) -> None:
+        """Connect to the first suitable server of *url*."""
+        self._connection = _connect(url)
+        self._connection.prepared_max = MAX_PREPARED_STATEMENTS
+        adapters = self._connection.adapters
+        adapters.register_dumper(int, Int8Dumper)  # psycopg would pick the smallest type, in which sums overflow.
+        adapters.register_dumper(str, StrDumper)
+        adapters.register_loader("numeric", IntLoader)  # sum() returns NUMERIC, and all our sums are integers.
+        self._cursor = psycopg.RawCursor(self._connection)
         self._cursor_ids = count()
-        self.is_closed = False
+        self.execute_script(_KEEPALIVE_SQL)
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether the connection was closed or is known to be lost."""
+        return self._connection.closed
 
     def execute(self, sql: str, values: Sequence[Any] = ()) -> StatementResult:
-        """Execute one statement with $1, $2, ... placeholders. Raises PostgresError."""
-        key = sql, tuple(map(_get_type_oid, values))
-        with self._translate_errors():
-            prepared = self._prepared.pop(key, None)
-            if prepared is None:
-                if len(self._prepared) >= MAX_PREPARED_STATEMENTS:
-                    self._connection.close_prepared_statement(self._prepared.pop(next(iter(self._prepared)))[0])
-                prepared = self._connection.prepare_statement(*key)
-            self._prepared[key] = prepared
-            name, columns, decoders = prepared
-            result = self._connection.execute_named(name, list(map(_encode_value, values)), columns, decoders, sql)
-        return StatementResult(result.rows, result.row_count)
+        """Execute one statement with $1, $2, ... placeholders. A list is passed as an array."""
+        with _translate_errors():
+            return StatementResult(self._cursor.execute(sql.encode(), list(map(_convert_value, values))))
 
     def execute_batch(self, sql: str, rows: Iterable[Sequence[Any]]) -> int:
-        """Execute a statement that takes one array per column, and return the affected row count.
-
-        Raises PostgresError.
-        """
+        """Execute a statement that takes one array per column, and return the affected row count."""
         changed = 0
         size = 0
-        batch: list[list[str]] = []
+        batch = []
         for row in rows:
-            batch.append(list(map(_encode_array_element, row)))
-            size += sum(map(len, batch[-1]))
+            batch.append(row)
+            size += sum(value.__sizeof__() for value in row)
             if size >= BATCH_BYTES:
-                changed += self.execute(sql, _join_columns(batch)).rowcount
+                changed += self.execute(sql, list_columns(batch)).rowcount
                 batch = []
                 size = 0
-        return changed + (self.execute(sql, _join_columns(batch)).rowcount if batch else 0)
+        return changed + (self.execute(sql, list_columns(batch)).rowcount if batch else 0)
 
-    def iter_rows(self, sql: str, values: Sequence[Any], batch_size: int) -> Iterator[ResultRow]:
+    def iter_rows(self, sql: str, values: Sequence[Any], batch_size: int) -> Iterator[tuple[Any, ...]]:
         """Yield the rows of a large result through a server-side cursor. Requires an open transaction."""
         name = f"many_{next(self._cursor_ids)}"  # The cursor is closed with the transaction.
-        with self._translate_errors():
-            declare_sql = f"DECLARE {name} NO SCROLL CURSOR FOR {sql}"
-            self._connection.execute_unnamed(
-                declare_sql, list(map(_encode_value, values)), tuple(map(_get_type_oid, values))
-            )
+        self.execute(f"DECLARE {name} NO SCROLL CURSOR FOR {sql}", values)
         while rows := self.execute_script(f"FETCH {batch_size} FROM {name}").rows:
             yield from rows
 
     def execute_script(self, sql: str) -> StatementResult:
-        """Execute statements without parameters. Raises PostgresError."""
-        with self._translate_errors():
-            return StatementResult(self._connection.run(sql), self._connection.row_count)
+        """Execute statements without parameters, and return the result of the first."""
+        with _translate_errors():
+            return StatementResult(self._cursor.execute(sql.encode(), prepare=False))
 
     def wait_for_notification(self, seconds: float) -> bool:
-        """Wait for a NOTIFY and return whether one arrived. Raises PostgresError."""
-        notifications = self._connection.notifications
-        poller = select.poll()  # select() supports only descriptors below 1,024.
-        poller.register(self._socket, select.POLLIN)
-        if not notifications and poller.poll(seconds * 1_000):
-            self.execute_script("SELECT")  # pg8000 processes notifications only while reading a response.
-        was_notified = bool(notifications)
-        notifications.clear()
-        return was_notified
+        """Wait for a NOTIFY and return whether one arrived."""
+        with _translate_errors():
+            return bool(list(self._connection.notifies(timeout=seconds, stop_after=1)))
 
     def close(self) -> None:
         """Close the connection. The server rolls back any open transaction."""
-        if not self.is_closed:
-            self.is_closed = True
-            with suppress(native.InterfaceError, OSError):  # Already disconnected.
-                self._connection.close()
-
-    @contextmanager
-    def _translate_errors(self) -> Iterator[None]:
-        try:
-            yield
-        except native.DatabaseError as error:
-            raise wrap_server_error(error) from error
-        except BaseException as error:
-            self.close()
-            if isinstance(error, (native.InterfaceError, OSError)):
-                raise PostgresError(f"connection lost: {error}") from error
-            raise
+        self._connection.close()
 
 
-def wrap_server_error(error: native.DatabaseError) -> PostgresError:
-    """Convert a pg8000 server error to a `PostgresError`."""
-    fields = error.args[0]
-    return PostgresError(fields.get("M", ""), fields.get("C", ""))
+def list_columns(rows: Iterable[Sequence[Any]]) -> list[list[Any]]:
+    """Return one list per column. The result is empty if there are no rows."""
+    return list(map(list, zip(*rows, strict=True)))
 
 
-def _get_type_oid(value: Any) -> int:
-    """Return the type OID for a parameter, or 0 to let the server infer it."""
-    if value is None:
-        return 0
-    if isinstance(value, int):  # Booleans are stored as integers.
-        return int(native.BIGINT)
-    if isinstance(value, str):
-        return int(native.TEXT)
-    return int(native.FLOAT if isinstance(value, float) else native.BYTES)
+def read_environment_params() -> dict[str, str]:
+    """Return the connection parameters that PG* environment variables set."""
+    return {
+        option.keyword.decode(): value
+        for option in psycopg.pq.Conninfo.get_defaults()
+        if option.envvar and (value := os.environ.get(option.envvar.decode()))
+    }
 
 
-def _encode_value(value: Any) -> str | None:
-    """Encode a value in PostgreSQL's text format."""
-    if value is None:
-        return None
+def _connect(url: str) -> psycopg.Connection:
+    defaults: dict[str, Any] = {
+        "fallback_application_name": "coopnode",
+        "connect_timeout": os.environ.get("PGCONNECT_TIMEOUT") or CONNECT_TIMEOUT_S,
+        "keepalives_idle": KEEPALIVE_IDLE_S,
+        "keepalives_interval": KEEPALIVE_INTERVAL_S,
+        "keepalives_count": KEEPALIVE_PROBES,
+        "tcp_user_timeout": TCP_USER_TIMEOUT_MS,
+    }
+    try:
+        params: dict[str, Any] = defaults | conninfo_to_dict(_escape_url(url), client_encoding="UTF8")
+        return psycopg.connect(autocommit=True, **params)
+    except (psycopg.ProgrammingError, UnicodeError):
+        raise PostgresError("invalid URL", INVALID_URL) from None  # libpq's message may quote the password.
+    except psycopg.Error as error:
+        code = next((code for pattern, code in _CODES_BY_PATTERN.items() if re.search(pattern, str(error))), "")
+        raise PostgresError(str(error), code) from error
+
+
+def _escape_url(url: str) -> str:
+    """Escape what release 0.3 accepted but libpq does not: spaces, `@` in the login, and `=` in a parameter."""
+    url = re.sub(r" |@(?=[^/?]*@)", lambda match: quote(match[0]), url)
+    address, separator, query = url.partition("?")
+    return address + separator + re.sub(r"(?<==)[^&]+", lambda match: quote(match[0], safe="%"), query)
+
+
+@contextmanager
+def _translate_errors() -> Iterator[None]:
+    try:
+        yield
+    except psycopg.DataError as error:  # It has no SQLSTATE if psycopg itself rejects the value.
+        raise PostgresError(error.diag.message_primary or str(error), error.sqlstate or "22000") from error
+    except psycopg.Error as error:
+        raise PostgresError(error.diag.message_primary or str(error), error.sqlstate or "") from error
+
+
+def _convert_value(value: Any) -> Any:
     if isinstance(value, str):
         return value.replace("\0", "\ufffd")  # PostgreSQL cannot store NUL in text.
-    if isinstance(value, (int, float)):
-        return repr(value + 0)  # Converts a boolean to an integer.
-    return "\\x" + bytes(value).hex()
-
-
-def _encode_array_element(value: Any) -> str:
-    """Encode a value as an array element."""
-    text = _encode_value(value)
-    return "NULL" if text is None else '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
-
-
-def encode_columns(rows: Iterable[Sequence[Any]]) -> list[str]:
-    """Encode rows as one array literal per column. Returns an empty list if there are no rows."""
-    return _join_columns([list(map(_encode_array_element, row)) for row in rows])
-
-
-def _join_columns(rows: list[list[str]]) -> list[str]:
-    """Return one array literal per column of encoded rows."""
-    return ["{" + ",".join(column) + "}" for column in zip(*rows, strict=True)]
+    if isinstance(value, int):
+        return int(value)  # Booleans are stored as integers.
+    if isinstance(value, list):
+        return list(map(_convert_value, value))
+    return value

@@ -16,8 +16,12 @@ from coopnode.node.storage import StorageError
 from tests.support import postgres
 
 try:
-    from coopnode.modules.hub.postgres import connect, dsn
-    from coopnode.modules.hub.postgres.driver import PostgresError
+    from coopnode.modules.hub.postgres.driver import (
+        TLS_UNAVAILABLE,
+        UNTRUSTED_CERTIFICATE,
+        PostgresDriver,
+        PostgresError,
+    )
 except (ImportError, StorageError):
     pytest.skip(postgres.MISSING_DRIVER_MESSAGE, allow_module_level=True)
 
@@ -46,11 +50,11 @@ def test_connection_honors_auth_and_tls_options(tmp_path: Path) -> None:
     for name in ("server", "stranger"):
         write_certificate(host, tmp_path / name)
     server.listen(tmp_path / "server.crt", tmp_path / "server.key")
-    admin = connect.connect_to_server(dsn.parse_dsn(server.url(tmp_path)))
+    admin = PostgresDriver(server.url(tmp_path))
     for kind in ("scram-sha-256", "md5"):
-        admin.execute_script(f"SET password_encryption = '{kind}'; CREATE ROLE \"{kind}\" LOGIN PASSWORD 'Straße:1'")
+        admin.execute_script(f"SET password_encryption = '{kind}'; CREATE ROLE \"{kind}\" LOGIN PASSWORD 'Straße:@1'")
     passwords = tmp_path / "passwords"
-    passwords.write_text(f"{host}:*:*:*:Straße\\:1\n")
+    passwords.write_text(f"{host}:*:*:*:Straße\\:@1\n")
     passwords.chmod(0o600)
 
     def try_connect(user: str, **overrides: str) -> str:
@@ -62,9 +66,7 @@ def test_connection_honors_auth_and_tls_options(tmp_path: Path) -> None:
         } | overrides
         query = "&".join(f"{name}={value}" for name, value in options.items())
         try:
-            connection = connect.connect_to_server(
-                dsn.parse_dsn(f"postgresql://{user}@127.0.0.1:9,{host}/postgres?{query}", {})
-            )
+            connection = PostgresDriver(f"postgresql://{user}@127.0.0.1:9,{host}/postgres?{query}")
         except PostgresError as error:
             return error.code
         ((is_encrypted,),) = connection.execute("SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()")
@@ -73,14 +75,14 @@ def test_connection_honors_auth_and_tls_options(tmp_path: Path) -> None:
 
     for user in ("scram-sha-256", "md5"):
         assert try_connect(user, target_session_attrs="read-write") == "encrypted: True"
-        assert try_connect(user, password="wrong") == "28P01"
-        assert try_connect(user, passfile="/nowhere") == "28P01"
-    assert try_connect("scram-sha-256", password="%07") == connect.AUTH_FAILED, (
-        "control characters are not allowed in passwords"
+        assert try_connect(user, password="wrong") == "28000"
+        assert try_connect(user, passfile="/nowhere") == "28000"
+    assert try_connect("md5:Straße:@1", passfile="/nowhere", options="-c search_path=hub") == "encrypted: True", (
+        "release 0.3 accepted these characters unescaped"
     )
     assert try_connect("md5", sslmode="disable") == "encrypted: False"
-    assert try_connect("md5", sslrootcert=f"{tmp_path}/stranger.crt") == connect.UNTRUSTED_CERTIFICATE
-    assert try_connect("md5", target_session_attrs="standby") == connect.WRONG_SERVER_KIND
+    assert try_connect("md5", sslrootcert=f"{tmp_path}/stranger.crt") == UNTRUSTED_CERTIFICATE
+    assert try_connect("md5", target_session_attrs="standby") == "25006"
     assert try_connect("md5", target_session_attrs="prefer-standby") == "encrypted: True"
     assert try_connect("md5", sslmode="prefer") == "encrypted: True"
     admin.execute_script("ALTER SYSTEM SET ssl = off")
@@ -88,8 +90,8 @@ def test_connection_honors_auth_and_tls_options(tmp_path: Path) -> None:
     server.stop("fast")
     server.start()
     assert try_connect("md5", sslmode="prefer") == "encrypted: False"
-    assert try_connect("md5", sslmode="require") == connect.TLS_UNAVAILABLE
-    admin = connect.connect_to_server(dsn.parse_dsn(server.url(tmp_path)))
+    assert try_connect("md5", sslmode="require") == TLS_UNAVAILABLE
+    admin = PostgresDriver(server.url(tmp_path))
     admin.execute_script("ALTER SYSTEM RESET ssl")
     admin.execute_script('DROP ROLE "scram-sha-256"; DROP ROLE md5')
     admin.close()

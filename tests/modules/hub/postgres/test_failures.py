@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 
-from coopnode.modules.hub.postgres import dsn
 from coopnode.node.storage import (
     Database,
     RejectedValueError,
@@ -23,7 +22,7 @@ from coopnode.node.storage.integrity import check_version
 from tests.support import postgres
 
 try:
-    from coopnode.modules.hub.postgres import connect, database
+    from coopnode.modules.hub.postgres import database, driver
     from coopnode.modules.hub.postgres.connection import translate_postgres_error
     from coopnode.modules.hub.postgres.driver import PostgresDriver, PostgresError, StatementResult
 except (ImportError, StorageError):
@@ -132,7 +131,7 @@ def test_restored_database_is_detected(tmp_path: Path, store: Database, lost: st
     store.close()
     store = postgres.get_server().open_database(tmp_path / "hub")
     store.write(_increment)
-    connection = connect.connect_to_server(dsn.parse_dsn(postgres.get_server().url(tmp_path / "hub")))
+    connection = PostgresDriver(postgres.get_server().url(tmp_path / "hub"))
     connection.execute_script(
         f"UPDATE sqlite_sequence SET seq = seq - 1 WHERE name = '{lost}'"
     )  # Simulates a lagging standby.
@@ -228,9 +227,12 @@ def test_missing_database_or_server_is_reported(tmp_path: Path) -> None:
         open_database(tmp_path / "hub", "postgresql://coopnode@127.0.0.1:9/hub")
 
 
-def test_invalid_uri_error_does_not_leak_password(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    "rest", ["sec%ret@/hub", "secret@127.0.0.1:a/hub", "secret@/hub?color=red", "secret@/hub?sslmode=maybe"]
+)
+def test_invalid_uri_error_does_not_leak_password(tmp_path: Path, rest: str) -> None:
     with pytest.raises(StorageError, match="is not a valid PostgreSQL URI") as caught:
-        open_database(tmp_path / "hub", "postgresql://coopnode:sec%ret@db.example/hub")
+        open_database(tmp_path / "hub", f"postgresql://coopnode:{rest}")
     assert "sec" not in str(caught.value)
 
 
@@ -238,8 +240,8 @@ def test_invalid_uri_error_does_not_leak_password(tmp_path: Path) -> None:
     ("code", "sentence"),
     [
         ("53300", "has no free connections"),
-        ("28P01", "Check the user name and password"),
-        (connect.UNTRUSTED_CERTIFICATE, "server's certificate is not trusted"),
+        ("28000", "Check the user name and password"),
+        (driver.UNTRUSTED_CERTIFICATE, "server's certificate is not trusted"),
         ("57P03", "is not responding"),
         ("", "is not responding"),
     ],
@@ -288,3 +290,27 @@ def test_remote_reader_is_notified_of_commits(tmp_path: Path, store: Database) -
     postgres.get_server().start()
     assert reader.wait_for_change(0), "a reconnect covers commits during the outage"
     reader.close()
+
+
+def test_cached_queries_follow_savepoints_batches_and_reconnections(tmp_path: Path, store: Database) -> None:
+    def change_and_undo(tx: Transaction) -> None:
+        assert _increment(tx) == 1
+        tx.begin_savepoint()
+        tx.connection.executemany("DELETE FROM meta WHERE name = ?", [("count",)])
+        assert tx.meta.get_int("count") == 0
+        tx.end_savepoint(roll_back=True)
+        assert tx.meta.get_int("count") == 1
+
+    store.write(change_and_undo)
+    pid = store.write(lambda tx: tx.connection.execute("SELECT pg_backend_pid()").fetchone()[0])
+    other = PostgresDriver(postgres.get_server().url(tmp_path / "hub"))
+    # As if a crash of the server had undone an asynchronous commit, which no counter reveals.
+    other.execute_script(f"DELETE FROM meta WHERE name = 'count'; SELECT pg_terminate_backend({pid})")
+    other.close()
+    assert store.write(_increment) == 1
+
+
+def test_reader_keeps_its_prepared_statements(store: Database) -> None:
+    for _ in range(10):
+        _read_count(store)
+    assert store.read(lambda tx: tx.connection.execute("SELECT name FROM pg_prepared_statements").fetchall())

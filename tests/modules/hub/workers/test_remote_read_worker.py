@@ -26,7 +26,7 @@ from tests.support.rpc import rpc
 from tests.support.web_harness import LocalCoop, MemberNode, listing_record, running_node, stock_record, wait_until
 
 try:
-    from coopnode.modules.hub.postgres import connect, dsn
+    from coopnode.modules.hub.postgres.driver import PostgresDriver
     from coopnode.modules.hub.workers.remote_read_worker import RemoteWorker, serve
 except (ImportError, StorageError):
     pytest.skip(postgres.MISSING_DRIVER_MESSAGE, allow_module_level=True)
@@ -48,7 +48,7 @@ def anna(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> MemberNode:
 def create_reader_role(store: str) -> str:
     """Create the workers' read-only role with the SQL from the documentation and return its database URL."""
     (statements,) = re.findall(r"```sql\n(CREATE ROLE.*?)```", DOCS.read_text("utf-8"), re.DOTALL)
-    connection = connect.connect_to_server(dsn.parse_dsn(store))
+    connection = PostgresDriver(store)
     schema = connection.execute("SELECT current_schema()").rows[0][0]
     connection.execute_script(f"DROP ROLE IF EXISTS reader; {statements}; GRANT USAGE ON SCHEMA {schema} TO reader")
     connection.close()
