@@ -64,7 +64,8 @@ class GossipBroadcaster:
 
     def next_message(self, connection: PeerConnection) -> WireMessage | None:
         """Return the next message to send on *connection*, if any."""
-        return self._broadcast.pop_message(connection, self._env.monotonic_ms())
+        now_ms = self._env.monotonic_ms()
+        return self._broadcast.pop_message(connection, now_ms, accepts_deltas=connection.accepts_deltas)
 
     # Items
 

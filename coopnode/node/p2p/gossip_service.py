@@ -20,7 +20,8 @@ from coopnode.node.p2p.broadcast import GossipBroadcaster
 from coopnode.node.p2p.chain_comparison import is_on_other_chain
 from coopnode.node.p2p.connection import NoResponseError, PeerConnection, PeerEvent
 from coopnode.node.p2p.duplicate_nodes import DuplicateNodeDetector
-from coopnode.node.p2p.host import IncomingItem, PeerHost
+from coopnode.node.p2p.host import IncomingItem, PeerHost, PushedDeltas
+from coopnode.node.p2p.ingest_queue import has_only_remote_heads
 from coopnode.node.p2p.peer_bans import PeerBanList
 from coopnode.node.p2p.quota_throttle import QuotaThrottle
 from coopnode.node.p2p.reachability.dial_back import DialBackService
@@ -50,6 +51,8 @@ from coopnode.protocol.p2p.overlay import OverlayConnection, can_accept_connecti
 log = logging.getLogger(__name__)
 RequestHandler = Callable[[PeerConnection, Any], Awaitable[messages.PeerResponse]]
 
+MAX_WAITING_HEADS = 200
+"""A connection is not read while more of its heads wait for their commit."""
 VISIT_IDLE_TIMEOUT_S = 1.0
 """A visit (a connection for a single exchange) ends once the peer has sent no request for this long."""
 
@@ -263,9 +266,12 @@ class GossipService:
                 self._spawn(self._on_status(connection, message), "status")
             # Catch-up covers what a new member pushes too early.
             case messages.PushMessage() if self._is_member(connection):
-                await self._ingest_received(
-                    connection, ReceivedItems(message.identities, message.statements, message.heads), pushed=True
-                )
+                await self._on_push(connection, ReceivedItems(message.identities, message.statements, message.heads))
+            case messages.DeltaPushMessage():
+                connection.accepts_deltas = True
+                if self._is_member(connection):
+                    deltas = dict(message.updates)
+                    await self._on_push(connection, ReceivedItems(heads=list(deltas)), deltas)
             case messages.HaveMessage() | messages.GraftMessage() | messages.PruneMessage():
                 self.broadcaster.handle_control_message(connection, message)
             case _ if isinstance(message, messages.PeerRequest):
@@ -307,6 +313,7 @@ class GossipService:
             if connection.is_visit:
                 connection.send(messages.PruneMessage())
             else:
+                connection.send(messages.DeltaPushMessage([]))
                 self.broadcaster.add(connection)
             connection.admitted.set()
             if connection.origin is not None:
@@ -433,7 +440,11 @@ class GossipService:
             return
         try:
             async with self.request_limiter.acquire(connection):
-                connection.send(await self._host.read(handle_request, request))
+                response = await self._host.read(handle_request, request)
+                if isinstance(response, messages.ChangesResponse | messages.ReconcileResponse):
+                    # The peer keeps the cursor. If a power failure undid it, that would look like a restored backup.
+                    await self._host.make_durable()
+                connection.send(response)
         except QueueFullError as error:
             connection.send(messages.BusyMessage(request.request, error.retry_ms))
             return
@@ -444,10 +455,36 @@ class GossipService:
 
     # Items
 
-    async def _ingest_received(
-        self, connection: PeerConnection, received: ReceivedItems, *, pushed: bool = False
+    async def _on_push(
+        self, connection: PeerConnection, received: ReceivedItems, deltas: PushedDeltas | None = None
     ) -> None:
-        """Validate and store new gossip in dependency order: key changes, other signed statements, catalog versions."""
+        """Ingest pushed items. Heads do not hold up the connection, so that the next ones can share their commit."""
+        incoming = await self._select_new_items(connection, received, pushed=True)
+        if not incoming:
+            return
+
+        async def ingest() -> None:
+            connection.waiting_head_count += len(received.heads)
+            try:
+                await self._ingest_new_items(connection, incoming, pushed=True, deltas=deltas)
+            finally:
+                connection.waiting_head_count -= len(received.heads)
+
+        has_room = connection.waiting_head_count + len(received.heads) <= MAX_WAITING_HEADS
+        if has_room and has_only_remote_heads(incoming, self._context.member_id):
+            self._spawn(ingest(), "ingest heads")
+        else:
+            await ingest()
+
+    async def _ingest_received(self, connection: PeerConnection, received: ReceivedItems) -> None:
+        """Validate and store items that the peer has sent in a status or a response."""
+        if incoming := await self._select_new_items(connection, received, pushed=False):
+            await self._ingest_new_items(connection, incoming, pushed=False)
+
+    async def _select_new_items(
+        self, connection: PeerConnection, received: ReceivedItems, *, pushed: bool
+    ) -> list[IncomingItem]:
+        """Return the unseen items in dependency order: key changes, other signed statements, catalog versions."""
         received = await self._throttle.admit(connection, received, pushed=pushed)
         incoming: list[IncomingItem] = []
         for kind, batch in (
@@ -457,9 +494,17 @@ class GossipService:
         ):
             pushed_by = connection if pushed else None
             incoming.extend((kind, data) for data in batch if not self.broadcaster.has_seen(data, pushed_by))
-        if not incoming:
-            return
-        results = await self._host.ingest_items(incoming, connection, pushed=pushed)
+        return incoming
+
+    async def _ingest_new_items(
+        self,
+        connection: PeerConnection,
+        incoming: list[IncomingItem],
+        *,
+        pushed: bool,
+        deltas: PushedDeltas | None = None,
+    ) -> None:
+        results = await self._host.ingest_items(incoming, connection, pushed=pushed, deltas=deltas)
         for (kind, data), result in zip(incoming, results, strict=True):
             if result.status in (IngestStatus.ACCEPTED, IngestStatus.KNOWN):
                 self.broadcaster.record_result(get_object_id(data), result, connection if pushed else None)

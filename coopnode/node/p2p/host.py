@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Protocol
 from msgspec import Struct
 
 from coopnode.node.state.host import NodeHost
-from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.p2p.items import DeflatedDelta, ItemKind
 
 if TYPE_CHECKING:
     from coopnode.common.replica_config import ReplicaScope
@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 
 
 IncomingItem = tuple[ItemKind, bytes]
+PushedDeltas = Mapping[bytes, DeflatedDelta]
+"""Unverified changes by the encoded head with which they arrived."""
 
 
 class StreamSyncResult(Struct, frozen=True):
@@ -47,9 +49,22 @@ class PeerHost(NodeHost, Protocol):
     # Gossip
 
     async def ingest_items(
-        self, items: Sequence[IncomingItem], source: PeerConnection | None, *, pushed: bool = False
+        self,
+        items: Sequence[IncomingItem],
+        source: PeerConnection | None,
+        *,
+        pushed: bool = False,
+        deltas: PushedDeltas | None = None,
     ) -> list[IngestResult]:
-        """Validate and durably store gossip items, batched with concurrent arrivals, and relay the new ones."""
+        """Validate and store gossip items, batched with concurrent arrivals, and relay the new ones."""
+
+    async def run_post_commit(
+        self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool = False
+    ) -> None:
+        """Run the follow-up work of a committed transaction."""
+
+    async def make_durable(self) -> None:
+        """Return once everything committed so far would survive a power failure."""
 
     def relay_items(self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool) -> None:
         """Broadcast gossip items and schedule a sync for new catalog versions."""

@@ -330,10 +330,9 @@ class QuotaThrottle:
             await self._ingest_newest_head(heads_by_connection)
         wait_ms = 0
         for slot, delayed in list(state.delayed_heads.items()):
-            if delayed.head:
-                cost = self._get_head_cost(delayed.head, skipped_heads=skipped_heads)
-                if wait_ms := state.account.try_consume(now_ms, cost):
-                    break
+            cost = self._get_head_cost(catalog_head.decode_head(delayed.item.data), skipped_heads=skipped_heads)
+            if wait_ms := state.account.try_consume(now_ms, cost):
+                break
             del state.delayed_heads[slot]
             post_commit = PostCommit([delayed.item], heads=[delayed.head] if delayed.head else [])
             self._host.relay_items(post_commit, delayed.source, pushed=delayed.pushed)

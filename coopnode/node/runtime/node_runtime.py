@@ -18,8 +18,6 @@ from contextvars import copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 
-from msgspec import Struct
-
 from coopnode.common.config import HTTPS_AUTO
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.common.rpc import RpcRequest, get_operation_name
@@ -39,7 +37,8 @@ from coopnode.node.p2p.connection import PeerConnection
 from coopnode.node.p2p.cut_off import CutOffMonitor
 from coopnode.node.p2p.dialer import PeerDialer, record_dial_results
 from coopnode.node.p2p.gossip_service import GossipService
-from coopnode.node.p2p.host import IncomingItem, StreamSyncResult
+from coopnode.node.p2p.host import IncomingItem, PushedDeltas, StreamSyncResult
+from coopnode.node.p2p.ingest_queue import IngestQueue
 from coopnode.node.p2p.join import poll_for_admission
 from coopnode.node.p2p.messaging import recovery
 from coopnode.node.p2p.messaging.delivery import MessageDeliveryService
@@ -67,7 +66,7 @@ from coopnode.node.state.consensus import block_dates, catch_up
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.ingest.pipeline import IngestResult
 from coopnode.node.state.publisher import HaltReason, PublisherPhase
-from coopnode.node.state.supervision import TaskWork, cancel_tasks, contain_errors, idle, repeat
+from coopnode.node.state.supervision import TaskWork, cancel_tasks, idle, repeat
 from coopnode.node.storage import StorageError, Transaction
 from coopnode.node.storage.post_commit import PostCommit
 from coopnode.protocol.catalog import head as catalog_head
@@ -94,15 +93,6 @@ LOG_TRUNCATION_INTERVAL_MS = 30_000
 """How long deleted data can remain in the database's files, unless a long read such as a backup is under way."""
 
 
-class _IngestBatch(Struct, frozen=True):
-    """Signed gossip items from peers, queued for the writer thread."""
-
-    items: Sequence[IncomingItem]
-    source: PeerConnection | None
-    pushed: bool
-    future: asyncio.Future[list[IngestResult]]
-
-
 class NodeRuntime:
     """A member's running node. `url` is set between `start` and `stop`."""
 
@@ -110,6 +100,7 @@ class NodeRuntime:
         self.context = context
         self.indexer = indexer or SearchIndexer(context.data_dir.index, context.database)
         self.recent_changes = ChangeFeed(f"{context.env.now_ms():x}")
+        self.ingest_queue = IngestQueue(self)
         self.sync_scheduler = SyncScheduler(self)
         self.throttle = QuotaThrottle(self)
         self.peer_bans = PeerBanList(self)
@@ -142,8 +133,6 @@ class NodeRuntime:
         self._writer = ThreadPoolExecutor(1, "writer")
         self._readers = ThreadPoolExecutor(READER_THREADS, "reader")
         self._write_count = self._last_bulk_write = 0
-        self._incoming: list[_IngestBatch] = []
-        self._batch_due = asyncio.Event()
         self._log_truncation_due_ms = 0
         self._tick_rescheduled = asyncio.Event()
         self._is_running = False
@@ -172,7 +161,7 @@ class NodeRuntime:
         self._is_running = True
         tasks: tuple[tuple[str, TaskWork], ...] = (
             ("inventory", partial(run_inventory_tasks, self)),  # first, so that no order gets an expired price
-            ("gossip ingest", self._run_ingest_loop),
+            ("gossip ingest", self.ingest_queue.run),
             ("consensus and publishing", self._run_tick_loop),
             ("throttle", self.throttle.run),
             ("broadcast", self.gossiper.broadcaster.run_timer),
@@ -377,39 +366,18 @@ class NodeRuntime:
         self.gossiper.broadcaster.skip_item(item_id)
 
     async def ingest_items(
-        self, items: Sequence[IncomingItem], source: PeerConnection | None, *, pushed: bool = False
+        self,
+        items: Sequence[IncomingItem],
+        source: PeerConnection | None,
+        *,
+        pushed: bool = False,
+        deltas: PushedDeltas | None = None,
     ) -> list[IngestResult]:
         """Validate and store signed gossip items, sharing one commit with other concurrent arrivals."""
-        future: asyncio.Future[list[IngestResult]] = asyncio.get_running_loop().create_future()
-        self._incoming.append(_IngestBatch(items, source, pushed, future))
-        self._batch_due.set()
-        results = await future
+        results = await self.ingest_queue.submit(items, deltas or {}, source, pushed=pushed)
         if source is not None:
             self.peer_bans.check_results(source, items, results)
         return results
-
-    async def _run_ingest_loop(self) -> None:
-        while True:
-            await idle(TICK_INTERVAL_S, self._batch_due)
-            self._batch_due.clear()
-            batch = self._incoming
-            self._incoming = []
-            if not batch:
-                continue
-            try:
-                batch_results = await self.write(_ingest_batches, self.context, [entry.items for entry in batch])
-            except Exception as error:
-                for entry in batch:
-                    if not entry.future.done():
-                        entry.future.set_exception(error)
-                if isinstance(error, StorageError):
-                    raise
-                continue
-            for entry, (results, post_commit) in zip(batch, batch_results, strict=True):
-                if not entry.future.done():
-                    entry.future.set_result(results)
-                with contain_errors():  # committed, so the other callers still need their results
-                    await self.run_post_commit(post_commit, entry.source, pushed=entry.pushed)
 
     # Host interface for gossip and sync
 
@@ -449,7 +417,8 @@ class NodeRuntime:
         Returns the head if it is the latest and its catalog may be fetched now, otherwise None.
         """
         head = catalog_head.decode_head(data)
-        await self.ingest_items([(ItemKind.HEAD, data)], connection)
+        if not self.gossiper.broadcaster.has_seen(data, None):
+            await self.ingest_items([(ItemKind.HEAD, data)], connection)
         is_stored = await self.read(lambda tx: tx.gossip_items.contains(head.head_id))
         return head if is_stored and self.throttle.can_fetch(head) else None
 
@@ -486,6 +455,11 @@ class NodeRuntime:
     async def write_without_sync(self, function: Callable[[Transaction], T]) -> T:
         """Run a write transaction without waiting for fsync. A power failure may undo it."""
         return await self._run_on_writer(self.context.database.write_unsynced, function)
+
+    async def make_durable(self) -> None:
+        """Return once everything committed so far would survive a power failure. Raises StorageError."""
+        if self.context.database.has_unsynced_commits:
+            await self._run_on_writer(self.context.database.sync)
 
     async def _run_on_writer(self, function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run `function` on the writer thread, outside a transaction."""
@@ -582,12 +556,6 @@ class NodeRuntime:
         if self.failed is not None and not self.failed.done():
             log.error("fatal error, stopping the node: %s", error)
             self.failed.set_exception(error)
-
-
-def _ingest_batches(
-    tx: Transaction, context: NodeContext, batches: list[Sequence[IncomingItem]]
-) -> list[tuple[list[IngestResult], PostCommit]]:
-    return [(context.ingest_items(tx, items), tx.take_post_commit()) for items in batches]
 
 
 def _create_certificates(context: NodeContext) -> NodeCertificates:

@@ -67,7 +67,7 @@ from coopnode.protocol.governance.effect_types import get_parameter_name
 from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import MAX_BLOCK_AGE_MS, MAX_DELTA_OPS
-from coopnode.protocol.p2p.items import GossipItem, ItemKind
+from coopnode.protocol.p2p.items import DeflatedDelta, GossipItem, ItemKind
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -555,7 +555,7 @@ class NodeContext:
         for published in self.publisher.publish(tx, self.coop.coop_id, self.config.name):
             self._get_own_account().force_consume(self.env.monotonic_ms(), get_head_cost(published.head))
             tx.post_commit.published.append(published)
-            tx.post_commit.own_items.append(_head_to_item(published.head))
+            tx.post_commit.own_items.append(_head_to_item(published.head, published.delta))
 
     def _get_own_account(self) -> AuthorRateLimiter:
         now_ms = self.env.monotonic_ms()
@@ -749,8 +749,8 @@ class NodeContext:
         return item
 
 
-def _head_to_item(head: SignedHead) -> GossipItem:
-    return GossipItem(ItemKind.HEAD, get_head_slot(head), head.signed.to_bytes(), head.stream.member_id)
+def _head_to_item(head: SignedHead, delta: DeflatedDelta | None = None) -> GossipItem:
+    return GossipItem(ItemKind.HEAD, get_head_slot(head), head.signed.to_bytes(), head.stream.member_id, delta)
 
 
 def open_context(

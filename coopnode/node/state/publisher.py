@@ -51,7 +51,7 @@ from coopnode.protocol.crypto.keys import derive_public_key
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import deflate, encode
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_DELTA_BYTES, MAX_DELTA_OPS, STREAM_MEMBERS, STREAM_PUBLIC
-from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.p2p.items import DeflatedDelta, ItemKind, can_push_delta
 
 OWN_STREAMS = (STREAM_PUBLIC, STREAM_MEMBERS)
 RECOVER_SINCE_KEY = "recover_since_ms"
@@ -580,9 +580,10 @@ class CatalogPublisher:
         )
         signed = signing.sign_object(catalog_head.HEAD_DOMAIN, coop_id, body, self.keys.signing_seed)
         head = catalog_head.decode_head(signed.to_bytes())
+        delta: DeflatedDelta = []
         if has_deltas:
-            compressed = encode([[name, deflate(raw)] for name, raw in sorted(bodies.items())])
-            tx.catalogs.save_deltas(stream_state, version.epoch, since_rev, version.rev, compressed)
+            delta = [[name, deflate(raw)] for name, raw in sorted(bodies.items())]
+            tx.catalogs.save_deltas(stream_state, version.epoch, since_rev, version.rev, encode(delta))
         self._store_head(tx, head)
         catalog_history.record_head(tx, head, draft.history)
         self._parent_id = head.head_id
@@ -590,7 +591,7 @@ class CatalogPublisher:
         # Mark before the commit, after which readers can serve the head. A crash in between looks like a restore and
         # only costs an epoch.
         self.mark_announced(tx, head)
-        return PublishedHead(head, draft.changed, seq)
+        return PublishedHead(head, draft.changed, seq, delta if can_push_delta(head, delta) else None)
 
     def _store_head(self, tx: Transaction, head: SignedHead) -> None:
         data = head.signed.to_bytes()

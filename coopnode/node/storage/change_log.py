@@ -21,6 +21,8 @@ LOG_TABLE = "changed_rows"
 BACKUP_STATE_KEY = "backup_state"
 BACKUP_PROOFS_KEY = "backup_proofs"
 """These two keys in `meta` are left out, because backing up changes them."""
+SYNC_COUNT_KEY = "sync_count"
+"""Also left out: `Database.sync` changes it after other members' changes."""
 MAX_KEY_COLUMNS = 6
 _MEMBER_KEY = "change_log_member"
 MIN_DOCUMENT_BYTES = 8 * 1_024
@@ -46,7 +48,7 @@ _SKIPPED_ROWS = {
     "collections": "EXISTS (SELECT 1 FROM streams s WHERE s.id = {row}.stream_id AND s.member_id <> {member})",
     "streams": "{row}.member_id <> {member}",
     "gossip_items": f"{{row}}.kind = '{ItemKind.HEAD.value}' AND {{row}}.member_id <> {{member}}",
-    "meta": f"{{row}}.name IN ('{BACKUP_STATE_KEY}', '{BACKUP_PROOFS_KEY}')",
+    "meta": f"{{row}}.name IN ('{BACKUP_STATE_KEY}', '{BACKUP_PROOFS_KEY}', '{SYNC_COUNT_KEY}')",
 }
 """Conditions for other members' catalogs, which peers supply again."""
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 from coopnode.node.storage import versions
-from coopnode.node.storage.change_log import ChangeLog
+from coopnode.node.storage.change_log import SYNC_COUNT_KEY, ChangeLog
 from coopnode.node.storage.meta import MetaTable
 from coopnode.node.storage.module_states import ModuleStateTable
 from coopnode.node.storage.post_commit import PostCommit
@@ -155,6 +155,8 @@ class Database:
         self._chunk_cache = ChunkCache()
         self.version = 0
         """Incremented after each commit that changed any rows."""
+        self.has_unsynced_commits = False
+        """Whether a power failure could undo something that readers see."""
         self.write_error = ""
         """Operator-facing reason for the last storage failure on write. Cleared by the next successful change."""
         self.write_failures = 0
@@ -187,11 +189,21 @@ class Database:
         with self._write_lock:
             self._writer.connection.execute("PRAGMA synchronous = NORMAL")
             try:
-                return self._run_transaction(lambda: function(self._writer))
+                return self._run_transaction(lambda: function(self._writer), is_synced=False)
             finally:
                 self._writer.connection.execute("PRAGMA synchronous = FULL")
 
-    def _run_transaction(self, work: Callable[[], T]) -> T:
+    def sync(self) -> None:
+        """Make the commits of `write_unsynced` durable. Call it before anything outside the database refers to them."""
+        if not self.has_unsynced_commits:
+            return
+        meta = self._writer.meta
+        with self._write_lock:
+            # There is no statement for this, and a commit that changes no byte is not synced.
+            self._run_transaction(lambda: meta.set_int(SYNC_COUNT_KEY, meta.get_int(SYNC_COUNT_KEY) + 1))
+            self.has_unsynced_commits = False
+
+    def _run_transaction(self, work: Callable[[], T], *, is_synced: bool = True) -> T:
         """Run *work* in a write transaction. The caller must hold the write lock."""
         connection = self._writer.connection
         try:
@@ -200,6 +212,7 @@ class Database:
             connection.execute("BEGIN IMMEDIATE")
             self._writer.modules.clear_cache()
             result = work()
+            self.has_unsynced_commits |= not is_synced and connection.total_changes != changes_before
             connection.execute("COMMIT")
         except BaseException as error:
             if connection.in_transaction:

@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from coopnode.node.storage.trie.collections import CollectionChanges
 from coopnode.protocol.catalog.head import SignedHead
-from coopnode.protocol.p2p.items import GossipItem
+from coopnode.protocol.p2p.items import DeflatedDelta, GossipItem
 
 
 class PublishedHead(Struct, frozen=True):
@@ -21,6 +21,8 @@ class PublishedHead(Struct, frozen=True):
     head: SignedHead
     changed: Mapping[str, CollectionChanges]
     change_seq: int
+    delta: DeflatedDelta | None = None
+    """The changes as they are sent, if they travel with the head."""
 
 
 class PostCommit(Struct):

@@ -88,4 +88,6 @@ DELTA_BODY = validation.tuple_of(
     ("collection", validation.text(1, limits.MAX_COLLECTION_BYTES)),
     ("body", validation.blob(1, limits.MAX_DELTA_BYTES)),
 )
-SEGMENT = validation.tuple_of(("rev", U64), ("bodies", validation.array(DELTA_BODY, 1, limits.MAX_COLLECTIONS)))
+_DELTA = validation.array(DELTA_BODY, 1, limits.MAX_COLLECTIONS)
+SEGMENT = validation.tuple_of(("rev", U64), ("bodies", _DELTA))
+HEAD_WITH_DELTA = validation.tuple_of(("head", HEAD), ("bodies", _DELTA))

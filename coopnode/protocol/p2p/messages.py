@@ -22,6 +22,7 @@ from coopnode.protocol.p2p.message_fields import (
     HANDSHAKE_PROOF,
     HASH,
     HEAD,
+    HEAD_WITH_DELTA,
     HEADS,
     IDENTITY_LOG,
     IDS,
@@ -85,6 +86,16 @@ class PushMessage(Struct, frozen=True):
     statements: Annotated[list[bytes], STATEMENTS]
     identities: Annotated[list[bytes], STATEMENTS]
     number: ClassVar[int] = 11
+
+
+class DeltaPushMessage(Struct, frozen=True):
+    """Pushes heads with their changes, as `[head, [[collection, deflated body], ...]]`.
+
+    An empty one tells the peer that the sender accepts these messages.
+    """
+
+    updates: Annotated[list[list[Any]], validation.array(HEAD_WITH_DELTA, 0, limits.MAX_PUSHED_DELTAS)]
+    number: ClassVar[int] = 40
 
 
 class ChangesRequest(Struct, frozen=True):
@@ -298,6 +309,7 @@ WireMessage = (
     | AuthMessage
     | StatusMessage
     | PushMessage
+    | DeltaPushMessage
     | ChangesRequest
     | ChangesResponse
     | DeltaRequest

@@ -18,6 +18,7 @@ from typing import Generic, TypeVar
 from msgspec import Struct
 
 from coopnode.protocol.limits import (
+    DIRECT_LAZY_PUSH_DELAY_MS,
     DUPLICATE_PENALTY,
     FAST_GRAFT_TIMEOUT_MS,
     FAST_REPAIR_MS,
@@ -32,9 +33,9 @@ from coopnode.protocol.limits import (
     MIN_GRAFT_TIMEOUT_MS,
     SHORT_ID_BYTES,
 )
-from coopnode.protocol.p2p.items import GossipItem
-from coopnode.protocol.p2p.messages import GraftMessage, HaveMessage, PruneMessage, PushMessage
-from coopnode.protocol.p2p.plumtree_link import ItemSlot, PlumtreeLink, split_short_ids
+from coopnode.protocol.p2p.items import GossipItem, ItemKind
+from coopnode.protocol.p2p.messages import GraftMessage, HaveMessage, PruneMessage
+from coopnode.protocol.p2p.plumtree_link import BroadcastMessage, ItemSlot, PlumtreeLink, split_short_ids
 
 ConnectionT = TypeVar("ConnectionT", bound=Hashable)
 
@@ -168,6 +169,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
                 source.eager = True
                 source.prune_pending = False
         superseded_id = self._cache_item(short_id, item)
+        announcement_delay_ms = self._get_announcement_delay_ms(item)
         for connection, link_state in self._links.items():
             if superseded_id is not None:
                 link_state.announcements.pop(superseded_id, None)
@@ -180,7 +182,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
                 if link_state.enqueue_item(item, force_eager=sender is None):
                     to_wake.append(connection)
             else:
-                self._announce(link_state, short_id, now_ms)
+                self._announce(link_state, short_id, now_ms, announcement_delay_ms)
         if should_defer:
             graft_target = sender if source is not None and not source.eager and not is_early else None
             self._deferred[short_id] = _DeferredItem(
@@ -245,13 +247,14 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
     # Outgoing
 
     def pop_message(
-        self, connection: ConnectionT, now_ms: int
-    ) -> PushMessage | HaveMessage | GraftMessage | PruneMessage | None:
-        """Return the next message to send on the connection, or None."""
+        self, connection: ConnectionT, now_ms: int, *, accepts_deltas: bool = False
+    ) -> BroadcastMessage | None:
+        """Return the next message to send, or None. Pass *accepts_deltas* once the peer has sent a DeltaPushMessage."""
         link_state = self._links.get(connection)
         if link_state is None:
             return None
-        return link_state.pop_message(include_announcements=not now_ms < self._flush_ms < _NEVER_MS)
+        is_batching = now_ms < self._flush_ms < _NEVER_MS
+        return link_state.pop_message(include_announcements=not is_batching, accepts_deltas=accepts_deltas)
 
     def next_deadline(self) -> int | None:
         """Return when `tick` must next be called, or None if no timer is running."""
@@ -280,11 +283,12 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         """Forward a gossip item that was held back until it also arrived through the broadcast tree."""
         self._tree_delay_ms = max(self._tree_delay_ms, now_ms - deferred.received_at_ms)
         to_wake = []
+        delay_ms = self._get_announcement_delay_ms(deferred.item)
         for connection, link_state in self._links.items():
             if connection == sender or connection in deferred.holders:
                 continue
             if not link_state.eager:
-                self._announce(link_state, deferred.item.item_id[:SHORT_ID_BYTES], now_ms)
+                self._announce(link_state, deferred.item.item_id[:SHORT_ID_BYTES], now_ms, delay_ms)
             elif link_state.enqueue_item(deferred.item, force_eager=False):
                 to_wake.append(connection)
         return to_wake
@@ -318,12 +322,18 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         if len(self._seen) > MAX_SEEN_ITEMS:
             self._seen.popitem(last=False)
 
-    def _announce(self, link_state: PlumtreeLink, short_id: bytes, now_ms: int) -> None:
+    def _announce(
+        self, link_state: PlumtreeLink, short_id: bytes, now_ms: int, delay_ms: int = LAZY_PUSH_DELAY_MS
+    ) -> None:
         link_state.enqueue_announcement(short_id)
-        if self._flush_ms == _NEVER_MS:
-            self._flush_ms = now_ms + (
-                FAST_GRAFT_TIMEOUT_MS if now_ms < self._fast_repair_until_ms else LAZY_PUSH_DELAY_MS
-            )
+        if now_ms < self._fast_repair_until_ms:
+            delay_ms = FAST_GRAFT_TIMEOUT_MS
+        self._flush_ms = min(self._flush_ms, now_ms + delay_ms)
+
+    def _get_announcement_delay_ms(self, item: GossipItem) -> int:
+        """In a full mesh, prompt announcements would cost every pair of members a message for each sale."""
+        is_direct = item.kind is ItemKind.HEAD and any(link.peer == item.author for link in self._links.values())
+        return DIRECT_LAZY_PUSH_DELAY_MS if is_direct else LAZY_PUSH_DELAY_MS
 
     def _make_lazy(self, link_state: PlumtreeLink, now_ms: int) -> None:
         for short_id in link_state.make_lazy():

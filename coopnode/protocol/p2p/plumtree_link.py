@@ -9,15 +9,17 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from itertools import islice
+from typing import Any
 
 import msgspec
 from msgspec import Struct
 
-from coopnode.protocol.limits import MAX_ITEMS, MAX_QUEUED_ITEMS, MAX_RESPONSE_BYTES, SHORT_ID_BYTES
+from coopnode.protocol.limits import MAX_ITEMS, MAX_PUSHED_DELTAS, MAX_QUEUED_ITEMS, MAX_RESPONSE_BYTES, SHORT_ID_BYTES
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
-from coopnode.protocol.p2p.messages import GraftMessage, HaveMessage, PruneMessage, PushMessage
+from coopnode.protocol.p2p.messages import DeltaPushMessage, GraftMessage, HaveMessage, PruneMessage, PushMessage
 
 ItemSlot = tuple[ItemKind, bytes]
+BroadcastMessage = PushMessage | DeltaPushMessage | HaveMessage | GraftMessage | PruneMessage
 
 
 class PlumtreeLink(Struct):
@@ -89,9 +91,7 @@ class PlumtreeLink(Struct):
         if short_id is not None:
             self.graft_ids[short_id] = None
 
-    def pop_message(
-        self, *, include_announcements: bool
-    ) -> PushMessage | HaveMessage | GraftMessage | PruneMessage | None:
+    def pop_message(self, *, include_announcements: bool, accepts_deltas: bool) -> BroadcastMessage | None:
         """Return the next message to send, or None."""
         if self.prune_pending:
             self.prune_pending = False
@@ -100,9 +100,21 @@ class PlumtreeLink(Struct):
             ids = _pop_short_ids(self.graft_ids)
             self.graft_pending = bool(self.graft_ids)
             return GraftMessage(ids)
+        if accepts_deltas and (updates := self._pop_updates()):
+            return DeltaPushMessage(updates)
         if self.queue:
             return self._pop_items()
         return HaveMessage(_pop_short_ids(self.announcements)) if include_announcements and self.announcements else None
+
+    def _pop_updates(self) -> list[list[Any]]:
+        """Dequeue the heads with deltas at the front. None may overtake the key change that it depends on."""
+        updates = []
+        for slot, (item, _) in list(islice(self.queue.items(), MAX_PUSHED_DELTAS)):
+            if item.delta is None:
+                break
+            del self.queue[slot]
+            updates.append([item.data, item.delta])
+        return updates
 
     def _pop_items(self) -> PushMessage:
         message = PushMessage([], [], [])

@@ -82,7 +82,8 @@ SIGNED_HEAD = binary(65, 576)
 SIGNED_OBJECT = binary(65, 16448)
 ITEM_LISTS = (array_of(0, 1000, SIGNED_HEAD), array_of(0, 1000, SIGNED_OBJECT), array_of(0, 1000, SIGNED_OBJECT))
 STREAM = integer(0, 15)
-SEGMENT = tuple_of(COUNT, array_of(1, 32, tuple_of(text_field(1, 32), binary(1, 2**20))))
+DELTA = array_of(1, 32, tuple_of(text_field(1, 32), binary(1, 2**20)))
+SEGMENT = tuple_of(COUNT, DELTA)
 MESSAGE_SCHEMAS: dict[int, tuple[Validator, ...]] = {
     1: (integer(0, 255), KEY, MEMBER, binary(8), array_of(1, 256, SIGNED_OBJECT)),
     2: (binary(64),),
@@ -121,6 +122,7 @@ MESSAGE_SCHEMAS: dict[int, tuple[Validator, ...]] = {
     37: (binary(16),),
     38: (U32, text_field(33, 33), COUNT, binary(1, 65_536)),
     39: (U32, one_of("stored", "conflict", "full")),
+    40: (array_of(0, 100, tuple_of(SIGNED_HEAD, DELTA)),),
 }
 
 

@@ -118,7 +118,7 @@ async def test_ingest_callers_get_results_if_post_commit_fails(
     monkeypatch.setattr(node, "run_post_commit", follow)
     submissions = [asyncio.create_task(node.ingest_items([], None)) for _ in range(2)]
     await asyncio.sleep(0)
-    work = asyncio.create_task(node._run_ingest_loop())
+    work = asyncio.create_task(node.ingest_queue.run())
     both = asyncio.gather(*submissions)
     futures: list[asyncio.Future[Any]] = [both, work]
     await asyncio.wait(futures, return_when=asyncio.FIRST_COMPLETED)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from coopnode.protocol.p2p import circuits, messages
 from coopnode.protocol.p2p.backup_messages import BackupRequest, BackupResponse
 from coopnode.protocol.p2p.dial_back import DialBackRequest, DialBackResponse
-from coopnode.protocol.p2p.messages import WireMessage
+from coopnode.protocol.p2p.messages import DeltaPushMessage, WireMessage
 from tests.protocol.builders import MemoryCatalog, derive_bytes, make_listings, make_member
 
 HEAD = MemoryCatalog({"listing": make_listings(3)}).sign_head(make_member(1)).signed.to_bytes()
@@ -47,5 +47,6 @@ EXAMPLES: list[WireMessage] = [
     circuits.CallerMessage(HASH[:16]),
     BackupRequest(1, "000000000000000-10000001-0a0b0c0d", 0, HASH),
     BackupResponse(1, "stored"),
+    DeltaPushMessage([[bytes(65), [["stock", b"delta"]]]]),
 ]
 """One example of each message type."""

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import random
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import count
 
 import pytest
 
 from coopnode.protocol.limits import (
+    DIRECT_LAZY_PUSH_DELAY_MS,
     FAST_GRAFT_TIMEOUT_MS,
     FAST_REPAIR_MS,
     GRAFT_RETRY_MS,
@@ -25,6 +26,7 @@ from coopnode.protocol.limits import (
 from coopnode.protocol.p2p import plumtree, plumtree_link
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.protocol.p2p.messages import (
+    DeltaPushMessage,
     GraftMessage,
     HaveMessage,
     PruneMessage,
@@ -33,6 +35,7 @@ from coopnode.protocol.p2p.messages import (
     encode_wire_message,
 )
 from coopnode.protocol.p2p.plumtree import LinkStats, PlumtreeBroadcast
+from coopnode.protocol.p2p.plumtree_link import BroadcastMessage
 
 pytestmark = pytest.mark.quick
 
@@ -40,7 +43,6 @@ pytestmark = pytest.mark.quick
 AUTHOR = b"author"
 GRAFT_TIMEOUT_MS = MIN_GRAFT_TIMEOUT_MS
 """The graft timeout of a node that has not yet measured the tree's latency."""
-GossipMessage = PushMessage | HaveMessage | GraftMessage | PruneMessage
 
 
 def make_item_bytes(number: int) -> bytes:
@@ -69,8 +71,8 @@ def make_put(*numbers: int) -> PushMessage:
     return PushMessage([make_item(number).data for number in numbers], [], [])
 
 
-def drain(tree: PlumtreeBroadcast[str], link: str, now_ms: int = 0) -> list[GossipMessage]:
-    messages: list[GossipMessage] = []
+def drain(tree: PlumtreeBroadcast[str], link: str, now_ms: int = 0) -> list[BroadcastMessage]:
+    messages: list[BroadcastMessage] = []
     while (message := tree.pop_message(link, now_ms)) is not None:
         messages.append(message)
     return messages
@@ -99,6 +101,28 @@ def test_own_item_is_pushed_to_all_links() -> None:
     tree = make_lazy_broadcast("a", "b")
     assert tree.broadcast(make_item(1), None, 0) == ["a", "b"]
     assert drain(tree, "a") == drain(tree, "b") == [make_put(1)]
+
+
+def test_deltas_go_only_to_peers_that_accept_them_and_overtake_nothing() -> None:
+    tree = make_broadcast("new", "old")
+    delta = [["stock", b"body"]]
+    for number in (1, 2, 3):
+        tree.broadcast(replace(make_item(number), delta=None if number == 2 else delta), None, 0)
+    assert [tree.pop_message("new", 0, accepts_deltas=True) for _ in range(3)] == [
+        DeltaPushMessage([[make_item_bytes(1), delta]]),
+        make_put(2, 3),
+        None,
+    ]
+    assert drain(tree, "old") == [make_put(1, 2, 3)]
+
+
+def test_connected_authors_heads_share_a_later_announcement_unless_a_statement_comes() -> None:
+    tree = make_lazy_broadcast("author", "tree", "lazy")
+    tree.broadcast(make_item(1), "tree", 0)
+    tree.broadcast(make_item(2), "tree", 1_000)
+    assert tree.next_deadline() == DIRECT_LAZY_PUSH_DELAY_MS
+    tree.broadcast(make_item(3, kind=ItemKind.STATEMENT), "tree", 1_000)
+    assert drain(tree, "lazy", 1_000 + LAZY_PUSH_DELAY_MS) == [HaveMessage(b"".join(map(short_id, (1, 2, 3))))]
 
 
 def test_only_links_with_empty_queue_are_woken() -> None:
@@ -303,7 +327,7 @@ def test_item_from_author_is_forwarded_when_tree_delivers_it() -> None:
     assert tree.on_duplicate(make_item(1).item_id, "parent", 290) == ["child"]
     assert drain(tree, "child", 290) == [make_put(1)]
     tree.tick(290 + LAZY_PUSH_DELAY_MS)
-    assert drain(tree, "lazy", 290 + LAZY_PUSH_DELAY_MS) == [HaveMessage(short_id(1))]
+    assert drain(tree, "lazy", 290 + DIRECT_LAZY_PUSH_DELAY_MS) == [HaveMessage(short_id(1))]
     assert drain(tree, "parent", 290 + LAZY_PUSH_DELAY_MS) == []
     assert tree.on_duplicate(make_item(1).item_id, "child", 600) == [
         "child"
@@ -709,7 +733,7 @@ class SimulatedGossipNetwork:
     stored_ids: dict[int, set[bytes]] = field(default_factory=dict)
     items: dict[bytes, GossipItem] = field(default_factory=dict)
     delays_ms: dict[tuple[int, int], int] = field(default_factory=dict)
-    in_flight: list[tuple[int, int, int, int, GossipMessage]] = field(default_factory=list)
+    in_flight: list[tuple[int, int, int, int, BroadcastMessage]] = field(default_factory=list)
     now_ms: int = 0
     payloads: int = 0
     announces: bool = True
@@ -744,7 +768,7 @@ class SimulatedGossipNetwork:
                 if self.announces or not isinstance(message, HaveMessage):
                     self.in_flight.append((self.now_ms + delay_ms, len(self.in_flight), node, peer, message))
 
-    def deliver(self, source: int, node: int, message: GossipMessage) -> None:
+    def deliver(self, source: int, node: int, message: BroadcastMessage) -> None:
         tree = self.nodes[node]
         if not isinstance(message, PushMessage):
             tree.receive(source, message, self.now_ms)

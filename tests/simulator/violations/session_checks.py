@@ -9,9 +9,9 @@ from benchmarks.simulator.scheduler import MS, SECOND
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import (
+    DIRECT_LAZY_PUSH_DELAY_MS,
     FAST_REPAIR_MS,
     HANDSHAKE_TIMEOUT_MS,
-    LAZY_PUSH_DELAY_MS,
     MAX_GRAFTS,
     MAX_ITEMS,
     MAX_MESSAGE_BYTES,
@@ -255,7 +255,7 @@ def check_lazy_push(harness: ViolationHarness) -> None:
     start_index = len(adversary.received)
     publisher = harness.other_nodes[0]
     head = harness.cluster.coop.cache.decode_head(publisher.publish(b"announced by ID"))
-    harness.run_for(LAZY_PUSH_DELAY_MS / 1_000 + 0.8)  # before any other traffic on this connection
+    harness.run_for(DIRECT_LAZY_PUSH_DELAY_MS / 1_000 + 0.8)  # before any other traffic on this connection
     puts = [
         data
         for _, message in adversary.received[start_index:]

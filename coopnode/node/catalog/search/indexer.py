@@ -294,6 +294,7 @@ class SearchIndexer:
     def _commit(self) -> None:
         self._skipped.save()  # First, because the records before the checkpoint are not read again.
         if self.index.is_dirty or self._get_complete_seq() > self.index.checkpoint:
+            self._database.sync()  # After a power failure, other changes would get the numbers of undone ones.
             self.index.commit(self._get_complete_seq())
             self._commit_count += 1
         self._commit_due_s = math.inf

@@ -13,7 +13,9 @@ from __future__ import annotations
 from collections.abc import Container
 
 from coopnode.common.replica_config import ReplicaScope
-from coopnode.node.p2p.sync.retention import get_wanted_collections
+from coopnode.node.p2p.host import StreamSyncResult
+from coopnode.node.p2p.sync.retention import get_wanted_collections, is_full_replica
+from coopnode.node.state.isolation import isolate
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.catalogs import StreamState
 from coopnode.node.storage.trie.collections import CollectionChanges
@@ -26,6 +28,7 @@ from coopnode.protocol.encoding import decode, encode, inflate
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_DELTA_BYTES, MIB
 from coopnode.protocol.p2p.catalog_sync import TrieSync
+from coopnode.protocol.p2p.items import DeflatedDelta, can_push_delta
 from coopnode.protocol.p2p.messages import TrieRequest
 
 MAX_INFLATED_DELTA_BYTES = 16 * MIB
@@ -81,6 +84,24 @@ def apply_deltas(tx: Transaction, head: SignedHead, current: SignedHead, segment
     if stream_state.root != head.state_root or since_rev != head.version.rev:
         raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the deltas do not produce the signed root")
     return changed, tx.catalogs.set_head(stream_state, head.signed.to_bytes())
+
+
+def apply_pushed_delta(
+    tx: Transaction, scope: ReplicaScope, head: SignedHead, delta: DeflatedDelta
+) -> StreamSyncResult | None:
+    """Apply the changes that arrived with a verified head. Return None, having changed nothing, if they do not fit.
+
+    A sync must follow then, which also finds out who is at fault. See protocol/spec/gossip.md §5.4.
+    """
+    state = tx.catalogs.get_stream(head.stream)
+    if state is None or state.head is None or state.desync is not None or not can_push_delta(head, delta):
+        return None
+    current = catalog_head.decode_head(state.head)
+    if current.version != (head.version.epoch, head.since_rev) or not is_full_replica(tx, scope, state, head):
+        return None
+    with isolate(tx) as outcome:
+        changed, change_seq = apply_deltas(tx, head, current, [(head.version.rev, delta)])
+    return None if outcome.error else StreamSyncResult(head.stream, changed, change_seq)
 
 
 def inflate_segment(compressed: list[list[object]], exclude: Container[str] = ()) -> dict[str, bytes]:

@@ -20,7 +20,7 @@ from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import SignedHead, StreamId
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
-from coopnode.protocol.catalog.replica_modes import CollectionFilter, get_skipped_collections
+from coopnode.protocol.catalog.replica_modes import CollectionFilter, accept_all_collections, get_skipped_collections
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind
@@ -30,6 +30,11 @@ def get_wanted_collections(tx: Transaction, scope: ReplicaScope, head: SignedHea
     """Return a filter that selects which record types (collections) of a member's catalog this node stores."""
     profile = {} if scope.regions is None else _load_profile(tx, head.stream)
     return scope.get_collection_filter(head.stream.member_id, head.record_count, profile)
+
+
+def is_full_replica(tx: Transaction, scope: ReplicaScope, stream_state: StreamState, head: SignedHead) -> bool:
+    """Return whether this node has all records of a catalog, and wants all those of version *head*."""
+    return not stream_state.remote_summaries and get_wanted_collections(tx, scope, head) is accept_all_collections
 
 
 def is_in_sync(tx: Transaction, scope: ReplicaScope, head: SignedHead) -> bool:

@@ -23,10 +23,10 @@ from coopnode.common.i18n import Message
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.node.p2p.connection import NoResponseError, PeerConnection
 from coopnode.node.p2p.host import PeerHost, StreamSyncResult
-from coopnode.node.p2p.sync import branches, deltas
+from coopnode.node.p2p.sync import branches, deltas, retention
 from coopnode.node.p2p.sync.deltas import DeltaSegments, DeltasTooLargeError
 from coopnode.node.p2p.sync.progress import StreamSyncProgress
-from coopnode.node.p2p.sync.retention import get_wanted_collections, is_in_sync
+from coopnode.node.p2p.sync.retention import is_in_sync
 from coopnode.node.p2p.sync.trie_sync import TrieSyncDriver, commit_trie_sync, start_trie_sync
 from coopnode.node.state.isolation import set_aside
 from coopnode.node.state.jobs import JobKind
@@ -36,7 +36,7 @@ from coopnode.node.storage.database import is_storage_failure
 from coopnode.node.storage.tables.catalogs import StreamState
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.head import SignedHead, StreamId
-from coopnode.protocol.catalog.replica_modes import ReplicaMode, accept_all_collections
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.p2p import catalog_sync
 from coopnode.protocol.p2p.catalog_sync import TrieSync
@@ -305,7 +305,9 @@ class SyncScheduler:
     ) -> DeltaSyncOutcome:
         """Apply catalog changes to the record types that we replicate. For the others, store only hashes and sizes."""
         try:
-            changed, change_seq = await self._host.write(deltas.apply_partial_deltas, walk, current, segments)
+            changed, change_seq = await self._host.write_without_sync(
+                lambda tx: deltas.apply_partial_deltas(tx, walk, current, segments)
+            )
         except ProtocolError as rejection:
             if rejection.reason is not RejectionReason.ROOT_MISMATCH:
                 raise
@@ -334,7 +336,9 @@ class SyncScheduler:
             return peer_head
         segments: DeltaSegments = [(rev, bodies) for rev, bodies in response.segments]
         try:
-            changed, change_seq = await self._host.write(deltas.apply_deltas, peer_head, current, segments)
+            changed, change_seq = await self._host.write_without_sync(
+                lambda tx: deltas.apply_deltas(tx, peer_head, current, segments)
+            )
         except DeltasTooLargeError:
             return DeltaSyncOutcome.NEEDS_TRIE_SYNC
         except ProtocolError as rejection:
@@ -425,10 +429,7 @@ def _load_sync_state(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> 
     """Return our stored state of a catalog, whether it is at version *head*, and whether we hold all its records."""
     tx.jobs.delete(kind=SYNC_JOB.name, key=_get_job_key(head.stream))  # a new attempt begins
     stream_state = tx.catalogs.get_or_create_stream(head.stream)
-    is_full_replica = (
-        not stream_state.remote_summaries and get_wanted_collections(tx, scope, head) is accept_all_collections
-    )
-    return stream_state, is_in_sync(tx, scope, head), is_full_replica
+    return stream_state, is_in_sync(tx, scope, head), retention.is_full_replica(tx, scope, stream_state, head)
 
 
 def _get_job_key(stream: StreamId) -> str:

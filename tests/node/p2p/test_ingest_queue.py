@@ -1,0 +1,161 @@
+"""What another member's stock change costs a node, and what a power failure does to it."""
+
+from __future__ import annotations
+
+import shutil
+import sqlite3
+from collections import Counter
+from collections.abc import AsyncIterator, Callable
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.node.inventory.rpc_schemas import SetStock
+from coopnode.node.p2p.connection import PeerConnection
+from coopnode.node.storage import Database
+from coopnode.protocol.catalog.chunks import encode_delta
+from coopnode.protocol.encoding import deflate
+from coopnode.protocol.p2p.messages import DeltaPushMessage, PushMessage, WireMessage
+from coopnode.protocol.p2p.session import PeerSession
+from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
+from tests.support.rpc import rpc
+
+CHANGES = 30
+BACKGROUND = CHANGES // 3
+"""Room for what happens meanwhile in any case, such as anti-entropy."""
+
+
+@pytest.fixture
+async def cluster(tmp_path: Path) -> AsyncIterator[LiveCluster]:
+    """Yield a co-op in which bert has anna's eggs in his index."""
+    async with run_cluster(tmp_path) as nodes:
+        anna, bert = await nodes.create_coop("anna", "bert")
+        await anna.add_listing("eggs", "Eggs")
+        await wait_until(lambda: bert.node.indexer.search("eggs", 1, 0).total, "for the eggs")
+        await converge(nodes)
+        yield nodes
+
+
+async def converge(cluster: LiveCluster) -> None:
+    await wait_until(lambda: cluster["anna"].get_roots() == cluster["bert"].get_roots(), "for the same catalogs")
+
+
+def get_connection(node: LiveNode) -> PeerConnection:
+    (connection,) = node.node.get_connections().values()
+    return connection
+
+
+def sign_change(node: LiveNode, quantity: int) -> list[Any]:
+    """Change the stock without telling any peer, and return the row of a DeltaPushMessage."""
+    context = node.context
+    _, post_commit = context.commit(rpc(SetStock), context, sku="eggs", quantity_milli=1_000 * quantity)
+    (item,) = post_commit.own_items
+    return [item.data, item.delta]
+
+
+def watch_transactions(database: Database, monkeypatch: pytest.MonkeyPatch, on_end: Callable[[str], object]) -> None:
+    """Report each write transaction as "empty", "synced" or "unsynced", going by the database's own setting."""
+    run = database._run_transaction
+
+    def run_and_report(*args: Any, **kwargs: Any) -> Any:
+        version = database.version
+        result = run(*args, **kwargs)
+        (level,) = database._writer.connection.execute("PRAGMA synchronous").fetchone()
+        on_end("empty" if database.version == version else {1: "unsynced", 2: "synced"}[level])
+        return result
+
+    monkeypatch.setattr(database, "_run_transaction", run_and_report)
+
+
+@pytest.mark.on_file
+async def test_change_takes_one_message_and_one_transaction_without_a_sync(
+    cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    transactions: list[str] = []
+    sent = Counter[type[WireMessage]]()
+    watch_transactions(cluster["bert"].context.database, monkeypatch, transactions.append)
+    write = PeerSession._write
+
+    def count_message(session: PeerSession, message: WireMessage) -> None:
+        sent[type(message)] += 1
+        write(session, message)
+
+    monkeypatch.setattr(PeerSession, "_write", count_message)
+    for quantity in range(CHANGES):
+        await cluster["anna"].node.execute(SetStock(sku="eggs", quantity_milli=1_000 * quantity))
+        await converge(cluster)
+    assert sent[DeltaPushMessage] == CHANGES
+    assert sent.total() <= CHANGES + 2 * BACKGROUND, sent
+    assert len(transactions) <= CHANGES + BACKGROUND, Counter(transactions)
+    assert transactions.count("synced") <= BACKGROUND
+
+
+@pytest.mark.on_file
+async def test_burst_of_changes_shares_its_transactions(cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    transactions: list[str] = []
+    watch_transactions(cluster["bert"].context.database, monkeypatch, transactions.append)
+    for quantity in range(100):
+        get_connection(cluster["anna"]).send(DeltaPushMessage([sign_change(cluster["anna"], quantity)]))
+    await converge(cluster)
+    assert transactions.count("unsynced") <= 33
+
+
+@pytest.mark.parametrize("fault", ["no delta", "forged delta", "garbage", "missed change"])
+async def test_head_without_a_fitting_delta_is_synced_as_before(cluster: LiveCluster, fault: str) -> None:
+    anna = cluster["anna"]
+    if fault == "missed change":
+        sign_change(anna, 1)
+    head, delta = sign_change(anna, 2)
+    forged = deflate(encode_delta({"listing": {b"eggs": None}})["listing"])
+    delta = {"forged delta": [["listing", forged]], "garbage": [["stock", b"?"]]}.get(fault, delta)
+    connection = get_connection(anna)
+    connection.send(PushMessage([head], [], []) if fault == "no delta" else DeltaPushMessage([[head, delta]]))
+    await converge(cluster)
+    assert connection.is_open
+
+
+@pytest.mark.on_file
+@pytest.mark.parametrize("reference", ["cursor", "search index"])
+async def test_power_failure_undoes_nothing_that_is_known_outside_the_database(
+    cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, reference: str
+) -> None:
+    anna = cluster["anna"]
+    bert = cluster["bert"]
+    database = bert.context.database
+    durable = tmp_path / "durable.db"
+
+    def keep_if_synced(kind: str) -> None:
+        if kind == "synced":
+            with closing(sqlite3.connect(durable)) as copy:
+                database._writer.connection.backup(copy)
+
+    async def sell(quantity: int) -> None:
+        await anna.node.execute(SetStock(sku="eggs", quantity_milli=1_000 * quantity))
+        await converge(cluster)
+
+    watch_transactions(database, monkeypatch, keep_if_synced)
+    await bert.node.write(lambda tx: tx.meta.set("acknowledged", b"yes"))
+    await sell(5)
+    if reference == "cursor":
+        assert await anna.node.gossiper.sync_with_peer(get_connection(anna))
+    else:
+        await anna.add_listing("milk", "Milk")
+        await wait_until(lambda: bert.node.indexer.search("milk", 1, 0).total, "for the milk")
+    known_seq = database.read(lambda tx: tx.catalogs.get_last_change_seq())
+    await sell(4)
+    await cluster.stop("anna")
+    with database._write_lock:
+        monkeypatch.undo()  # The power fails: nothing becomes durable any more.
+    await cluster.stop("bert")
+    shutil.copy(durable, database.path)
+
+    bert = await cluster.start("bert")
+    assert await bert.node.read(lambda tx: tx.catalogs.get_last_change_seq()) >= known_seq
+    assert await bert.node.read(lambda tx: tx.meta.get("acknowledged")) == b"yes"
+    anna = await cluster.start("anna")
+    await bert.node.write(lambda tx: tx.peers.add_address(anna.node.url, anna.context.member_id, "invitation"))
+    bert.node.dial_now()
+    await converge(cluster)
+    assert not bert.context.publisher.state.rollback_reporters
