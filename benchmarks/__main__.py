@@ -15,11 +15,13 @@ from benchmarks.bank_import import benchmark_bank_import
 from benchmarks.contract_prices import benchmark_contract_prices
 from benchmarks.csv_import import benchmark_csv_import
 from benchmarks.databases import benchmark_databases
+from benchmarks.gossip import benchmark_gossip
 from benchmarks.governance import benchmark_governance
 from benchmarks.hosting import benchmark_hosting
 from benchmarks.http_search import benchmark_change_propagation, benchmark_http_search
 from benchmarks.invoices import benchmark_invoices
 from benchmarks.key_generation import benchmark_key_generation
+from benchmarks.large_coop import benchmark_large_coop
 from benchmarks.large_hub import benchmark_large_hub
 from benchmarks.matching import benchmark_matching
 from benchmarks.orders import benchmark_backup, benchmark_orders
@@ -36,7 +38,7 @@ from benchmarks.startup import benchmark_startup
 from benchmarks.treasury import benchmark_treasury
 from benchmarks.trip_planning import benchmark_trip_planning
 
-SUMMARY_SUITES = ("replication", "import", "search", "change-propagation", "orders", "startup")
+SUMMARY_SUITES = ("replication", "import", "search", "change-propagation", "gossip", "large-coop", "orders", "startup")
 """Run by default. Their main rows make up docs/development/benchmarks.md."""
 
 
@@ -138,6 +140,8 @@ def build_suites(
         "slow-receiver": lambda: benchmark_slow_receiver(count),
         "import": lambda: benchmark_csv_import(count),
         "reconnect": lambda: benchmark_reconnect(heads),
+        "gossip": benchmark_gossip,
+        "large-coop": benchmark_large_coop,
         "propagation": benchmark_propagation,
         "orders": lambda: benchmark_orders(600, 1_000),
         "backup": benchmark_backup,

@@ -9,7 +9,7 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from benchmarks.chain_builder import DAY_MS, ChainBuilder, batched
+from benchmarks.chain_builder import DAY_MS, START_MS, ChainBuilder, batched
 from benchmarks.microbenchmarks import measure_bare_signature_rate
 from benchmarks.results import BenchmarkResult
 from coopnode.node.state import local_coop_state
@@ -30,8 +30,8 @@ TURNOUT = (0.9, 0.5, 0.1, 0.1, 0.1)
 class ChainGenerator:
     """Generates the chain block by block."""
 
-    def __init__(self, members: int) -> None:
-        self.builder = ChainBuilder(members)
+    def __init__(self, members: int, start_ms: int = START_MS) -> None:
+        self.builder = ChainBuilder(members, start_ms=start_ms)
         self._random = Random(members)
         self._turnout = {
             identity.member_id: TURNOUT[number % len(TURNOUT)]
@@ -51,6 +51,12 @@ class ChainGenerator:
                 )
             certificates.append(self.builder.append_block(actions))
         return certificates
+
+    def generate_admissions(self) -> Iterator[bytes]:
+        """Yield the finality certificates of blocks that only admit the remaining members, one second apart."""
+        while actions := list(self._admit_actions()):
+            self.builder.now_ms += 1_000
+            yield self.builder.append_block(actions)
 
     def _admit_actions(self) -> Iterator[Action]:
         """Admit the next batch of members with a single invitation."""

@@ -58,8 +58,8 @@ class OfflineNode:
 class ChainBuilder:
     """Holds all members' keys and the state after the latest block. The first members are founders."""
 
-    def __init__(self, members: int, policy: Mapping[str, int | str] | None = None) -> None:
-        self.now_ms = START_MS
+    def __init__(self, members: int, policy: Mapping[str, int | str] | None = None, start_ms: int = START_MS) -> None:
+        self.now_ms = start_ms
         self.keys = [generate_keys(make_seeded_random_bytes(f"member {number}"))[0] for number in range(members)]
         self.keys.sort(key=lambda member: member.identity.member_id)
         self.identities = [member.identity for member in self.keys]

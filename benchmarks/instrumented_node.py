@@ -21,6 +21,7 @@ from coopnode.node.state.context import open_context
 from coopnode.node.storage.post_commit import PostCommit
 from coopnode.node.storage.tables.catalogs import CatalogTable, StreamState
 from coopnode.protocol.catalog import head
+from coopnode.protocol.p2p.items import ItemKind
 
 Observation = tuple[str, int, float]
 """(member ID, revision, timestamp)."""
@@ -33,7 +34,7 @@ class NodeRecorder:
         self.published: list[Observation] = []
         """The node's own heads, once durable."""
         self.accepted: list[Observation] = []
-        """Other members' heads, once verified and durable."""
+        """Other members' heads, once verified and stored."""
         self.states: dict[int, tuple[str, int]] = {}
         """Change sequence number -> (member ID, revision) of the state stored by that change."""
         self.commits: list[tuple[int, float]] = []
@@ -50,7 +51,8 @@ class NodeRecorder:
             self.published += [
                 (item.head.stream.member_id.hex(), item.head.version.rev, now) for item in post_commit.published
             ]
-            self.accepted += [(item.stream.member_id.hex(), item.version.rev, now) for item in post_commit.heads]
+            heads = (head.decode_head(item.data) for item in post_commit.items if item.kind is ItemKind.HEAD)
+            self.accepted += [(item.stream.member_id.hex(), item.version.rev, now) for item in heads]
             await run_post_commit(node, post_commit, *args, **kwargs)
 
         def recording_set_head(catalogs: CatalogTable, stream_state: StreamState, data: bytes) -> int:

@@ -184,7 +184,7 @@ async def _drive_nodes(
                 while (await member.call("status"))["publication"]["state"] != "ready":
                     await asyncio.sleep(0.1)
         await asyncio.gather(*(member.call("stock.add", sku="S0", listing={"title": "Initial"}) for member in members))
-        await _wait_for_convergence(members)
+        await wait_for_convergence(members)
         for member in members:
             member.due_times.clear()
         started = time.time()
@@ -199,7 +199,7 @@ async def _drive_nodes(
                 flood_task.cancel()
                 await asyncio.gather(flood_task, return_exceptions=True)
         elapsed_s = time.time() - started
-        await _wait_for_convergence(members)
+        await wait_for_convergence(members)
         cpu_seconds = sum(member.read_cpu_seconds() for member in members) - cpu_seconds
     finally:
         for member in members:
@@ -212,7 +212,7 @@ async def _drive_nodes(
     )
 
 
-async def _wait_for_convergence(members: list[NodeProcess]) -> None:
+async def wait_for_convergence(members: list[NodeProcess]) -> None:
     """Wait until all nodes have the same searchable state. A timeout means that data was lost."""
     async with asyncio.timeout(SETTLE_SECONDS):
         while True:
