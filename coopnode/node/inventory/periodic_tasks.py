@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
-
 from coopnode.node.inventory.hooks import advance_import
 from coopnode.node.state.context import PUBLISHING_PAUSED_KEY, NodeContext
 from coopnode.node.state.host import NodeHost
 from coopnode.node.state.supervision import idle, report_progress
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.imports import GARBAGE_KEY
 
@@ -15,10 +14,10 @@ MAX_WAIT_S = 2.0
 """How soon a new price schedule, or an import whose client has gone, is noticed."""
 
 
-def get_wait_s(tx: Transaction, context: NodeContext) -> float:
-    """Return the time until `run_due_work` has something to do, up to `MAX_WAIT_S`. Zero means now."""
+def get_wait_s(tx: Transaction, context: NodeContext) -> float | None:
+    """Return the time until `run_due_work` has something to do. Zero means now, and None never."""
     due_ms = 0 if _has_import_work(tx) else tx.imports.get_next_price_change_ms()
-    return MAX_WAIT_S if due_ms is None else min(MAX_WAIT_S, max(0, due_ms - context.env.now_ms()) / 1_000)
+    return None if due_ms is None else max(0, due_ms - context.env.now_ms()) / 1_000
 
 
 def run_due_work(tx: Transaction, context: NodeContext) -> None:
@@ -37,24 +36,26 @@ def _has_import_work(tx: Transaction) -> bool:
 
 def catch_up(context: NodeContext) -> None:
     """Do all work that is due, in a data directory whose node is not running."""
-    while not context.database.read(get_wait_s, context):
+    while context.database.read(get_wait_s, context) == 0:
         context.write_offline(run_due_work, context)
 
 
-async def run_inventory_tasks(host: NodeHost, sleep: Callable[[float], Awaitable[object]] = idle) -> None:
+async def run_inventory_tasks(host: NodeHost) -> None:
     """Do the work whenever it is due, starting with what became due while the node was off. Runs forever."""
 
     def get_progress(tx: Transaction) -> bytes | None:
         return tx.meta.get(PUBLISHING_PAUSED_KEY)
 
+    watcher = host.context.wakeups.watch(NodeChange.DATA)
     while True:
-        if wait_s := await host.read(lambda tx: get_wait_s(tx, host.context)):
-            await sleep(wait_s)
+        wait_s = await host.read(get_wait_s, host.context)
+        if wait_s != 0:
+            await watcher.wait(wait_s, min_interval_s=MAX_WAIT_S)
             # Leave an import to its client while that makes progress. Otherwise a sale would wait for a step of each.
             previous = None
             while (progress := await host.read(get_progress)) not in (None, previous):
                 previous = progress
-                await sleep(MAX_WAIT_S)
+                await idle(MAX_WAIT_S)
         else:
             await host.run_action(lambda tx: run_due_work(tx, host.context))
             report_progress()

@@ -17,7 +17,7 @@ from coopnode.node.p2p.host import PeerHost
 from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.node.p2p.reachability.service import ReachabilityService
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.supervision import idle
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import Transaction
 from coopnode.protocol.p2p.overlay import is_full_mesh
 
@@ -54,11 +54,12 @@ class AddressChangeMonitor:
         self._saved: OwnAddress | None = None
 
     async def run(self) -> None:
-        """Check periodically. Never returns; raises StorageError."""
+        """Check after each change. Never returns; raises StorageError."""
+        watcher = self._host.context.wakeups.watch(NodeChange.ANY)
         while True:
             if self._host.context.is_member:
                 await self._check()
-            await idle(CHECK_INTERVAL_S)
+            await watcher.wait(None, min_interval_s=CHECK_INTERVAL_S)
 
     async def _check(self) -> None:
         urls = await self._reachability.get_shareable_urls()

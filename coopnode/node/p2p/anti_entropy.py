@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable
 from coopnode.node.p2p.gossip_service import GossipService
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.supervision import idle
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.protocol.limits import ANTI_ENTROPY_INTERVAL_MS
 from coopnode.protocol.p2p.overlay import is_evaluation_complete, is_full_mesh, select_peer_to_rotate
 
@@ -34,6 +35,15 @@ class AntiEntropy:
             if self._context.is_member:
                 self.sync_with_random_peer()
                 self.rotate_unproductive_peer()
+
+    async def run_first_sync(self) -> None:
+        """Visit the members that voting waits for, unless all members are dialed anyway. Never returns."""
+        watcher = self._context.wakeups.watch(NodeChange.ANY)
+        while True:
+            await self.visit_awaited_peer()
+            coop = self._context.coop
+            is_needed = coop is not None and not is_full_mesh(len(coop.state.current))
+            await watcher.wait(AWAITED_VISIT_INTERVAL_S if is_needed else None, min_interval_s=AWAITED_VISIT_INTERVAL_S)
 
     async def visit_awaited_peer(self) -> None:
         """Catch up with a teller candidate that voting waits for. Without a full mesh, no neighbor may be one."""

@@ -15,7 +15,7 @@ from coopnode.node.p2p.gossip_service import GossipService
 from coopnode.node.p2p.host import PeerHost
 from coopnode.node.state.consensus import own_ballots
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.supervision import idle
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import Transaction
 from coopnode.protocol.p2p.messages import ItemsRequest, ItemsResponse
 from coopnode.protocol.p2p.overlay import is_full_mesh
@@ -62,9 +62,13 @@ async def run_confirmations(host: PeerHost, gossiper: GossipService, visit: Visi
     due_ms = 0
     backoff_ms = INITIAL_BACKOFF_MS
     previous: set[tuple[bytes, bytes, bool]] = set()
+    watcher = context.wakeups.watch(NodeChange.ANY)
+    watcher.notify()  # for the ballots of an earlier run
     while True:
-        await idle(CHECK_INTERVAL_S)
+        timeout_s = max(CHECK_INTERVAL_S, (due_ms - context.env.monotonic_ms()) / 1000) if previous else None
+        await watcher.wait(timeout_s, min_interval_s=CHECK_INTERVAL_S)
         if context.coop is None or not context.coop.state.polls:
+            previous = set()
             continue
         unconfirmed = await host.read(_find_unconfirmed, context)
         neighbors = gossiper.get_neighbors()

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 
 from coopnode.node.p2p.gossip_service import GossipService
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.supervision import idle
-from coopnode.node.storage import Transaction
+from coopnode.node.state.wakeups import NodeChange
+from coopnode.node.storage import StorageError, Transaction
+from coopnode.protocol.durations import MINUTE_MS
 
 log = logging.getLogger(__name__)
 TransactionWriter = Callable[[Callable[[Transaction], None]], Awaitable[None]]
@@ -21,8 +23,8 @@ LAST_CONTACT_KEY = "last_peer_contact_ms"
 CHECK_INTERVAL_S = 1.0
 GRACE_PERIOD_MS = 15_000
 """Time allowed for the first connection, after startup or after the co-op gains its second member."""
-CONTACT_SAVE_INTERVAL_MS = 60_000
-"""How often the time of the last contact is saved. After a restart, a cut-off may be dated this much too early."""
+CONTACT_SAVE_INTERVAL_MS = 3_600_000
+"""How often the time of the last contact is saved. After a crash, a cut-off may be dated this much too early."""
 
 
 def get_cut_off_since_ms(tx: Transaction) -> int | None:
@@ -71,29 +73,37 @@ class CutOffMonitor:
             if self._waiting_since_ms is None:
                 self._waiting_since_ms = env.monotonic_ms()
             waited_ms = env.monotonic_ms() - self._waiting_since_ms
+            if self._was_connected:  # until just now, because closing a connection causes a check
+                self._last_contact_ms = self._context.get_confirmed_time_ms()
             if self._was_connected or waited_ms >= self.grace_period_ms:
                 self._since_ms = self._last_contact_ms or env.now_ms() - waited_ms
                 log.warning("Cut off from the co-op: no other member is connected")
         return self._since_ms
 
     async def run(self) -> None:
-        """Check periodically and save the state. Runs forever; raises StorageError."""
+        """Check after each change and save the state. Runs forever; raises StorageError."""
+        watcher = self._context.wakeups.watch(NodeChange.ANY)
         while True:
             await self.save()
-            await idle(CHECK_INTERVAL_S)
+            is_in_grace = self._waiting_since_ms is not None and self._since_ms is None and not self._was_connected
+            timeout_s = CHECK_INTERVAL_S if is_in_grace else CONTACT_SAVE_INTERVAL_MS / 1000
+            await watcher.wait(timeout_s, min_interval_s=CHECK_INTERVAL_S)
 
-    async def save(self) -> None:
+    async def save(self, max_drift_ms: int = CONTACT_SAVE_INTERVAL_MS) -> None:
         """Check now, and save the state if it has changed or the stored time of the last contact is too old."""
         since_ms = self.check()
         last_contact_ms = self._last_contact_ms
         saved_since_ms, saved_contact_ms = self._saved
         drift_ms = abs((last_contact_ms or 0) - (saved_contact_ms or 0))
-        if since_ms != saved_since_ms or drift_ms >= CONTACT_SAVE_INTERVAL_MS:
+        if since_ms != saved_since_ms or drift_ms >= max_drift_ms:
             await self._write(lambda tx: _save_state(tx, since_ms, last_contact_ms))
             self._saved = since_ms, last_contact_ms
 
-    def stop(self) -> None:
-        """Freeze the state, so that closing the connections at shutdown does not count as being cut off."""
+    async def stop(self) -> None:
+        """Save and freeze the state, so that closing the connections at shutdown does not count as being cut off."""
+        if self._was_connected and not self._is_stopped:
+            with suppress(StorageError):  # a node with a full disk must still stop
+                await self.save(MINUTE_MS)
         self._is_stopped = True
 
 

@@ -37,13 +37,14 @@ from coopnode.node.p2p.gossip_service import GossipService
 from coopnode.node.p2p.mdns_guard import MdnsConnectionGuard
 from coopnode.node.p2p.secure_socket import ChannelListener, dial_channel
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.supervision import cancel_tasks, idle
+from coopnode.node.state.supervision import cancel_tasks
+from coopnode.node.state.wakeups import NodeChange, get_timeout_s
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.circuits import get_direct_url, is_circuit_url
-from coopnode.protocol.p2p.overlay import count_missing_connections, select_peers_to_dial
+from coopnode.protocol.p2p.overlay import count_missing_connections, is_full_mesh, select_peers_to_dial
 
 log = logging.getLogger(__name__)
 
@@ -102,7 +103,8 @@ class PeerDialer:
         self._blocked: dict[tuple[str, AddressSource], int] = {}
         self._failures: dict[tuple[AddressSource, bytes | None], deque[int]] = {}
         self._pinned_peers: frozenset[bytes] = frozenset()
-        self._wake = asyncio.Event()
+        self._watcher = context.wakeups.watch(NodeChange.ANY)
+        self._lacks_random_peer = False
         self._has_stopped = False
         self.own_urls: set[str] = {own_url}
         self.channel_listener: ChannelListener | None = None
@@ -114,7 +116,7 @@ class PeerDialer:
 
     def wake(self) -> None:
         """Run the dial loop now, because an address or member was added."""
-        self._wake.set()
+        self._watcher.wake()
 
     def pin_peers(self, member_ids: Iterable[bytes]) -> None:
         """Keep direct connections to these members in addition to the overlay's. Replaces the previous set."""
@@ -133,10 +135,23 @@ class PeerDialer:
     async def run(self) -> None:
         """Dial whenever a desired connection is missing. Never returns."""
         while True:
+            now_ms = self._context.env.monotonic_ms()
             if self._context.is_member and not self._has_stopped:
                 self.dial_missing_peers()
-            self._wake.clear()
-            await idle(POLL_INTERVAL_S, self._wake)
+            await self._watcher.wait(self._get_timeout_s(now_ms), min_interval_s=POLL_INTERVAL_S)
+
+    def _get_timeout_s(self, now_ms: int) -> float | None:
+        """Return when another round could dial something although nothing has changed."""
+        open_urls = {connection.url for connection in self._gossip.connections if connection.is_open}
+        is_dialing = not open_urls.issuperset(self._dialing)  # a slow attempt must not hold up other addresses
+        if is_dialing or self._lacks_random_peer or self._gossip.has_suspect_peer or any(self.get_banned_peers()):
+            return POLL_INTERVAL_S
+        deadlines_ms = list(self._blocked.values())
+        deadlines_ms += (failures[0] + FAILURE_WINDOW_MS for failures in self._failures.values())
+        for backoff in self._backoffs.values():
+            deadlines_ms += (backoff.next_ms, backoff.last_attempt_ms + MAX_ISOLATED_BACKOFF_MS)
+        timeout_s = get_timeout_s(deadlines_ms, now_ms)
+        return None if timeout_s is None else max(timeout_s, POLL_INTERVAL_S)
 
     async def stop(self) -> None:
         """Cancel all connection attempts and start no new ones."""
@@ -160,6 +175,7 @@ class PeerDialer:
         neighbors = {peer: entry for peer, entry in self._gossip.get_neighbors().items() if peer not in relayed}
         dialable = {entry.member_id for entry in addresses if entry.member_id is not None} - banned
         target_peers = set(select_peers_to_dial(own_id, members, neighbors, self._context.env.shuffle, dialable))
+        self._lacks_random_peer = bool(target_peers) and not is_full_mesh(len(members))
         target_peers.update(self._pinned_peers.difference(neighbors))
         target_peers.difference_update(banned)
         open_urls = {connection.url for connection in self._gossip.connections if connection.is_open}
@@ -256,6 +272,7 @@ class PeerDialer:
         task = asyncio.create_task(self._dial(address, policy, visit=visit), name=f"dial {address.url}")
         self._dialing[address.url] = DialAttempt(address, task)
         task.add_done_callback(lambda _: self._dialing.pop(address.url, None))
+        task.add_done_callback(lambda _: self._watcher.notify())
 
     async def _dial(self, address: PeerAddressRow, policy: AddressPolicy, *, visit: bool) -> None:
         url = address.url
@@ -297,6 +314,7 @@ class PeerDialer:
             async with open_client(policy, self._lookup) as client:
                 if await offer_channels(self._context, listener, client, address):
                     self._backoffs.pop(address.url, None)  # the restored node is about to start
+                    self._watcher.notify()
 
         if self.channel_listener is not None and address.url not in self._offers and not self._has_stopped:
             task = asyncio.create_task(offer(self.channel_listener), name=f"offer {address.url}")

@@ -36,6 +36,7 @@ from coopnode.node.state import key_acceptance
 from coopnode.node.state.ingest.pipeline import IngestStatus, get_object_id
 from coopnode.node.state.local_coop_state import get_recorded_identity_id
 from coopnode.node.state.supervision import cancel_tasks
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import StorageUnavailableError
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.replica_modes import parse_replica_mode
@@ -133,6 +134,7 @@ class GossipService:
             self.broadcaster.remove(connection)
             self._pending_requests.pop(connection, None)
             connection.admitted.set()  # release request handlers that wait for admission
+            self._context.wakeups.notify(NodeChange.NETWORK)
         return connection
 
     def get_connections(self) -> dict[bytes, PeerConnection]:
@@ -142,6 +144,11 @@ class GossipService:
             for connection in self.connections
             if connection.peer is not None and connection.is_open and self._is_member(connection)
         }
+
+    @property
+    def has_suspect_peer(self) -> bool:
+        """Whether a ping is overdue. No event tells of the answer, so tasks that care must look again meanwhile."""
+        return any(connection.session.is_unresponsive for connection in self.connections)
 
     def _is_member(self, connection: PeerConnection) -> bool:
         return connection.peer is not None and self._context.require_state().is_member(connection.peer)
@@ -206,6 +213,8 @@ class GossipService:
     # Connection events
 
     async def _on_event(self, connection: PeerConnection, event: PeerEvent) -> None:
+        if not isinstance(event, session.MessageReceived):
+            self._context.wakeups.notify(NodeChange.NETWORK)
         match event:
             case session.SessionOpened():
                 self._on_opened(connection, event)
@@ -293,6 +302,7 @@ class GossipService:
             connection.store_nonce = status.store_nonce
             connection.chain_slot = status.slot
             connection.clock_base_ms = status.time_ms - self._context.env.monotonic_ms() if status.time_ms else None
+            self._context.wakeups.notify(NodeChange.NETWORK)
             await self._follow_chain(connection, status)
             if connection.admitted.is_set() or connection.is_merging:
                 return  # not the initial status, only the announcement of a block
@@ -316,6 +326,7 @@ class GossipService:
                 connection.send(messages.DeltaPushMessage([]))
                 self.broadcaster.add(connection)
             connection.admitted.set()
+            self._context.wakeups.notify(NodeChange.NETWORK)
             if connection.origin is not None:
                 connection.origin.on_admitted()
             await self._ingest_received(connection, ReceivedItems(heads=status.your_heads))

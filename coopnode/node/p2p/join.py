@@ -32,7 +32,8 @@ from coopnode.node.p2p.peer_client import (
 )
 from coopnode.node.state import local_coop_state
 from coopnode.node.state.context import NodeContext
-from coopnode.node.state.supervision import contain_errors, idle
+from coopnode.node.state.supervision import contain_errors
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.peers import PeerAddressRow, get_invitation_source
 from coopnode.protocol import validation
@@ -446,9 +447,11 @@ async def poll_for_admission(host: PeerHost, client: PeerClient) -> None:
     If it is instead waiting for the co-op to approve a replacement key, it only fetches blocks. Never returns.
     """
     context = host.context
+    watcher = context.wakeups.watch(NodeChange.DATA)
     delay_s = INITIAL_POLL_INTERVAL_S
     while True:
-        await idle(delay_s)
+        is_applying = context.coop is not None and not context.is_member
+        await watcher.wait(delay_s if is_applying else None, min_interval_s=delay_s)
         if context.coop is None or context.is_member:
             continue
         text, application = context.database.read(load_application)

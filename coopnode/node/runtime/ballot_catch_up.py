@@ -7,7 +7,7 @@ from coopnode.node.p2p.query_forwarding import QueryForwarder
 from coopnode.node.p2p.sync.ballots import fetch_ballots, fetch_trustee_messages
 from coopnode.node.state.consensus.missed_counts import load_missed_counts
 from coopnode.node.state.consensus.trustees import load_counted_ballots
-from coopnode.node.state.supervision import idle
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.protocol.durations import MINUTE_MS, SECOND_MS
 
 CHECK_INTERVAL_S = 2.0
@@ -24,8 +24,11 @@ async def run_ballot_catch_up(host: PeerHost, forwarder: QueryForwarder) -> None
     checked_block_id = None
     backoff_ms = MIN_BACKOFF_MS
     retry_ms: int | None = None
+    watcher = context.wakeups.watch(NodeChange.DATA)
+    watcher.notify()  # for the blocks of an earlier run
     while True:
-        await idle(CHECK_INTERVAL_S)
+        timeout_s = None if retry_ms is None else (retry_ms - context.env.monotonic_ms()) / 1000
+        await watcher.wait(timeout_s, min_interval_s=CHECK_INTERVAL_S)
         if context.coop is None:
             continue
         if context.coop.state.block_id != checked_block_id:

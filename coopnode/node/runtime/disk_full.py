@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable
 from coopnode.common.data_dir import DataDirectory
 from coopnode.node.p2p.gossip_service import GossipService
 from coopnode.node.state.supervision import idle
+from coopnode.node.state.wakeups import NodeChange, TaskWakeups
 from coopnode.node.storage import Database, StorageUnavailableError, Transaction
 from coopnode.node.storage.disk_reserve import restore_reserve
 
@@ -22,11 +23,15 @@ PROBE_KEY = "disk_probe"
 """Key in `meta` that is written to probe the disk."""
 
 
-async def monitor_disk(database: Database, write: Callable[..., Awaitable[None]], peers: GossipService) -> None:
+async def monitor_disk(
+    database: Database, write: Callable[..., Awaitable[None]], peers: GossipService, wakeups: TaskWakeups
+) -> None:
     """Probe the disk after write failures, then catch up with peers. Runs forever."""
+    watcher = wakeups.watch(NodeChange.DATA)
     seen_failures = database.write_failures
     while True:
-        await idle(RETRY_INTERVAL_S)
+        is_failing = database.write_failures != seen_failures
+        await watcher.wait(RETRY_INTERVAL_S if is_failing else None, min_interval_s=RETRY_INTERVAL_S)
         if database.write_failures == seen_failures:
             continue
         try:

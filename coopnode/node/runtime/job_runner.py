@@ -17,13 +17,13 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.host import NodeHost
 from coopnode.node.state.isolation import describe_cause, log_failure
 from coopnode.node.state.jobs import JobKind, JobResult
-from coopnode.node.state.supervision import idle
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import StorageUnavailableError, Transaction
 from coopnode.node.storage.tables.jobs import JobRow, JobStatus
 from coopnode.protocol.durations import DAY_MS
 
 POLL_INTERVAL_S = 5.0
-"""How often to look for retries that have become due. New jobs start at once."""
+"""The shortest time between looks for retries that have become due. New jobs start at once."""
 SLOW_JOB_S = 1.0
 """After this time, the next job for the same destination may overtake a running one, if their kind allows it."""
 MAX_WORKERS_PER_KIND = 200
@@ -49,14 +49,14 @@ class JobRunner:
     def __init__(self, host: NodeHost, get_kind: Callable[[str], JobKind]) -> None:
         self._host = host
         self._get_kind = get_kind
-        self._is_woken = asyncio.Event()
+        self._watcher = host.context.wakeups.watch(NodeChange.DATA)
         self._claiming = asyncio.Lock()
         self._workers: dict[asyncio.Task[None], _Worker] = {}
         self._next_purge_ms = 0
 
     def wake(self) -> None:
         """Look for due jobs now."""
-        self._is_woken.set()
+        self._watcher.wake()
 
     async def run_forever(self) -> None:
         """Run until canceled. Raises StorageError, and can then be called again."""
@@ -65,15 +65,21 @@ class JobRunner:
         database.on_jobs_queued = lambda: loop.call_soon_threadsafe(self.wake)
         try:
             while True:
-                self._is_woken.clear()
                 await self._start_workers()
                 await self._purge_if_due()
-                await idle(SLOW_JOB_S if self._workers else POLL_INTERVAL_S, self._is_woken)
+                await self._watcher.wait(await self._get_timeout_s(), min_interval_s=POLL_INTERVAL_S)
         finally:
             database.on_jobs_queued = lambda: None
             while running := [task for task in self._workers if task.cancel()]:
                 await asyncio.wait(running, timeout=0.1)  # before Python 3.12, aiosmtplib can swallow a cancellation
             self._workers.clear()
+
+    async def _get_timeout_s(self) -> float:
+        if self._workers:
+            return SLOW_JOB_S
+        first_ms = await self._host.read(lambda tx: tx.jobs.get_first_due_ms())
+        due_ms = self._next_purge_ms if first_ms is None else min(first_ms, self._next_purge_ms)
+        return max(POLL_INTERVAL_S, (due_ms - self._host.context.env.now_ms()) / 1_000)
 
     async def _start_workers(self) -> None:
         """Start the workers that are needed. Raises what has ended a worker."""

@@ -29,7 +29,7 @@ from coopnode.node.inventory.periodic_tasks import run_inventory_tasks
 from coopnode.node.p2p import peer_clocks
 from coopnode.node.p2p.address_changes import AddressChangeMonitor
 from coopnode.node.p2p.admission import close_replaced_sessions
-from coopnode.node.p2p.anti_entropy import AWAITED_VISIT_INTERVAL_S, AntiEntropy
+from coopnode.node.p2p.anti_entropy import AntiEntropy
 from coopnode.node.p2p.ballot_confirmation import run_confirmations
 from coopnode.node.p2p.circuits.client import CircuitRelayClient
 from coopnode.node.p2p.circuits.server import CircuitRelayServer
@@ -66,7 +66,8 @@ from coopnode.node.state.consensus import block_dates, catch_up
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.ingest.pipeline import IngestResult
 from coopnode.node.state.publisher import HaltReason, PublisherPhase
-from coopnode.node.state.supervision import TaskWork, cancel_tasks, idle, repeat
+from coopnode.node.state.supervision import TaskWork, cancel_tasks, idle
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import StorageError, Transaction
 from coopnode.node.storage.post_commit import PostCommit
 from coopnode.protocol.catalog import head as catalog_head
@@ -91,6 +92,8 @@ BULK_PAUSE_S = 0.05
 """How long a step of bulk work waits after another write. An order or a peer's change takes several in a row."""
 LOG_TRUNCATION_INTERVAL_MS = 30_000
 """How long deleted data can remain in the database's files, unless a long read such as a backup is under way."""
+MAX_LOG_AGE_S = 600.0
+"""The same for what unsynced writes delete, such as other members' listings."""
 
 
 class NodeRuntime:
@@ -133,7 +136,7 @@ class NodeRuntime:
         self._writer = ThreadPoolExecutor(1, "writer")
         self._readers = ThreadPoolExecutor(READER_THREADS, "reader")
         self._write_count = self._last_bulk_write = 0
-        self._log_truncation_due_ms = 0
+        self._tick_due_ms = 0
         self._tick_rescheduled = asyncio.Event()
         self._is_running = False
         self._tasks: list[asyncio.Task[None]] = []
@@ -159,6 +162,7 @@ class NodeRuntime:
         await self.reachability.start()
         address_monitor = AddressChangeMonitor(self, self.reachability, self.cut_off_monitor)
         self._is_running = True
+        wakeups = self.context.wakeups
         tasks: tuple[tuple[str, TaskWork], ...] = (
             ("inventory", partial(run_inventory_tasks, self)),  # first, so that no order gets an expired price
             ("gossip ingest", self.ingest_queue.run),
@@ -167,12 +171,14 @@ class NodeRuntime:
             ("broadcast", self.gossiper.broadcaster.run_timer),
             ("dial", self._dialer.run),
             ("cut-off", self.cut_off_monitor.run),
-            ("clocks", repeat(peer_clocks.CHECK_INTERVAL_S, self.clock_monitor.check)),
+            ("clock jumps", partial(wakeups.watch_clock, self.context.env)),
+            ("clocks", wakeups.follow(NodeChange.ANY, peer_clocks.CHECK_INTERVAL_S, self.clock_monitor.check)),
+            ("log truncation", self._run_log_truncation),
             ("reachability", self.reachability.run),
             ("relay server", self.relay_server.run),
             ("relay client", partial(self.relay_client.run, self._dialer, self.delivery_loop.announce_circuit_relays)),
             ("anti-entropy", anti_entropy.run),
-            ("first sync", repeat(AWAITED_VISIT_INTERVAL_S, anti_entropy.visit_awaited_peer)),
+            ("first sync", anti_entropy.run_first_sync),
             ("ballot confirmation", partial(run_confirmations, self, self.gossiper, self._dialer.visit)),
             ("ballot catch-up", partial(ballot_catch_up.run_ballot_catch_up, self, self.forwarder)),
             ("join", partial(poll_for_admission, self, self.peer_client)),
@@ -180,8 +186,8 @@ class NodeRuntime:
             ("message delivery", self.delivery_loop.run),
             ("images", partial(image_gc.run_image_gc, self)),
             *periodic_tasks.list_periodic_tasks(self),
-            ("module services", repeat(periodic_tasks.IDLE_INTERVAL_S, self.services.update)),
-            ("disk", partial(disk_full.monitor_disk, self.context.database, self.write, self.gossiper)),
+            ("module services", wakeups.follow(NodeChange.DATA, periodic_tasks.IDLE_INTERVAL_S, self.services.update)),
+            ("disk", partial(disk_full.monitor_disk, self.context.database, self.write, self.gossiper, wakeups)),
         )
         for name, work in tasks:
             self.start_task(name, work)
@@ -192,7 +198,7 @@ class NodeRuntime:
     async def disconnect_peers(self) -> None:
         """Disconnect from peers and end long polls, while still serving buyers."""
         self.recent_changes.close()
-        self.cut_off_monitor.stop()
+        await self.cut_off_monitor.stop()
         if self._discovery is not None:
             await self._discovery.stop()
         if self._dialer is not None:
@@ -325,7 +331,7 @@ class NodeRuntime:
         # The high-water mark must be durable before any head is sent.
         if not all(self.context.publisher.is_marked(published.head) for published in post_commit.published):
             await self._run_on_writer(self.context.mark_announced, post_commit)
-        if self.context.publish_due_ms is not None or self.context.consensus_due_ms is not None:
+        if self._get_tick_due_ms() < self._tick_due_ms:
             self._tick_rescheduled.set()
         self.relay_items(self.throttle.charge_authors(post_commit, source, pushed=pushed), source, pushed=pushed)
         for published in post_commit.published:
@@ -479,7 +485,9 @@ class NodeRuntime:
         """Periodically retry postponed catalog updates, and save which peer addresses proved valid or invalid."""
         while True:
             self._tick_rescheduled.clear()
-            if await idle(self._get_tick_delay_s(), self._tick_rescheduled):
+            self._tick_due_ms = self._get_tick_due_ms()
+            delay_s = max(0.01, (self._tick_due_ms - self.context.env.monotonic_ms()) / 1000)
+            if await idle(delay_s, self._tick_rescheduled):
                 continue
             if self.context.coop is None:
                 continue
@@ -496,19 +504,25 @@ class NodeRuntime:
 
     def _process_tick(self, tx: Transaction) -> bool:
         """Do the periodic work, and return whether a postponed block can now be fetched again."""
-        # A timer covers every kind of erasure and expiry, so that none has to remember to ask for this.
-        if (now_ms := self.context.env.monotonic_ms()) >= self._log_truncation_due_ms:
-            self._log_truncation_due_ms = now_ms + LOG_TRUNCATION_INTERVAL_MS
-            tx.meta.should_truncate_log = True
         self.context.process_pending(tx)
 
         return block_dates.release_postponed(tx, self.context.env.now_ms())
 
-    def _get_tick_delay_s(self) -> float:
-        now_ms = self.context.env.monotonic_ms()
-        deadlines_ms = (self.context.publish_due_ms, self.context.consensus_due_ms)
-        delays_s = (max(0.01, (due_ms - now_ms) / 1000) for due_ms in deadlines_ms if due_ms is not None)
-        return min([TICK_INTERVAL_S, *delays_s])
+    def _get_tick_due_ms(self) -> int:
+        latest_ms = self.context.env.monotonic_ms() + int(TICK_INTERVAL_S * 1000)
+        deadlines_ms = (latest_ms, self.context.publish_due_ms, self.context.consensus_due_ms)
+        return min(due_ms for due_ms in deadlines_ms if due_ms is not None)
+
+    async def _run_log_truncation(self) -> None:
+        """Empty the write-ahead log after any change, so that no erasure or expiry has to remember to ask for it."""
+
+        def request_truncation(tx: Transaction) -> None:
+            tx.meta.should_truncate_log = True
+
+        watcher = self.context.wakeups.watch(NodeChange.DATA)
+        while True:
+            await self.write(request_truncation)
+            await watcher.wait(MAX_LOG_AGE_S, min_interval_s=LOG_TRUNCATION_INTERVAL_MS / 1000)
 
     async def _update_scope(self) -> None:
         """Re-resolve the `replica_members` setting after a member joins or is renamed, and sync or drop catalogs to

@@ -20,7 +20,7 @@ def list_periodic_tasks(host: NodeHost) -> list[tuple[str, TaskWork]]:
     context = host.context
 
     async def expire_audit_log() -> None:
-        await host.write_without_sync(lambda tx: audit.delete_expired_entries(tx, context.get_confirmed_time_ms()))
+        await host.write(lambda tx: audit.delete_expired_entries(tx, context.get_confirmed_time_ms()))
 
     return [
         ("countersignatures", repeat(MAINTENANCE_INTERVAL_S, partial(_countersign, host))),

@@ -172,7 +172,7 @@ async def serve(
             context.tasks.start("backups", node.backups.run, max_round_s=MAX_BACKUP_S),
             context.tasks.start("continuous backup", node.continuous_backup.run, max_round_s=MAX_BACKUP_S),
             node.certificates.start(),
-            context.tasks.start("storefront domains", node.domains.run),
+            context.tasks.start("storefront domains", partial(node.domains.run, context.wakeups)),
             context.tasks.start("disk reserve", partial(maintain_reserve, context.data_dir)),
         )
         shutdown.install_signal_handlers()

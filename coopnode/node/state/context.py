@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
+from functools import partial
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from msgspec import structs
@@ -45,6 +46,7 @@ from coopnode.node.state.publisher import OWN_STREAMS, CatalogPublisher, Publish
 from coopnode.node.state.replica_scope import ReplicaScopeResolver
 from coopnode.node.state.supervision import TaskSupervisor
 from coopnode.node.state.trading_names import TradingNames
+from coopnode.node.state.wakeups import NodeChange, TaskWakeups
 from coopnode.node.storage import Database, Transaction, disk_reserve, open_database
 from coopnode.node.storage.import_draft import ImportDraft
 from coopnode.node.storage.post_commit import PostCommit
@@ -93,7 +95,9 @@ class NodeContext:
         self.data_dir = data_dir
         self.import_draft = ImportDraft(data_dir.path / "import.draft")
         self.keys = keys
-        self.config = config
+        self.wakeups = TaskWakeups()
+        database.on_change = partial(self.wakeups.notify, NodeChange.DATA)
+        self._config = config
         self.paused_settings: frozenset[str] = frozenset()
         """The settings for which `config` has the default until the owner confirms them after a recovery."""
         self.env = env
@@ -124,6 +128,16 @@ class NodeContext:
             database.write(self._start)
         else:  # read-only: another process holds the data directory
             database.read(self.reload)
+
+    @property
+    def config(self) -> NodeConfig:
+        """The settings in effect. Replacing them wakes the background tasks."""
+        return self._config
+
+    @config.setter
+    def config(self, config: NodeConfig) -> None:
+        self._config = config
+        self.wakeups.notify(NodeChange.ANY)
 
     def reload(self, tx: Transaction) -> None:
         """Reload the co-op state that another process has written."""

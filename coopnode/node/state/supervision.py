@@ -123,15 +123,17 @@ class TaskSupervisor:
             await asyncio.sleep(STORAGE_RETRY_DELAY_S if is_temporary else backoff_s)
 
 
-def repeat(interval_s: float, step: Callable[[], Awaitable[object]]) -> TaskWork:
-    """Return a task that runs `step` at once, and again `interval_s` after each run."""
+def repeat(
+    interval_s: float, step: Callable[[], Awaitable[object]], wait: Callable[[float], Awaitable[object]] | None = None
+) -> TaskWork:
+    """Return a task that runs `step` at once, and again `interval_s` after each run. `wait` replaces `idle`."""
 
     async def run() -> None:
         while True:
             await step()
             if (state := _get_own_state()) is not None:
                 state.has_round_failed = False  # after a restart, do not wait a whole interval to end the warning
-            await idle(interval_s)
+            await (wait or idle)(interval_s)
 
     return run
 

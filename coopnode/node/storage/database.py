@@ -161,6 +161,8 @@ class Database:
         """Operator-facing reason for the last storage failure on write. Cleared by the next successful change."""
         self.write_failures = 0
         """Number of writes that failed because of a storage failure since startup."""
+        self.on_change: Callable[[], object] = lambda: None
+        """Called on the writing thread after a `write` that changed any rows, and after a storage failure."""
         self.on_jobs_queued: Callable[[], object] = lambda: None
         """Called on the writing thread after a commit that queued a job."""
         self._readers: list[sqlite3.Connection] = []
@@ -178,7 +180,11 @@ class Database:
         Any exception rolls the transaction back and propagates. Raises StorageError if the disk is full or failing.
         """
         with self._write_lock:
-            return self._run_transaction(lambda: function(self._writer, *args, **kwargs))
+            version = self.version
+            result = self._run_transaction(lambda: function(self._writer, *args, **kwargs))
+            if self.version != version:
+                self.on_change()
+            return result
 
     def write_unsynced(self, function: Callable[[Transaction], T]) -> T:
         """Like `write`, but without fsync. The data becomes durable with the next `write` at the latest.
@@ -226,6 +232,7 @@ class Database:
                 if isinstance(storage_error, (StorageUnavailableError, StaleDatabaseError)):
                     self.write_error = str(storage_error)
                     self.write_failures += 1
+                    self.on_change()
                 raise storage_error from error
             raise
         finally:

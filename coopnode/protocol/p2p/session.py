@@ -49,6 +49,10 @@ HANDSHAKE_DOMAIN = "handshake"
 SESSION_VERSION = 1
 MESSAGE_OVERHEAD_BYTES = 64
 """Approximate memory overhead per queued message."""
+DIALER_PING_LEAD_PERCENT = 3
+"""The dialer pings this much earlier, so that its ping usually makes the listener's unnecessary."""
+_ROUTINE_MESSAGES = (messages.PingMessage, messages.PongMessage, messages.ChangesRequest, messages.ChangesResponse)
+"""Sent on a timer, so they do not make a connection active."""
 
 
 class SessionRole(Enum):
@@ -208,7 +212,7 @@ class PeerSession:
         self.is_unresponsive = False
         try:
             message = self._backend.decode_message(data)
-            if not isinstance(message, messages.PingMessage | messages.PongMessage):
+            if not isinstance(message, _ROUTINE_MESSAGES):
                 self._last_activity_ms = now_ms
             if not isinstance(message, ALLOWED_MESSAGES[self.state]):
                 raise ProtocolError(
@@ -319,6 +323,8 @@ class PeerSession:
         """Return the next ping time. Received messages postpone it, and idle connections are pinged less often."""
         is_idle = self._last_received_ms - self._last_activity_ms >= IDLE_AFTER_MS
         interval_ms = IDLE_PING_INTERVAL_MS if is_idle else PING_INTERVAL_MS
+        if self._role is SessionRole.DIALER:
+            interval_ms -= interval_ms * DIALER_PING_LEAD_PERCENT // 100
         return max(self._last_received_ms, self._last_ping_ms) + min(interval_ms, self.timeout_ms // 3)
 
     def _on_message(self, message: messages.WireMessage, now_ms: int) -> list[SessionEvent]:

@@ -21,7 +21,8 @@ from coopnode.node.governance.schemas import ProposalSchema
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.isolation import MAX_SET_ASIDE_PER_ORIGIN, set_aside
-from coopnode.node.state.supervision import contain_errors, idle
+from coopnode.node.state.supervision import contain_errors
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import StorageUnavailableError, Transaction
 from coopnode.protocol.durations import DAY_MS
 from coopnode.shop.buyers.guests import emails
@@ -207,6 +208,7 @@ async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float |
             await node.write(_retry_emails)
     clock = asyncio.get_running_loop().time
     due_s = dict.fromkeys(sources, 0.0)
+    watcher = node.context.wakeups.watch(NodeChange.DATA)
     seen_version = None
     while True:
         context = node.context
@@ -219,7 +221,9 @@ async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float |
             for channel in channels:
                 with contain_errors():
                     await _queue_due(node, channel, source)
-        await idle(min(due_s.values()) - clock())
+        # Security notices follow from stored changes. The other sources also depend on the time.
+        timeout_s = min(due_s[source] for source in sources if source is not SECURITY_SOURCE) - clock()
+        await watcher.wait(timeout_s, min_interval_s=due_s[SECURITY_SOURCE] - clock())
 
 
 def _retry_emails(tx: Transaction) -> None:

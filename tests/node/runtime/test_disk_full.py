@@ -14,6 +14,7 @@ from coopnode.common.data_dir import write_durably
 from coopnode.node.governance.operator_alerts import get_alerts
 from coopnode.node.runtime import disk_full
 from coopnode.node.runtime.node_runtime import NodeRuntime
+from coopnode.node.state.wakeups import NodeChange, TaskWakeups
 from coopnode.node.storage import Database, StorageUnavailableError, Transaction, open_database
 from tests.support.members import InMemoryCoop
 
@@ -90,7 +91,9 @@ async def test_node_catches_up_with_peers_after_disk_recovers(tmp_path: Path) ->
             free_disk(database)
         database.write(write_large_value)
 
-    monitor = asyncio.create_task(disk_full.monitor_disk(database, try_write, cast("Any", FakePeers())))
+    wakeups = TaskWakeups()
+    database.on_change = lambda: wakeups.notify(NodeChange.DATA)
+    monitor = asyncio.create_task(disk_full.monitor_disk(database, try_write, cast("Any", FakePeers()), wakeups))
     await asyncio.sleep(0)
     assert not tries, "a healthy disk is not probed"
     simulate_full_disk(database)

@@ -32,7 +32,8 @@ from coopnode.node.p2p.host import PeerHost
 from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.node.p2p.reachability.service import ReachabilityService
 from coopnode.node.p2p.secure_socket import ConnectionOrigin, connect_websocket
-from coopnode.node.state.supervision import cancel_tasks, contain_errors, idle
+from coopnode.node.state.supervision import cancel_tasks, contain_errors
+from coopnode.node.state.wakeups import NodeChange, get_timeout_s
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol.catalog.quota import TokenBucket
@@ -111,7 +112,7 @@ class CircuitRelayClient:
         self._announced: tuple[bytes, ...] = ()
         self._announcements = TokenBucket(ANNOUNCEMENTS_PER_MINUTE, ANNOUNCEMENT_BURST, host.context.env.monotonic_ms())
         self._circuits: set[asyncio.Task[None]] = set()
-        self._wake = asyncio.Event()
+        self._watcher = host.context.wakeups.watch(NodeChange.ANY)
         gossiper.message_handlers[ReservationMessage] = self._on_reservation
         gossiper.message_handlers[CallerMessage] = self._on_caller
 
@@ -146,15 +147,19 @@ class CircuitRelayClient:
     async def run(self, dialer: PeerDialer, announce: Callable[[tuple[bytes, ...]], Awaitable[None]]) -> None:
         """Maintain the reservations, and call *announce* with the relays whenever they change. Never returns."""
         while True:
-            self._wake.clear()
+            now_ms = self._context.env.monotonic_ms()
+            timeout_s: float | None = POLL_INTERVAL_S
             with contain_errors():
                 self._update_links(dialer)
                 relays = self.status.relays
-                now_ms = self._context.env.monotonic_ms()
                 if relays != self._announced and not self._announcements.try_consume(now_ms, 1):
                     await announce(relays)
                     self._announced = relays
-            await idle(POLL_INTERVAL_S, self._wake)
+                if relays == self._announced and not self._gossiper.has_suspect_peer:
+                    deadlines_ms = [link.deadline_ms for link in self._links.values()]
+                    deadlines_ms += (backoff.next_ms for backoff in self._backoffs.values())
+                    timeout_s = get_timeout_s(deadlines_ms, now_ms)
+            await self._watcher.wait(timeout_s, min_interval_s=POLL_INTERVAL_S)
 
     async def stop(self) -> None:
         """End all circuits. Call after the gossip service has stopped."""
@@ -251,7 +256,7 @@ class CircuitRelayClient:
         if link.is_reserved and now_ms - link.reserved_at_ms >= STABLE_RESERVATION_MS:
             self._backoffs.pop(relay_id, None)
         self._backoffs.setdefault(relay_id, DialBackoff()).postpone(now_ms)
-        self._wake.set()
+        self._watcher.wake()
 
     def _find_link(self, connection: PeerConnection) -> RelayLink | None:
         """Return the relay that we asked on this connection, or None if its message is unsolicited."""
@@ -272,7 +277,7 @@ class CircuitRelayClient:
             link.reserved_at_ms = self._context.env.monotonic_ms()
             self._refusals.pop(relay_id, None)
             connection.mark_reservation(is_held=True)
-            self._wake.set()
+            self._watcher.wake()
 
     # Circuits
 

@@ -32,7 +32,7 @@ from coopnode.node.p2p.host import PeerHost
 from coopnode.node.p2p.peer_bans import PeerBanList
 from coopnode.node.p2p.reachability.service import ReachabilityService
 from coopnode.node.p2p.secure_socket import WebSocket, receive_frame
-from coopnode.node.state.supervision import idle
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import StorageError
 from coopnode.protocol.limits import CIRCUIT_TOKEN_BYTES, CIRCUIT_TOKEN_TTL_MS, HANDSHAKE_TIMEOUT_MS, MIB
 from coopnode.protocol.p2p.circuits import (
@@ -109,6 +109,7 @@ class CircuitRelayServer:
         self._reachability = reachability
         self._peer_bans = peer_bans
         self._reservations: dict[bytes, Reservation] = {}
+        self._watcher = host.context.wakeups.watch(NodeChange.ANY)
         self._silent: list[Circuit] = []
         """Callers whose first frame has yet to arrive, oldest first."""
         self._tokens: dict[tuple[bytes, bytes], Circuit] = {}
@@ -136,7 +137,8 @@ class CircuitRelayServer:
     async def run(self) -> None:
         """End the reservations that no longer qualify, and save the traffic count. Never returns."""
         while True:
-            await idle(CHECK_INTERVAL_S)
+            is_counting = bool(self._silent or self._list_circuits()) or self._traffic != self._saved_traffic
+            await self._watcher.wait(CHECK_INTERVAL_S if is_counting else None, min_interval_s=CHECK_INTERVAL_S)
             self._check_reservations()
             if self._context.env.monotonic_ms() - self._saved_ms >= SAVE_INTERVAL_MS:
                 await self._save_traffic()
@@ -220,6 +222,7 @@ class CircuitRelayServer:
             self._silent.remove(evicted)
             evicted.task.cancel()
         self._silent.append(circuit)
+        self._watcher.notify()
         circuit.task = asyncio.create_task(self._run_circuit(circuit, websocket, on_admitted), name="circuit")
         try:
             await asyncio.wait([circuit.task])

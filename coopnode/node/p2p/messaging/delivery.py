@@ -26,6 +26,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.isolation import set_aside
 from coopnode.node.state.publisher import RESTORED_AT_KEY
 from coopnode.node.state.supervision import cancel_tasks, contain_errors, idle, waiting
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.database import is_storage_failure
 from coopnode.node.storage.tables.peers import PeerAddressRow
@@ -55,7 +56,7 @@ class MessageDeliveryService:
     def __init__(self, host: PeerHost, client: PeerClient) -> None:
         self._host = host
         self._client = client
-        self._wake = asyncio.Event()
+        self._watcher = host.context.wakeups.watch(NodeChange.NETWORK)
         self._wake_count = 0
         self._deliveries: dict[bytes, asyncio.Task[None]] = {}
         """Deliveries in progress, by member ID."""
@@ -101,7 +102,7 @@ class MessageDeliveryService:
         """Check the outbox now."""
         self._next_due_ms = 0
         self._wake_count += 1
-        self._wake.set()
+        self._watcher.wake()
 
     async def run(self) -> None:
         """Deliver due messages until cancelled."""
@@ -111,12 +112,19 @@ class MessageDeliveryService:
         ]
         try:
             while True:
-                self._wake.clear()
+                timeout_s: float | None = POLL_INTERVAL_S
                 with contain_errors():  # a restart would cancel the running deliveries
                     await self._start_due_deliveries()
-                await idle(POLL_INTERVAL_S, self._wake)
+                    timeout_s = self._get_timeout_s()
+                await self._watcher.wait(timeout_s, min_interval_s=POLL_INTERVAL_S)
         finally:
             await cancel_tasks(*background_tasks, *self._deliveries.values())
+
+    def _get_timeout_s(self) -> float | None:
+        context = self._host.context
+        if self._next_due_ms is None or context.coop is None:
+            return None
+        return max(POLL_INTERVAL_S, min(self._next_due_ms - context.env.now_ms(), MAX_BACKOFF_MS) / 1000)
 
     async def _maintenance_loop(self) -> None:
         """Periodically rotate the encryption key, replace unusable relay nodes and process postponed messages."""
@@ -148,6 +156,7 @@ class MessageDeliveryService:
         self._connected_peers = connected
         if self._next_due_ms is None or 0 < self._next_due_ms - context.env.now_ms() <= MAX_BACKOFF_MS:
             return  # a delay beyond the maximum backoff means that the clock was set back, and is not honored
+        wake_count = self._wake_count
         next_due_ms, batches = await self._host.read(_read_outbox, context, frozenset(self._deliveries))
         if any(batch.postponed for batch in batches):
             await self._host.write_without_sync(lambda tx: outbox.record_postponed(tx, context, batches))
@@ -156,7 +165,7 @@ class MessageDeliveryService:
                 self._deliveries[batch.member_id] = asyncio.create_task(
                     self._deliver_batch(batch), name="message delivery"
                 )
-        if not self._wake.is_set():  # otherwise a message may have been queued after that snapshot
+        if wake_count == self._wake_count:  # otherwise a message may have been queued after that snapshot
             self._next_due_ms = next_due_ms
 
     async def _deliver_batch(self, batch: DeliveryBatch) -> None:
@@ -217,10 +226,14 @@ class MessageDeliveryService:
     async def _poll_relays_loop(self) -> None:
         """Fetch the messages that relay nodes hold for us. A node without a public address long-polls each relay."""
         polls: dict[bytes, asyncio.Task[None]] = {}
+        watcher = self._host.context.wakeups.watch(NodeChange.DATA)
         try:
             while True:
                 self._poll_relays.clear()
                 relays, is_unreachable = await self._host.read(_load_own_relays, self._host.context)
+                if not relays and not polls:
+                    await watcher.wait(None, min_interval_s=POLL_INTERVAL_S)
+                    continue
                 if not is_unreachable:
                     await asyncio.gather(
                         *(self._fetch_from_relay(relay_id, addresses, 0) for relay_id, addresses in relays.items())
@@ -230,9 +243,6 @@ class MessageDeliveryService:
                 for relay_id, addresses in relays.items():
                     if relay_id not in polls:
                         polls[relay_id] = asyncio.create_task(self._long_poll(relay_id, addresses))
-                if not polls:
-                    await idle(RETRY_DELAY_S, self._poll_relays)
-                    continue
                 with waiting():
                     done, _ = await asyncio.wait(
                         polls.values(), timeout=RETRY_DELAY_S, return_when=asyncio.FIRST_COMPLETED

@@ -34,6 +34,7 @@ from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.node.p2p.reachability.router import POLL_INTERVAL_S, get_source_address
 from coopnode.node.p2p.reachability.status import ReachabilityStatus
 from coopnode.node.state.supervision import contain_errors, idle
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import StorageUnavailableError
 from coopnode.protocol.p2p.dial_back import DialBackOutcome, DialBackVerdict, tally_outcomes
 
@@ -184,20 +185,34 @@ class ReachabilityService:
         urls = self.advertised_urls
         await self._announce(urls)
         self._announced_urls = urls
+        self._context.wakeups.notify(NodeChange.NETWORK)
 
     async def run(self) -> None:
         """Keep the URLs current until canceled, then remove the port mapping."""
+        timeout_s: float | None = TICK_INTERVAL_S
         search = self._context.tasks.start("address search", self._search_addresses)
+        watcher = self._context.wakeups.watch(NodeChange.ANY)
         try:
             while True:
-                await idle(TICK_INTERVAL_S)
+                await watcher.wait(timeout_s, min_interval_s=TICK_INTERVAL_S)
+                timeout_s = TICK_INTERVAL_S  # in case this round fails
                 with contain_errors():
                     await self.check_due_urls()
+                    timeout_s = self._get_timeout_s()
         finally:
             search.cancel()
             await asyncio.wait([search])
             if self._mapper is not None:
                 await self._mapper.close()
+
+    def _get_timeout_s(self) -> float | None:
+        if self.advertised_urls != self._announced_urls:
+            return TICK_INTERVAL_S
+        checks = self._select_checks().values()
+        if not checks or not self._get_direct_connections():
+            return None
+        due_ms = min(check.due_ms for check in checks)
+        return max(TICK_INTERVAL_S, (due_ms - self._context.env.monotonic_ms()) / 1000)
 
     def set_router_address(self, address: IPv4Address) -> None:
         """Record the router's public address. If it has changed, reconnect and recheck the configured URL."""
@@ -208,6 +223,7 @@ class ReachabilityService:
         for url in self._checks.keys() & self._configured_urls:
             self._checks[url] = UrlCheck(is_trusted=True)
         self._reconnect()
+        self._context.wakeups.notify(NodeChange.NETWORK)
 
     async def recheck_urls(self) -> None:
         """Ask the connected members now to dial this node's URLs."""
@@ -218,7 +234,9 @@ class ReachabilityService:
     async def check_due_urls(self) -> None:
         """Request the dial-backs that are due, and publish the advertised URLs if they have changed."""
         connections = self._get_direct_connections()
-        self._has_internet_peers = self._has_internet_peers or any(map(_is_from_internet, connections.values()))
+        if not self._has_internet_peers and any(map(_is_from_internet, connections.values())):
+            self._has_internet_peers = True
+            self._context.wakeups.notify(NodeChange.NETWORK)
         members = frozenset(connections)
         env = self._context.env
         for url, check in self._select_checks().items():
@@ -235,6 +253,7 @@ class ReachabilityService:
                 if previous is False:  # no member may ever be able to overturn that verdict
                     check.verdict = DialBackVerdict(None, has_quorum=False)
             check.record(outcomes, members, env.monotonic_ms())
+            self._context.wakeups.notify(NodeChange.NETWORK)
             if check.verdict.is_reachable is not previous:
                 log.info("Other members %s reach this node at %s", "can" if check.is_usable else "cannot", url)
         if self.advertised_urls != self._announced_urls:
@@ -276,6 +295,8 @@ class ReachabilityService:
                     urls.insert(0, mapping.url)
                     self.set_router_address(mapping.external_address)
             urls = [url for url in (*self._configured_urls, *urls) if classify_url(url) is AddressKind.PUBLIC]
+            if self._is_search_pending or self._checks.keys() != set(urls):
+                self._context.wakeups.notify(NodeChange.NETWORK)
             self._checks = {url: self._checks.get(url) or UrlCheck() for url in urls}
             self._has_searched.set()
             await idle(delay_s)

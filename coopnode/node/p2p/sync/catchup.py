@@ -45,14 +45,14 @@ async def catch_up_with_peer(
                 await on_received(received)
         if exchange.checkpoint is not None and exchange.checkpoint != saved_cursor:
             saved_cursor = exchange.checkpoint
-            await host.write(_set_cursor, generation, peer, *saved_cursor)
+            await _save_cursor(host, generation, peer, *saved_cursor)
     # Send last, so that items superseded during this exchange are not sent.
     for start in range(0, len(exchange.local_only_ids), MAX_ITEMS):
         for put in await host.read(build_put_messages, exchange.local_only_ids[start : start + MAX_ITEMS]):
             await connection.drain()  # backpressure: a slow peer must not exhaust our memory
             connection.send(put)
     if exchange.checkpoint is not None and exchange.checkpoint != saved_cursor:
-        await host.write(_set_cursor, generation, peer, *exchange.checkpoint)
+        await _save_cursor(host, generation, peer, *exchange.checkpoint)
     return generation
 
 
@@ -62,6 +62,11 @@ def start_catch_up(tx: Transaction, peer: bytes, peer_nonce: bytes | None, salt:
     arrived = tx.peers.count_items_since_cursor(peer)
     ids = tx.gossip_items.list_ids() if should_reconcile(cursor, peer_nonce, tx.gossip_items.count(), arrived) else None
     return CatchUpExchange(cursor, tx.gossip_items.get_frontier(), ids, salt)
+
+
+async def _save_cursor(host: NodeHost, generation: int, peer: bytes, nonce: bytes, cursor: int) -> None:
+    # A power failure undoes the latest commits first, so the cursor never outlives the items before it.
+    await host.write_without_sync(lambda tx: _set_cursor(tx, generation, peer, nonce, cursor))
 
 
 def _set_cursor(tx: Transaction, generation: int, peer: bytes, nonce: bytes, cursor: int) -> None:

@@ -29,7 +29,8 @@ from coopnode.node.runtime.backups.stores import (
 )
 from coopnode.node.runtime.backups.writer import BackupWriter
 from coopnode.node.state.publisher import PublisherPhase
-from coopnode.node.state.supervision import cancel_tasks, contain_errors, idle
+from coopnode.node.state.supervision import cancel_tasks, contain_errors
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import StorageError, Transaction
 from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS
@@ -39,6 +40,9 @@ log = logging.getLogger(__name__)
 T = TypeVar("T")
 
 INTERVAL_S = 10.0
+"""The time between rounds while this node's own data keeps changing."""
+IDLE_INTERVAL_S = 55.0
+"""Without changes, a round only finds edited files and confirms that the copies are current (`status.MAX_LAG_MS`)."""
 MAX_WAIT_S = 3.0
 """How long a round waits for the stores. A slow one goes on by itself and delays no other."""
 MAX_COMPARISON_S = 30.0
@@ -90,9 +94,23 @@ class ContinuousBackup:
 
     async def run(self) -> None:
         """Back up until canceled. Then call `stop`."""
+        watcher = self._context.wakeups.watch(NodeChange.ANY)
         while True:
             await asyncio.shield(self._start_write(self.run_round()))
-            await idle(INTERVAL_S)
+            await watcher.wait(IDLE_INTERVAL_S if self._is_settled() else INTERVAL_S, min_interval_s=INTERVAL_S)
+
+    def _is_settled(self) -> bool:
+        """Return whether every chosen store has everything, and no place is left to fill."""
+        is_sending = any(replica.task is not None and not replica.task.done() for replica in self._candidates)
+        is_current = all(
+            replica.failing_since_ms is None and replica.plan_number >= self._writer.plan.number
+            for replica in self._candidates
+            if replica.is_chosen
+        )
+        is_full = sum(replica.is_chosen for replica in self._candidates) >= min(
+            self._context.config.backup_holders, sum(replica.is_eligible for replica in self._candidates)
+        )
+        return is_current and is_full and not is_sending and not self._write_problem
 
     async def stop(self) -> None:
         """Send the last changes, as far as that is quick."""

@@ -17,7 +17,8 @@ from coopnode.common.i18n import Message
 from coopnode.node.runtime.https import addresses
 from coopnode.node.runtime.https.models import CertificateState, CertificateStatus, DomainState, DomainStatus
 from coopnode.node.runtime.module_services import ModuleServices
-from coopnode.node.state.supervision import TaskSupervisor, contain_errors, idle
+from coopnode.node.state.supervision import TaskSupervisor, contain_errors
+from coopnode.node.state.wakeups import NodeChange, TaskWakeups
 
 MAX_ATTEMPT_S = 3600.0
 """How long a request may take, including the wait for other domains, before it is reported as stalled."""
@@ -83,11 +84,14 @@ class ServedDomains:
         self._is_hosted = is_hosted
         self._reports: dict[Path, dict[str, DomainStatus]] = {}
 
-    async def run(self) -> None:
+    async def run(self, wakeups: TaskWakeups) -> None:
         """Follow changes of the domains until canceled."""
+        watcher = wakeups.watch(NodeChange.DATA)
         try:
             while True:
-                await idle(UPDATE_INTERVAL_S)
+                # Tenants' domains and the states of certificates change outside the database.
+                timeout_s = UPDATE_INTERVAL_S if any(self._services) else None
+                await watcher.wait(timeout_s, min_interval_s=UPDATE_INTERVAL_S)
                 await self.update()
         finally:
             self._certificates.set_domains(())

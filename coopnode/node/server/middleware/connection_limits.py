@@ -24,7 +24,7 @@ from coopnode.common.config import NodeConfig, parse_networks
 from coopnode.common.environment import Environment
 from coopnode.common.quotas import ClientUsage
 from coopnode.node.server.middleware import rate_limit
-from coopnode.node.state.supervision import TaskSupervisor, cancel_tasks, idle
+from coopnode.node.state.supervision import TaskSupervisor, cancel_tasks, wait_for_event, waiting
 from coopnode.protocol.catalog.quota import TokenBucket
 
 MAX_LINE_BYTES = 128 * 1024
@@ -40,6 +40,8 @@ MAX_CONNECTIONS_PER_CLIENT = 100
 MAX_CONNECTIONS = 4_000
 """Total across all clients. Capped at half the process's file descriptor limit."""
 SWEEP_INTERVAL_S = 1.0
+QUIET_SWEEP_INTERVALS = 10
+"""How many intervals are skipped while no client connects, sends a request or is being waited for."""
 MAX_REJECTED_ATTEMPTS = 100
 """Rejected connection attempts after which the socket filter blocks a client."""
 BLOCK_DURATION_MS = 10_000
@@ -83,6 +85,7 @@ class ConnectionLimiter:
         self._blocked_until_ms: dict[str, int] = {}
         """When each client's block expires."""
         self._env = env
+        self._needs_sweep = asyncio.Event()
         self._max_per_client = max_per_client
         file_limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
         self.max_total = max_total if file_limit == resource.RLIM_INFINITY else min(max_total, file_limit // 2)
@@ -91,6 +94,7 @@ class ConnectionLimiter:
 
     def admit_connection(self, address: str) -> bool:
         """Count a connection attempt from `address` and return whether it is allowed."""
+        self._needs_sweep.set()
         client = _get_client_key(address, self.proxies) if self.per_minute else None
         if client is None:
             return True
@@ -129,19 +133,25 @@ class ConnectionLimiter:
 
         @web.middleware
         async def track_request(request: web.Request, handler: Handler) -> web.StreamResponse:
+            self._needs_sweep.set()
             connection = request.protocol
             self._active_requests[connection] = request
             try:
                 return await handler(request)
             finally:
                 self._active_requests.pop(connection, None)
+                self._needs_sweep.set()
 
         return track_request
 
     async def run_sweeper(self, get_server: Callable[[], web.Server | None]) -> None:
         """Abort the server's stalled and excess connections once a second until cancelled."""
         while True:
-            await idle(SWEEP_INTERVAL_S)
+            with waiting():
+                if not self._blocked_until_ms:
+                    await wait_for_event(self._needs_sweep, QUIET_SWEEP_INTERVALS * SWEEP_INTERVAL_S)
+                await asyncio.sleep(SWEEP_INTERVAL_S)
+            self._needs_sweep.clear()
             self.expire_blocks()
             server = get_server()
             if server is not None:
@@ -193,6 +203,8 @@ class ConnectionLimiter:
             or (awaiting_body and read_bytes >= progress.read_bytes + MIN_PROGRESS_BYTES)
             or (not awaiting_body and unsent != progress.unsent_bytes)
         )
+        if awaiting_body or unsent:
+            self._needs_sweep.set()
         if progressed or not (awaiting_body or unsent):
             progress.at_ms = now_ms
             progress.request = request

@@ -49,6 +49,7 @@ class RequestMetrics:
         """The address of a proxy that was seen but is not in `trusted_proxies`."""
         self._latency: defaultdict[str, HistogramMetric] = defaultdict(lambda: HistogramMetric(LATENCY_BUCKETS_S))
         self._loop_lag = HistogramMetric(LOOP_LAG_BUCKETS_S)
+        self._has_request = asyncio.Event()
         self._recent_lags: deque[float] = deque([0.0], LAG_WINDOW_SAMPLES)
 
     @property
@@ -66,6 +67,7 @@ class RequestMetrics:
 
         @web.middleware
         async def record_request(request: web.Request, handler: Handler) -> web.StreamResponse:
+            self._has_request.set()
             clock = asyncio.get_running_loop().time
             kind = get_request_kind(request)
             status = CLIENT_GONE_STATUS
@@ -94,11 +96,17 @@ class RequestMetrics:
     async def _measure_lag(self) -> None:
         clock = asyncio.get_running_loop().time
         while True:
-            started_s = clock()
-            await idle(LAG_SAMPLE_INTERVAL_S)
-            lag_s = max(0.0, clock() - started_s - LAG_SAMPLE_INTERVAL_S)
-            self._loop_lag.observe(lag_s)
-            self._recent_lags.append(lag_s)
+            # Lag only matters to requests, so an unvisited node does not wake up to measure it.
+            await idle(None, self._has_request)
+            self._has_request.clear()
+            for _ in range(LAG_WINDOW_SAMPLES):
+                started_s = clock()
+                await idle(LAG_SAMPLE_INTERVAL_S)
+                lag_s = max(0.0, clock() - started_s - LAG_SAMPLE_INTERVAL_S)
+                self._loop_lag.observe(lag_s)
+                self._recent_lags.append(lag_s)
+            if not self._has_request.is_set():
+                self._recent_lags = deque([0.0], LAG_WINDOW_SAMPLES)
 
     def get_series(self) -> list[MetricFamily]:
         """Return the metrics as Prometheus series."""

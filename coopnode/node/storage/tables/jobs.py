@@ -126,6 +126,10 @@ class JobTable(Table):
         sql = f"SELECT DISTINCT kind, destination FROM jobs WHERE {_IS_DUE} ORDER BY kind, destination"
         return [(kind, destination) for kind, destination in self._execute(sql, (now_ms,))]
 
+    def get_first_due_ms(self) -> int | None:
+        """Return the earliest due time of a pending job, which may be waiting for another, or None."""
+        return self._get(int, "SELECT due_ms FROM jobs WHERE status = 'pending' ORDER BY due_ms LIMIT 1", ())
+
     def get_next_due(self, kind: str, destination: str, now_ms: int, running: Collection[int]) -> JobRow | None:
         """Return a destination's next job whose ID is not in *running*, or None."""
         condition = f"kind = ? AND destination = ? AND {_IS_DUE} ORDER BY due_ms, job_id LIMIT ?"

@@ -31,6 +31,5 @@ async def test_wakeup_during_a_read_is_not_lost(net: InMemoryCoop, woken_after_r
     host: Any = SimpleNamespace(context=context, read=read, get_connections=dict)
     service = MessageDeliveryService(host, host)
     for _ in range(3):
-        service._wake.clear()
         await service._start_due_deliveries()
     assert reads.count(delivery._read_outbox) == passes
