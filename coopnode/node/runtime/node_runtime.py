@@ -323,6 +323,7 @@ class NodeRuntime:
     async def record_audit_event(self, event: audit.AuditEvent) -> None:
         """Append an action that has already happened to the audit log. Never raises StorageError."""
         await self._run_on_writer(audit.write_event, self.context, event)
+        self.context.wakeups.notify(NodeChange.DATA)  # for the backup, even if it was written unsynced
 
     async def run_post_commit(
         self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool = False

@@ -30,6 +30,8 @@ class NodeChange(Flag):
     """A durable commit, or a storage failure. Other members' catalogs are written unsynced, and do not count."""
     NETWORK = auto()
     """A connection, or one of this node's own addresses."""
+    BACKUP_REPORT = auto()
+    """Somebody has asked how current the backup is, and may be waiting for it before a move."""
     ANY = DATA | NETWORK
     """New settings and jumps of the clock are announced as this, since they can concern every task."""
 
@@ -107,9 +109,9 @@ class TaskWakeups:
                 self.notify(NodeChange.ANY)
 
 
-def get_timeout_s(deadlines_ms: Iterable[int | None], now_ms: int) -> float | None:
+def get_timeout_s(deadlines_ms: Iterable[int], now_ms: int) -> float | None:
     """Return the time until the first deadline after `now_ms`, or None if there is none.
 
     Pass a time from before the round, or a deadline that passed during it would be missed.
     """
-    return min(((due_ms - now_ms) / 1_000 for due_ms in deadlines_ms if due_ms and due_ms > now_ms), default=None)
+    return min(((due_ms - now_ms) / 1_000 for due_ms in deadlines_ms if due_ms > now_ms), default=None)

@@ -571,6 +571,18 @@ def test_long_idle_connection_is_pinged_less_often() -> None:
     assert session.next_deadline() == IDLE_AFTER_MS + 1 + PING_INTERVAL_MS
 
 
+def test_anti_entropy_does_not_make_a_connection_active() -> None:
+    session = listener_in_state(SessionState.OPEN)
+    deliver(session, messages.ChangesRequest(1, bytes(8), 0, bytes(32)), IDLE_AFTER_MS)
+    assert session.next_deadline() == IDLE_AFTER_MS + IDLE_PING_INTERVAL_MS
+
+
+def test_dialer_pings_before_the_listener() -> None:
+    dialer, listener = make_sessions()
+    pump(dialer, listener)
+    assert (dialer.next_deadline(), listener.next_deadline()) == (2_910, 3_000)
+
+
 def test_shorter_timeout_brings_pings_and_the_close_forward() -> None:
     session = listener_in_state(SessionState.OPEN)
     session.timeout_ms = 18_000

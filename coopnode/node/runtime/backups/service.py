@@ -94,7 +94,7 @@ class ContinuousBackup:
 
     async def run(self) -> None:
         """Back up until canceled. Then call `stop`."""
-        watcher = self._context.wakeups.watch(NodeChange.ANY)
+        watcher = self._context.wakeups.watch(NodeChange.ANY | NodeChange.BACKUP_REPORT)
         while True:
             await asyncio.shield(self._start_write(self.run_round()))
             await watcher.wait(IDLE_INTERVAL_S if self._is_settled() else INTERVAL_S, min_interval_s=INTERVAL_S)

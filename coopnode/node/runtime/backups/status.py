@@ -16,6 +16,7 @@ from coopnode.node.runtime.backups.models import BackupCopy, BackupFinding, Back
 from coopnode.node.state import fork_report, restore_detection, sheet_replacement, suspect_threads
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.hooks import count_sales, find_order
+from coopnode.node.state.wakeups import NodeChange
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.change_log import ChangeLog
 from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS
@@ -89,6 +90,7 @@ def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -
 
 def build_shop_report(tx: Transaction, context: NodeContext) -> BackupReport:
     """Like `build_backup_report`, and also say what a recovery has not brought back."""
+    context.wakeups.notify(NodeChange.BACKUP_REPORT)
     report = build_backup_report(tx, context.data_dir, context.env.now_ms())
     report.findings.extend(filter(None, hooks.check_recovery.run(tx, context)))
     return report
