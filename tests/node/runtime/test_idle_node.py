@@ -13,6 +13,8 @@ import pytest
 
 from coopnode.node.runtime.backups import service as backup_service
 from coopnode.node.state import supervision
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.change_log import ChangeLog
 from tests.support.network import LiveNode, run_cluster, wait_until
 
 pytestmark = pytest.mark.quick
@@ -76,10 +78,14 @@ async def coop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator
         anna.node.start_task("continuous backup", anna.node.continuous_backup.run)
         anna.node.start_task("storefront domains", partial(anna.node.domains.run, anna.context.wakeups))
         idle_coop = IdleCoop(anna, bert, monkeypatch)
-        await idle_coop.skip(170)  # What follows a start has ended by then.
+        await idle_coop.skip(150)  # What follows a start has ended by then.
         idle_coop.wakeups.clear()
         yield idle_coop
         await anna.node.continuous_backup.stop()
+
+
+def get_last_backup_change(tx: Transaction) -> int:
+    return ChangeLog(tx.connection).get_last_seq()
 
 
 async def test_node_sleeps_until_a_change_concerns_it(coop: IdleCoop) -> None:
@@ -90,11 +96,13 @@ async def test_node_sleeps_until_a_change_concerns_it(coop: IdleCoop) -> None:
     assert database.version == version, "an idle node writes nothing"
 
     coop.wakeups.clear()
+    last_change = database.read(get_last_backup_change)
     for number in range(4):
         await coop.bert.add_listing("rye", f"Rye {number}")
         await wait_until(lambda: coop.anna.get_roots() == coop.bert.get_roots())
         await coop.skip(backup_service.INTERVAL_S)
     assert set(coop.wakeups - MAX_WAKEUPS_PER_MINUTE) <= {"gossip ingest", "broadcast", "search index"}
+    assert database.read(get_last_backup_change) == last_change
 
     coop.wakeups.clear()
     await coop.anna.add_listing("oats", "Oats")

@@ -523,9 +523,10 @@ class CollectionStore:
         return chunk_id
 
     def _delete_chunk(self, chunk_id: int) -> None:
-        self._db.execute("DELETE FROM chunks WHERE id = ?", (chunk_id,))
         self._db.execute("DELETE FROM chunk_entries WHERE chunk_id = ?", (chunk_id,))
         self._db.execute("DELETE FROM chunk_bodies WHERE chunk_id = ?", (chunk_id,))
+        # Last, because the backup's triggers need this row to tell that the others are another member's.
+        self._db.execute("DELETE FROM chunks WHERE id = ?", (chunk_id,))
         self._chunk_cache.discard(chunk_id)
 
     def _delete_staged(self, collection_id: int, prefix: str) -> None:
