@@ -18,6 +18,7 @@ from pathlib import Path
 
 from benchmarks.listing_generator import ListingGenerator
 from benchmarks.results import BenchmarkResult
+from coopnode.common.session_cookies import get_buyer_cookie_name
 from coopnode.modules.trade_accounts.price_lists import files, operations
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
@@ -31,7 +32,6 @@ from coopnode.protocol.orders.price_lists import MAX_PRICE_LINES
 from coopnode.shop.buyers import sign_in
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
 from coopnode.shop.products.pages.catalog import PRODUCTS_PER_PAGE
-from coopnode.shop.site.rendering import get_buyer_cookie_name
 from tests.support.companies import create_company
 from tests.support.web_harness import LocalCoop, RunningNode, running_node, stock_record
 

@@ -17,7 +17,7 @@ import tempfile
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
-from itertools import chain, takewhile
+from itertools import chain, cycle, islice, takewhile
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
@@ -27,7 +27,7 @@ import tantivy
 
 from benchmarks.coop_builder import create_coop
 from benchmarks.csv_import import write_csv
-from benchmarks.hub import SEED, populate_hub
+from benchmarks.hub import SEED, get_worker_settings, populate_hub
 from benchmarks.listing_generator import ListingGenerator
 from benchmarks.propagation import NodeProcess, quantile
 from benchmarks.query_mixes import build_query_mixes
@@ -101,13 +101,18 @@ def build_search_path(query: SearchQuery) -> str:
     return "/api/v1/products?" + urlencode({name: value for name, value in params.items() if value not in ("", None)})
 
 
-async def send_requests(url: str, paths: Iterable[str], clients: int = 1) -> tuple[list[float], float, float]:
-    """Request all paths concurrently; return sorted latencies in ms, responses per second and mean bytes."""
+async def send_requests(
+    urls: Sequence[str], paths: Iterable[str], clients: int = 1
+) -> tuple[list[float], float, float]:
+    """Request all paths concurrently; return sorted latencies in ms, responses per second and mean bytes.
+
+    The clients are spread evenly over *urls*, as a load balancer would do.
+    """
     pending = iter(paths)
     times = []
     size = 0
 
-    async def run_client(session: aiohttp.ClientSession) -> None:
+    async def run_client(session: aiohttp.ClientSession, url: str) -> None:
         nonlocal size
         for path in pending:
             started = time.perf_counter()
@@ -118,7 +123,7 @@ async def send_requests(url: str, paths: Iterable[str], clients: int = 1) -> tup
 
     async with aiohttp.ClientSession(headers={"Accept-Encoding": "identity"}) as session:
         started = time.perf_counter()
-        await asyncio.gather(*(run_client(session) for _ in range(clients)))
+        await asyncio.gather(*(run_client(session, url) for url in islice(cycle(urls), clients)))
         return sorted(times), len(times) / (time.perf_counter() - started), size / len(times)
 
 
@@ -130,9 +135,10 @@ def benchmark_http_search(
         path = directory or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="coopnode-bench-"))) / "hub"
         if not path.exists():
             populate_hub(path, count)
-        node = ServerProcess([sys.executable, "-m", "benchmarks.hub", str(path)], {"COOPNODE_WORKERS": str(workers)})
+        node = ServerProcess([sys.executable, "-m", "benchmarks.hub", str(path)], get_worker_settings(workers))
         stack.callback(node.stop)
-        url = node.read_startup_info()["url"]
+        urls = node.read_startup_info()["urls"]
+        clients = max(clients, len(urls))
         generator = ListingGenerator(SEED)
         rng = random.Random(11)
         words = [generator.random_words(1) for _ in range(100)]
@@ -153,7 +159,7 @@ def benchmark_http_search(
         for name, paths in paths_by_mix.items():
             for suffix in ("", ", cached") if name.startswith("all") else ("",):
                 before = node.read_cpu_seconds()
-                latencies_ms, rate, size = asyncio.run(send_requests(url, paths, clients))
+                latencies_ms, rate, size = asyncio.run(send_requests(urls, paths, clients))
                 cpu_ms = (node.read_cpu_seconds() - before) / len(latencies_ms) * 1_000
                 result_params = {**params, "cpu ms/request": round(cpu_ms, 2), "load": round(os.getloadavg()[0], 1)}
                 yield BenchmarkResult(
@@ -164,7 +170,7 @@ def benchmark_http_search(
                         f"  p{round(fraction * 100)}", quantile(latencies_ms, fraction), "ms", None, "", {}
                     )
                 yield BenchmarkResult("  throughput", rate, "/s", None, "", {})
-        yield from _benchmark_single_word(node, url, words, bare_ms, size, params)
+        yield from _benchmark_single_word(node, urls[0], words, bare_ms, size, params)
 
 
 def _benchmark_single_word(
@@ -177,7 +183,7 @@ def _benchmark_single_word(
     try:
         bare.read_startup_info()
         before = bare.read_cpu_seconds()
-        asyncio.run(send_requests(f"http://127.0.0.1:{port}", ["/"] * 2_000))
+        asyncio.run(send_requests([f"http://127.0.0.1:{port}"], ["/"] * 2_000))
         bare_ms = (bare.read_cpu_seconds() - before) / 2_000 * 1_000
     finally:
         bare.process.kill()
@@ -186,7 +192,7 @@ def _benchmark_single_word(
     baseline_label = f"/s: bare query ({engine_ms:.2f} ms) plus bare response ({bare_ms:.2f} ms)"
     for name, rounds in (("one word, uncached", 1), ("one word, repeated ten times", 10)):
         before = node.read_cpu_seconds()
-        asyncio.run(send_requests(url, paths * rounds))
+        asyncio.run(send_requests([url], paths * rounds))
         cpu_per_request_s = (node.read_cpu_seconds() - before) / len(paths) / rounds
         yield BenchmarkResult(
             f"{name}, by CPU time", 1 / cpu_per_request_s, "responses/s", baseline, baseline_label, params

@@ -7,15 +7,20 @@ from __future__ import annotations
 
 import asyncio
 import random
+import shutil
 import sys
 from collections.abc import Iterator
 from itertools import islice
 from pathlib import Path
 
+import aiohttp
+
 from benchmarks.coop_builder import ENV, create_charter, create_data_dir
 from benchmarks.listing_generator import ListingGenerator
 from benchmarks.worker import get_peak_memory_mb, report_to_parent, serve_while, wait_until_indexed, wait_until_ranked
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
+from coopnode.modules.hub.workers.read_worker import NONCE_META_KEY, discard_foreign_index
+from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.catalog.search.indexer import SearchIndexer
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.state import keystore
@@ -113,6 +118,36 @@ async def change_stock_forever(node: NodeRuntime) -> None:
         await pause
 
 
+def get_worker_settings(count: int) -> dict[str, str]:
+    """Return the environment variables that give a node *count* workers."""
+    return {"COOPNODE_WORKERS": str(count), "COOPNODE_WORKER_PORT": "0"}
+
+
+def copy_index_to_workers(context: NodeContext) -> None:
+    """Spare the workers building the same index, which would compete with the measurement."""
+    nonce = context.database.read(lambda tx: tx.meta.get(NONCE_META_KEY)) or b""
+    for number in range(context.config.workers):
+        data_dir = DataDirectory(context.data_dir.path / f"worker-{number}")
+        shutil.rmtree(data_dir.path, ignore_errors=True)
+        data_dir.path.mkdir()
+        discard_foreign_index(data_dir, nonce)
+        shutil.copytree(context.data_dir.index, data_dir.index)
+
+
+async def wait_for_workers(node: NodeRuntime) -> list[str]:
+    """Return the URLs of the node's workers once they answer searches themselves."""
+    if not node.context.config.workers:
+        return []
+    while node.get_worker_count() < node.context.config.workers:
+        await asyncio.sleep(0.05)
+    urls = list(node.services.get(WorkerPool).workers)
+    async with aiohttp.ClientSession() as session:
+        for url in urls:
+            while not (await session.head(f"{url}/readyz")).ok:
+                await asyncio.sleep(0.1)
+    return urls
+
+
 def serve(context: NodeContext, lock: DirectoryLock) -> None:
     """Run a populated node, print its URL once everything is searchable, and stop when stdin closes.
 
@@ -120,11 +155,16 @@ def serve(context: NodeContext, lock: DirectoryLock) -> None:
     """
 
     async def serve_until_eof(node: NodeRuntime) -> None:
-        while node.indexer.searchable_seq < 0 or node.get_worker_count() < context.config.workers:
+        while node.indexer.searchable_seq < 0:
             await asyncio.sleep(0.05)
         await wait_until_indexed(node)
         await wait_until_ranked(node)
-        report_to_parent(url=node.url, memory_mb=get_peak_memory_mb())
+        report_to_parent(
+            member=context.member_id.hex(),
+            url=node.url,
+            urls=[node.url, *await wait_for_workers(node)],
+            memory_mb=get_peak_memory_mb(),
+        )
         if await asyncio.to_thread(sys.stdin.readline):
             async with asyncio.TaskGroup() as tasks:
                 changes = tasks.create_task(change_stock_forever(node))
@@ -132,6 +172,7 @@ def serve(context: NodeContext, lock: DirectoryLock) -> None:
                 changes.cancel()
         raise asyncio.CancelledError
 
+    copy_index_to_workers(context)
     asyncio.run(serve_while(context, serve_until_eof))
     lock.release()
 

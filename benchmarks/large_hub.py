@@ -20,11 +20,10 @@ from functools import partial
 from itertools import cycle, islice
 from pathlib import Path
 from unittest.mock import patch
-from urllib.request import urlopen
 
 from benchmarks.coop_builder import ENV, create_charter, create_data_dir, find_free_ports
 from benchmarks.http_search import ServerProcess, build_search_path, measure_bare_query_ms, send_requests
-from benchmarks.hub import SEED, store_catalog
+from benchmarks.hub import SEED, copy_index_to_workers, get_worker_settings, store_catalog, wait_for_workers
 from benchmarks.listing_generator import ListingGenerator
 from benchmarks.microbenchmarks import measure_bare_replication_rate, time_bare_sqlite_insert
 from benchmarks.propagation import quantile
@@ -43,12 +42,11 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
 from coopnode.protocol.encoding import unpack
 from coopnode.protocol.limits import MAX_FOUNDERS
-from tests.support.metrics import parse_unlabeled_metrics
 from tests.support.postgres import PostgresServer
 
 DISTINCT_LISTINGS = 100_000
 CHANGES = 20
-WORKER_CONFIGS = ((0, 1), (1, 4), (2, 4), (4, 4))
+WORKER_CONFIGS = ((0, 1), (1, 4), (2, 6), (4, 10))
 """Pairs of (workers, concurrent clients)."""
 
 
@@ -113,15 +111,6 @@ def _time_bare_postgres_insert(server: PostgresServer, rows: list[tuple[bytes, b
     return time.perf_counter() - started
 
 
-def _wait_for_workers(workers: int, url: str) -> None:
-    """Wait until all workers are ready. A worker that is loading stock uses a core but serves no requests."""
-    while True:
-        with urlopen(f"{url}/metrics") as response:
-            if parse_unlabeled_metrics(response.read().decode())["coopnode_workers"] == workers:
-                return
-        time.sleep(0.2)
-
-
 def _measure_disk_usage(path: Path, url: str, count: int) -> Iterator[BenchmarkResult]:
     database = open_database(DataDirectory(path).database, url)
     size = database.get_size_bytes()
@@ -147,13 +136,13 @@ def _benchmark_search(path: Path, count: int, server: PostgresServer | None) -> 
         rng.shuffle(paths)
         started = time.monotonic()
         node = ServerProcess(
-            [sys.executable, "-m", "benchmarks.large_hub", "hub", str(path)], {"COOPNODE_WORKERS": str(workers)}
+            [sys.executable, "-m", "benchmarks.large_hub", "hub", str(path)], get_worker_settings(workers)
         )
         try:
             startup = node.read_startup_info()
             ready_s = startup["ready_s"] - started
             cpu = node.read_cpu_seconds()
-            latencies_ms, rate, _ = asyncio.run(send_requests(startup["url"], paths, clients))
+            latencies_ms, rate, _ = asyncio.run(send_requests(startup["urls"], paths, clients))
             cpu_ms = (node.read_cpu_seconds() - cpu) * 1_000 / len(latencies_ms)
             memory = _read_process_tree_memory_mb(node.process.pid)
             postgres_mb = 0 if server is None else _read_process_tree_memory_mb(server.pid)
@@ -252,8 +241,7 @@ async def _run_hub(node: NodeRuntime) -> None:
         await asyncio.sleep(0.05)
     await wait_until_indexed(node)
     await wait_until_ranked(node)
-    context = node.context
-    await asyncio.to_thread(_wait_for_workers, context.config.workers, node.url)
+    urls = [node.url, *await wait_for_workers(node)]
     ready_s = time.monotonic()
     times = []
     for iteration in range(CHANGES):
@@ -263,7 +251,7 @@ async def _run_hub(node: NodeRuntime) -> None:
         while not node.indexer.search(word, 1, 0).hits:
             await asyncio.sleep(0.002)
         times.append((time.perf_counter() - started) * 1_000)
-    report_to_parent(url=node.url, memory_mb=get_peak_memory_mb(), changes_ms=times, ready_s=ready_s)
+    report_to_parent(urls=urls, memory_mb=get_peak_memory_mb(), changes_ms=times, ready_s=ready_s)
     await asyncio.to_thread(sys.stdin.read)
     raise asyncio.CancelledError
 
@@ -280,6 +268,7 @@ def main() -> None:
         with patch.object(SearchIndexer, "catch_up", _skip_indexing):
             asyncio.run(serve_while(context, _run_sender))
     else:
+        copy_index_to_workers(context)
         asyncio.run(serve_while(context, _run_hub))
     lock.release()
 

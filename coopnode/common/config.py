@@ -392,7 +392,16 @@ class NodeConfig:
     )
 
     workers: int = SettingSection.SYSTEM.define(
-        0, Message("Worker processes"), Message("Additional processes that serve buyers."), bounds=(0, MAX_WORKERS)
+        0,
+        Message("Worker processes"),
+        Message("Additional processes that serve buyers behind a load balancer."),
+        bounds=(0, MAX_WORKERS),
+    )
+    worker_port: int = SettingSection.SYSTEM.define(
+        8520,
+        Message("Port of the first worker"),
+        Message("Further workers use the next ports. 0 picks free ones."),
+        bounds=(0, 65_535 - MAX_WORKERS),
     )
     metrics_allowed_networks: tuple[str, ...] = SettingSection.SYSTEM.define(
         (),

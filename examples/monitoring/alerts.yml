@@ -103,7 +103,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: The 95th percentile of search latency exceeds one second.
-          description: Increase the `workers` setting if the machine has idle cores.
+          description: Add `workers` behind a load balancer if the machine has idle cores.
 
       - alert: SearchIndexLagging
         expr: coopnode_search_index_lag_seconds > 300

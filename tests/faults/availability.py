@@ -194,6 +194,7 @@ class SupervisedHub:
         settings = {
             "port": port,
             "workers": WORKERS,
+            "worker_port": 0,
             "guest_checkouts_per_hour": 10_000,
             "database_url": server.url(directory),
         }
@@ -276,7 +277,7 @@ def _list_workers(pid: int) -> list[int]:
     pids = []
     for child in children:
         with suppress(OSError):  # The process has exited.
-            if b"coopnode.modules.hub.workers.local_read_worker" in Path(f"/proc/{child}/cmdline").read_bytes():
+            if b"--child=" in Path(f"/proc/{child}/cmdline").read_bytes():
                 pids.append(int(child))
     return pids
 

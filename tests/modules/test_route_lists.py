@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from coopnode.modules.hosting import service as tenant_proxy
-from coopnode.modules.hub.workers.service import WORKER_ROUTES
+from coopnode.modules.hub.workers.read_worker import WORKER_ROUTES
 from coopnode.node.server.app import create_app
 from coopnode.node.server.middleware.fair_queue import SEARCH_ROUTES
 from coopnode.node.server.monitoring.request_metrics import KIND_BY_PATH_PREFIX

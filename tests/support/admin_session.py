@@ -6,6 +6,7 @@ import re
 from dataclasses import dataclass
 
 from coopnode.common.permissions import Role
+from coopnode.common.session_cookies import get_session_cookie_name
 from coopnode.shop.users import admin_sessions
 from coopnode.shop.users.rpc_schemas import AddUser
 from coopnode.shop.users.tables.users import UserTable
@@ -38,7 +39,7 @@ class AdminSession:
 
 
 def session_cookie_name(node: RunningNode) -> str:
-    return admin_sessions.get_session_cookie_name(node.node.context.member_id)
+    return get_session_cookie_name(node.node.context.member_id)
 
 
 async def new_login_token(node: RunningNode) -> str:

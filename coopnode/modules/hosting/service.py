@@ -24,6 +24,7 @@ from yarl import URL
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import _
+from coopnode.common.session_cookies import get_buyer_cookie_name, get_session_cookie_name
 from coopnode.modules.hosting.supervisor import TenantSupervisor
 from coopnode.modules.hosting.tenants import TENANT_PATH_PREFIX, HostedTenant, TenantStatus, parse_tenant_host
 from coopnode.node.runtime.https import addresses
@@ -232,11 +233,11 @@ def _build_upstream_headers(request: web.Request, tenant: HostedTenant) -> list[
     member_id = bytes.fromhex(tenant.member)
     allowed_cookies = (
         LANGUAGE_COOKIE,
-        admin_sessions.get_session_cookie_name(member_id),
+        get_session_cookie_name(member_id),
         admin_sessions.get_device_cookie_name(member_id),
         rendering.get_cart_cookie_name(member_id),
         rendering.get_orders_cookie_name(member_id),
-        rendering.get_buyer_cookie_name(member_id),
+        get_buyer_cookie_name(member_id),
         rendering.get_return_cookie_name(member_id),
     )
     cookies = "; ".join(f"{name}={request.cookies[name]}" for name in allowed_cookies if name in request.cookies)

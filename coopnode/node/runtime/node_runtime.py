@@ -99,9 +99,9 @@ MAX_LOG_AGE_S = 600.0
 class NodeRuntime:
     """A member's running node. `url` is set between `start` and `stop`."""
 
-    def __init__(self, context: NodeContext, indexer: SearchIndexer | None = None) -> None:
+    def __init__(self, context: NodeContext) -> None:
         self.context = context
-        self.indexer = indexer or SearchIndexer(context.data_dir.index, context.database)
+        self.indexer = SearchIndexer(context.data_dir.index, context.database)
         self.recent_changes = ChangeFeed(f"{context.env.now_ms():x}")
         self.ingest_queue = IngestQueue(self)
         self.sync_scheduler = SyncScheduler(self)

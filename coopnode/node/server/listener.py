@@ -109,7 +109,7 @@ class FilteringSocket(socket.socket):
 
 
 class PublicListener:
-    """The public listening sockets of a node or remote worker."""
+    """The public listening sockets of a node or worker."""
 
     def __init__(self, runner: web.AppRunner) -> None:
         """`runner` must come from `create_limited_runner` and already be set up."""

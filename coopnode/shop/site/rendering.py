@@ -25,6 +25,7 @@ from coopnode.common.i18n import get_weekday_names
 from coopnode.common.money import format_money
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
+from coopnode.common.session_cookies import get_buyer_cookie_name, get_session_cookie_name
 from coopnode.node.catalog.listing_views import ListingView
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.governance.operator_alerts import get_alerts
@@ -85,11 +86,6 @@ def get_orders_cookie_name(member_id: bytes) -> str:
     return f"orders_{member_id.hex()[:12]}"
 
 
-def get_buyer_cookie_name(member_id: bytes) -> str:
-    """Return the name of a buyer's session cookie."""
-    return f"buyer_{member_id.hex()[:12]}"
-
-
 def get_return_cookie_name(member_id: bytes) -> str:
     """Return the name of the session cookie that holds the access token while the buyer is at a payment provider."""
     return f"pay_{member_id.hex()[:12]}"
@@ -98,7 +94,7 @@ def get_return_cookie_name(member_id: bytes) -> str:
 def get_visitor(request: web.Request, node: NodeRuntime) -> PageVisitor:
     """Return the request's URL and session token, which pages need for rendering."""
     path = request.rel_url.raw_path_qs if request.method in ("GET", "HEAD") else "/"
-    cookie = request.cookies.get(admin_sessions.get_session_cookie_name(node.context.member_id), "")
+    cookie = request.cookies.get(get_session_cookie_name(node.context.member_id), "")
     buyer_token = request.cookies.get(get_buyer_cookie_name(node.context.member_id), "")
     return PageVisitor(path, request.get(SESSION_TOKEN_KEY, cookie), buyer_token)
 

@@ -67,11 +67,6 @@ class UserSession(Struct, frozen=True):
         return permission in self.permissions
 
 
-def get_session_cookie_name(member_id: bytes) -> str:
-    """Return the session cookie's name. It is unique per member because cookies are shared across ports."""
-    return f"coopnode_{member_id.hex()[:12]}"
-
-
 def get_device_cookie_name(member_id: bytes) -> str:
     """Return the name of the cookie that marks a browser in which a user has logged in before."""
     return f"device_{member_id.hex()[:12]}"

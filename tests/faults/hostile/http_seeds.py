@@ -21,6 +21,7 @@ from PIL import Image
 
 from coopnode.common.features import get_modules
 from coopnode.common.schemas import get_query_schemas
+from coopnode.common.session_cookies import get_buyer_cookie_name
 from coopnode.modules.partners.rpc_schemas import AddPartner
 from coopnode.modules.storefronts.rpc_schemas import SetStorefront
 from coopnode.node.runtime.rpc_schemas import SetProfile
@@ -29,7 +30,6 @@ from coopnode.node.server.app import create_app
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.image_store import ImageStore
 from coopnode.shop.buyers import sign_in
-from coopnode.shop.site.rendering import get_buyer_cookie_name
 from tests.faults.hostile.honest_node import HonestNode
 from tests.faults.hostile.http_mutations import FORM, JSON, MULTIPART, XML, Fields, HttpInput
 from tests.modules.partners.partnership import Partnership, get_id

@@ -12,6 +12,7 @@ import pytest
 
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NotFoundError
+from coopnode.common.session_cookies import get_session_cookie_name
 from coopnode.modules.admin_api.rpc_schemas import AddApiToken
 from coopnode.modules.hosting import service as tenant_proxy
 from coopnode.modules.hosting import tenant_export
@@ -209,7 +210,7 @@ async def test_host_cookies_are_not_forwarded(
         return headers
 
     monkeypatch.setattr(tenant_proxy, "_build_upstream_headers", spy)
-    host_cookie = f"{admin_sessions.get_session_cookie_name(host.node.context.member_id)}=secret"
+    host_cookie = f"{get_session_cookie_name(host.node.context.member_id)}=secret"
     await host.get("/at/mill/admin", headers={"Cookie": f"{host_cookie}; {cookie}; language=de"})
     assert seen == [f"language=de; {cookie}"]
 

@@ -9,6 +9,7 @@ import pytest
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.modules.hub.cli import migrate_database
+from coopnode.modules.hub.workers.read_worker import open_reader_database
 from coopnode.node.storage import open_database, snapshot
 from tests.node.runtime.next_version import assert_next_version_has_note, upgrade_and_write_note, url
 from tests.support import postgres
@@ -23,10 +24,7 @@ def test_newer_tables_survive_rollback_and_backup(tmp_path: Path, url: str) -> N
     upgrade_and_write_note(tmp_path / "node.db", url)
     with closing(open_database(tmp_path / "node.db", url)) as database:
         database.read(snapshot.create_snapshot, tmp_path / "copy.db")
-    if url:
-        from coopnode.modules.hub.postgres.database import open_reader_database
-
-        open_reader_database(tmp_path / "node.db", url).close()
+    open_reader_database(tmp_path / "node.db", url).close()
     assert_next_version_has_note(tmp_path / "node.db", url)
     assert_next_version_has_note(tmp_path / "copy.db")
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from coopnode.common.logging import redact_text
+from coopnode.common.session_cookies import get_session_cookie_name
 from coopnode.shop.buyers.guests.rpc_schemas import EraseGuestData
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
-from coopnode.shop.users import admin_sessions
 from tests.shop.buyers.account_shop import GIL, buy_flour, coop, shop
 from tests.shop.orders.guest_orders import run_retention
 from tests.support.buyer_browser import BuyerBrowser, find_path, get_text, take_emails
@@ -149,7 +149,7 @@ async def test_forms_need_the_token_and_sensitive_ones_a_recent_sign_in(coop: Lo
     await phone.sign_in(GIL)
     assert (await gil.post("/account/delete", {"form": "0" * 64})).status == 403
     token = next(value for (name, _), value in gil.jar.items() if name.startswith("buyer_"))
-    cookie = f"{admin_sessions.get_session_cookie_name(shop.node.context.member_id)}={token}"
+    cookie = f"{get_session_cookie_name(shop.node.context.member_id)}={token}"
     assert (await shop.get("/admin", headers={"Cookie": cookie})).headers["Location"].startswith("/login")
 
     coop.clock.ahead_ms += 16 * MINUTE_MS

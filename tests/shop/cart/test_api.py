@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from coopnode.common.session_cookies import get_session_cookie_name
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart import checkout as cart_checkout
 from coopnode.shop.cart import checkout_service
@@ -197,7 +198,7 @@ async def test_member_orders_are_hidden_from_the_api(shop: RunningNode) -> None:
     assert await shop.node.run_action(buy)
     assert (await shop.get(f"/api/v1/orders/{ORDER_TOKEN}")).status == 404
     token = await shop.node.write(admin_sessions.create_session, shop.node.context.env, "test")
-    cookie = {"Cookie": f"{admin_sessions.get_session_cookie_name(shop.node.context.member_id)}={token}"}
+    cookie = {"Cookie": f"{get_session_cookie_name(shop.node.context.member_id)}={token}"}
     assert (await shop.get(f"/order/{ORDER_TOKEN}", headers=cookie)).status == 200, (
         "the member sees it on the order page"
     )

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from coopnode.common.session_cookies import get_session_cookie_name
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.storage.tables.places import PlaceRow
 from coopnode.shop.buyers import guest_quota
@@ -208,7 +209,7 @@ async def test_logged_in_member_orders_in_its_own_name(shop: RunningNode) -> Non
     guest = GuestBrowser(shop)
     members = await member_ids(shop)
     token = await shop.node.write(admin_sessions.create_session, shop.node.context.env, "test")
-    guest.cookies[admin_sessions.get_session_cookie_name(shop.node.context.member_id)] = token
+    guest.cookies[get_session_cookie_name(shop.node.context.member_id)] = token
     await guest.add_to_cart((members[HARDWARE], "soap", 2), (members[MILL], "w1", 1))
     page = await guest.page("/cart/checkout")
     assert "You are ordering as The Mill" in page.text

@@ -6,6 +6,7 @@ import re
 
 import pytest
 
+from coopnode.common.session_cookies import get_buyer_cookie_name, get_session_cookie_name
 from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.server.middleware import response_cache
 from tests.node.server.middleware.cached_searches import node
@@ -58,8 +59,11 @@ async def test_identical_search_is_computed_once(node: RunningNode, searches: li
     assert (again.status, again.text, searches) == (304, "", ["hammer"])
 
 
-async def test_requests_with_cookies_bypass_the_cache(node: RunningNode, searches: list[str]) -> None:
+async def test_only_own_session_cookies_bypass_the_cache(node: RunningNode, searches: list[str]) -> None:
     await wait_until_idle(node)
-    for _ in range(2):
-        await node.get("/?q=hammer", headers={"Cookie": "whatever=1"})
-    assert searches == ["hammer", "hammer"]
+    for name in ("_ga", "balancer", get_session_cookie_name(bytes(20))):
+        await node.get("/?q=hammer", headers={"Cookie": f"{name}=1"})
+    assert len(searches) == 1
+    for get_name in (get_session_cookie_name, get_buyer_cookie_name):
+        await node.get("/?q=hammer", headers={"Cookie": f"{get_name(node.node.context.member_id)}=1"})
+    assert len(searches) == 3

@@ -14,6 +14,7 @@ from urllib.parse import quote, urlencode
 
 from coopnode import __version__
 from coopnode.modules.hub.postgres.dialect import GAPLESS_SEQ_TABLE, PRELUDE_SQL
+from coopnode.modules.hub.read_only_database import ReadOnlyDatabase
 from coopnode.node.storage import versions
 from coopnode.node.storage.database import (
     Database,
@@ -97,12 +98,26 @@ class PostgresDatabase(Database):
         return self.read(sum_sizes)
 
 
-class ReadOnlyPostgresDatabase(PostgresDatabase):
-    """Read-only access to the database of a node on another machine. Never runs migrations."""
+class ReadOnlyPostgresDatabase(ReadOnlyDatabase, PostgresDatabase):
+    """Read-only access to a node's PostgreSQL database. Never runs migrations."""
 
-    def _migrate(self, connection: sqlite3.Connection) -> None:
-        with _read_transaction(connection):
-            check_version(connection)
+    def check_version(self, connection: sqlite3.Connection) -> None:
+        """Raise StorageError unless this version of coopnode can read the schema without migrating it."""
+        applied = _get_applied_migrations(connection)
+        if not applied:
+            raise StorageError(
+                "This PostgreSQL database contains no node. On the node's machine, run `coopnode db migrate "
+                "postgresql://...` first."
+            )
+        if versions.LEGACY_MIGRATION in applied:
+            raise IncompatibleSchemaError(versions.LEGACY_SCHEMA_MESSAGE)
+        known_migrations = {migration.__name__ for migration in MIGRATIONS}
+        if not applied >= known_migrations or versions.describe_incompatible_schema(connection):
+            relation = "an older" if applied < known_migrations else "a newer"
+            raise StorageError(
+                f"The node in this PostgreSQL database uses {relation} version of coopnode than this one "
+                f"({__version__}). Install the same version on both machines."
+            )
 
     def wait_for_change(self, seconds: float) -> bool:
         """Wait for a write by the node and return whether one may have occurred.
@@ -120,33 +135,6 @@ def build_url_from_environment() -> str:
     params = read_environment_params()
     params.pop("password", None)
     return "postgresql://?" + urlencode(params, quote_via=quote)
-
-
-def open_reader_database(path: Path, url: str) -> ReadOnlyPostgresDatabase:
-    """Open a node's PostgreSQL database for a remote worker. Raises StorageError."""
-    try:
-        return ReadOnlyPostgresDatabase(path, url)
-    except WrappedStorageError as error:
-        raise error.storage_error from error
-
-
-def check_version(connection: sqlite3.Connection) -> None:
-    """Raise StorageError unless this version of coopnode can read the schema without migrating it."""
-    applied = _get_applied_migrations(connection)
-    if not applied:
-        raise StorageError(
-            "This PostgreSQL database contains no node. On the node's machine, run `coopnode db migrate "
-            "postgresql://...` first."
-        )
-    if versions.LEGACY_MIGRATION in applied:
-        raise IncompatibleSchemaError(versions.LEGACY_SCHEMA_MESSAGE)
-    known_migrations = {migration.__name__ for migration in MIGRATIONS}
-    if not applied >= known_migrations or versions.describe_incompatible_schema(connection):
-        relation = "an older" if applied < known_migrations else "a newer"
-        raise StorageError(
-            f"The node in this PostgreSQL database uses {relation} version of coopnode than this one "
-            f"({__version__}). Install the same version on both machines."
-        )
 
 
 @contextmanager

@@ -1,4 +1,4 @@
-"""Reverse proxy from remote workers to their node.
+"""Reverse proxy from workers to their node.
 
 Responses are not cached and requests are never retried, because an order may already have been received. The node sees
 the client's address only if this machine is in its `trusted_proxies`, and it does all authorization itself.
@@ -29,7 +29,7 @@ _AUTO_HEADERS = (hdrs.ACCEPT, hdrs.ACCEPT_ENCODING, hdrs.CONTENT_TYPE, hdrs.USER
 
 
 class NodeProxy:
-    """Forwards HTTP requests from a remote worker to its node."""
+    """Forwards HTTP requests from a worker to its node."""
 
     def __init__(self, url: str) -> None:
         self._url = url.rstrip("/")

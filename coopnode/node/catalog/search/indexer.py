@@ -58,17 +58,15 @@ IndexExecutor = Callable[..., Awaitable[Any]]
 class SearchIndexer:
     """Keeps the search index up to date with the database. Jobs run on the index thread in submission order."""
 
-    def __init__(self, path: Path, database: Database, *, writable: bool = True) -> None:
+    def __init__(self, path: Path, database: Database) -> None:
         self._database = database
         self._path = path
-        self.index = SearchIndex(path, writable=writable)
+        self.index = SearchIndex(path)
         self._stock_indexer = StockIndexer(path / "stock", database)
         self.stock = self._stock_indexer.stock
         """Which listings are in stock. Complete once `catch_up` has finished."""
         self.locations = self._stock_indexer.locations
         """Member locations from their profiles, as (latitude, longitude) in degrees times 10^7."""
-        self.on_change: Callable[[StreamId, Mapping[str, CollectionChanges], int], None] | None = None
-        """Called for every change, to notify read-only worker processes."""
         self._skipped = self._stock_indexer.skipped
         self._listings = ListingIndexer(self.index, database, self._skipped)
         self._seq = self._searchable_seq = self.index.checkpoint
@@ -113,8 +111,6 @@ class SearchIndexer:
 
     def submit_change(self, stream: StreamId, changed: Mapping[str, CollectionChanges], seq: int) -> None:
         """Queue a committed change to a member's catalog for indexing."""
-        if self.on_change is not None:
-            self.on_change(stream, changed, seq)
         self._submit_job(self._apply_change, stream, changed, seq)
 
     async def retry_record(self, member_id: bytes, collection: str, key: bytes) -> None:

@@ -100,7 +100,7 @@ def _run_node(data_dir: DataDirectory, overrides: dict[str, Any], *, with_stdin:
     try:
         data_dir.setup_draft.unlink(missing_ok=True)  # it holds the recovery key, and a crash may have left it
         if with_stdin:
-            threading.Thread(target=_stop_on_stdin_eof, name="stdin", daemon=True).start()
+            threading.Thread(target=stop_on_stdin_eof, name="stdin", daemon=True).start()
         elif context.config.port_mapping == "ask" and not context.config.public_url and _can_prompt():
             context.config = replace(context.config, port_mapping=_ask_about_port_mapping(context.config))
             config_module.update_setting(data_dir.config, "port_mapping", context.config.port_mapping)
@@ -196,7 +196,8 @@ def _notify_ready() -> None:
             sock.sendto(b"READY=1", "\0" + notify_socket[1:] if notify_socket.startswith("@") else notify_socket)
 
 
-def _stop_on_stdin_eof() -> None:
+def stop_on_stdin_eof() -> None:
+    """Block until standard input closes, as it does when the parent exits, and then stop this process."""
     while os.read(0, 4096):
         pass
     os.kill(os.getpid(), signal.SIGTERM)

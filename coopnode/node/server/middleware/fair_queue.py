@@ -164,11 +164,7 @@ def create_search_limit_middleware(node: NodeRuntime) -> Middleware:
         is_full_replica = node.context.scope.replica is ReplicaMode.FULL
         if not limiters:
             concurrency = MAX_LOCAL_SEARCHES if is_full_replica else MAX_FORWARDED_SEARCHES
-            limiters.append(
-                PeerRequestLimiter(
-                    node.context.env, concurrency * (1 + node.context.config.workers), MAX_QUEUED_SEARCHES
-                )
-            )
+            limiters.append(PeerRequestLimiter(node.context.env, concurrency, MAX_QUEUED_SEARCHES))
         try:
             async with AsyncExitStack() as stack:
                 if client is not None and is_full_replica:

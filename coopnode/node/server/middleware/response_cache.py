@@ -16,8 +16,9 @@ from aiohttp import ETag, hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 from msgspec import Struct
 
+from coopnode.common.session_cookies import get_buyer_cookie_name, get_session_cookie_name
 from coopnode.node.runtime.node_runtime import NodeRuntime
-from coopnode.node.server.headers import CACHEABLE_KEY, DOMAIN_STOREFRONT_KEY, LANGUAGE_COOKIE, get_request_language
+from coopnode.node.server.headers import CACHEABLE_KEY, DOMAIN_STOREFRONT_KEY, get_request_language
 from coopnode.node.server.middleware import responses
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 
@@ -113,7 +114,7 @@ def create_cache_middleware(node: NodeRuntime, cache: ResponseCache) -> Middlewa
     @web.middleware
     async def serve_cached(request: web.Request, handler: Handler) -> web.StreamResponse:
         # The tunnel shares this cache with the public port, but has fewer routes.
-        if request.match_info.http_exception is not None or not is_cacheable_request(request):
+        if request.match_info.http_exception is not None or not is_cacheable_request(request, node.context.member_id):
             return await handler(request)
         is_storable = node.context.scope.replica is ReplicaMode.FULL  # other nodes' answers have no version
         language = "" if responses.is_api_request(request) else get_request_language(request)
@@ -142,11 +143,13 @@ def create_cache_middleware(node: NodeRuntime, cache: ResponseCache) -> Middlewa
     return serve_cached
 
 
-def is_cacheable_request(request: web.Request) -> bool:
-    """Return whether all clients get the same response: an API read, or a page read without a session or cart."""
+def is_cacheable_request(request: web.Request, member_id: bytes) -> bool:
+    """Return whether all clients get the same response: an API read, or a page read without a session here."""
     if request.method not in ("GET", "HEAD"):
         return False
-    return responses.is_api_request(request) or request.cookies.keys() <= {LANGUAGE_COOKIE}
+    if responses.is_api_request(request):
+        return True
+    return request.cookies.keys().isdisjoint((get_session_cookie_name(member_id), get_buyer_cookie_name(member_id)))
 
 
 def get_data_version(node: NodeRuntime) -> Hashable:

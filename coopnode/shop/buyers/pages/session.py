@@ -14,6 +14,7 @@ from aiohttp import hdrs, web
 
 from coopnode.common.errors import NodeError
 from coopnode.common.schemas import Json
+from coopnode.common.session_cookies import get_buyer_cookie_name
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.headers import mark_private
@@ -113,7 +114,7 @@ class BuyerAuth:
 
     def get_session_token(self, request: web.Request) -> str:
         """Return the session cookie's value, not yet validated."""
-        return request.cookies.get(rendering.get_buyer_cookie_name(self.node.context.member_id), "")
+        return request.cookies.get(get_buyer_cookie_name(self.node.context.member_id), "")
 
     async def find_session(self, request: web.Request) -> BuyerSession | None:
         """Return the visitor's session, or None."""
@@ -122,7 +123,7 @@ class BuyerAuth:
 
     def save_session_token(self, request: web.Request, response: web.Response, token: str) -> None:
         """Set the session cookie, or delete it if *token* is empty."""
-        name = rendering.get_buyer_cookie_name(self.node.context.member_id)
+        name = get_buyer_cookie_name(self.node.context.member_id)
         self._set_cookie(request, response, name, token, SESSION_MAX_AGE_MS // 1_000, ("/",))
 
     # Checkouts that only this browser knows. The node stores nothing that links one of them to another.

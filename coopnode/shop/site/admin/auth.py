@@ -22,6 +22,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import DeclaredOperation, ResultT, RpcRequest, get_operation_name, list_required_permissions
 from coopnode.common.schemas import Json
+from coopnode.common.session_cookies import get_session_cookie_name
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.runtime import audit
 from coopnode.node.runtime.actors import Actor, PermissionDeniedError, StaleAuthenticationError
@@ -356,7 +357,7 @@ def set_session_cookie(
 ) -> None:
     """Set the session cookie of the node of *member_id* on a response."""
     response.set_cookie(
-        admin_sessions.get_session_cookie_name(member_id),
+        get_session_cookie_name(member_id),
         token,
         max_age=admin_sessions.SESSION_MAX_AGE_MS // 1_000,
         httponly=True,

@@ -16,6 +16,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
+from coopnode.common.session_cookies import get_session_cookie_name
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.runtime.audit import AuditEvent
 from coopnode.node.runtime.audit_schemas import AuditChannel, AuditOutcome
@@ -117,7 +118,7 @@ def create_routes(admin: auth.AdminAuth) -> Iterator[web.RouteDef]:
         """End the current session."""
         await node.write(admin_sessions.end_session, admin.get_session_token(request))
         response = see_other("/")
-        response.del_cookie(admin_sessions.get_session_cookie_name(node.context.member_id))
+        response.del_cookie(get_session_cookie_name(node.context.member_id))
         return response
 
     yield web.get("/login", show_login)

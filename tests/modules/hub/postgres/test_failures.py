@@ -278,7 +278,7 @@ def test_values_round_trip(store: Database) -> None:
 
 
 def test_remote_reader_is_notified_of_commits(tmp_path: Path, store: Database) -> None:
-    reader = database.open_reader_database(tmp_path, postgres.get_server().url(tmp_path / "hub"))
+    reader = database.ReadOnlyPostgresDatabase(tmp_path, postgres.get_server().url(tmp_path / "hub"))
     assert reader.wait_for_change(0), "the first wait covers earlier commits"
     assert not reader.wait_for_change(0)
     store.write(_increment)

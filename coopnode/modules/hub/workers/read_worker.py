@@ -1,7 +1,7 @@
-"""Remote worker: serves catalog reads from the node's PostgreSQL database and proxies everything else.
+"""A worker serves catalog reads from the node's database and proxies everything else.
 
-It never writes to the database, holds no keys, and stores only a rebuildable search index. It listens for database
-notifications and also polls every second. Changes are found by sequence number, so a lost connection delays them but
+It never writes to the database, holds no keys, and stores only a rebuildable search index. It waits for the node's
+commits and also polls every second. Changes are found by sequence number, so a lost connection delays them but
 loses none.
 """
 
@@ -14,6 +14,7 @@ import signal
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from pathlib import Path
 from typing import Any, cast
 
 from aiohttp import hdrs, web
@@ -24,11 +25,12 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.common.garbage_collector import reduce_collections
-from coopnode.modules.hub.postgres.database import ReadOnlyPostgresDatabase, check_version, open_reader_database
+from coopnode.modules.hub.read_only_database import ReadOnlyDatabase
 from coopnode.modules.hub.workers.change_poller import ChangePoller, StreamChange
 from coopnode.modules.hub.workers.proxy_to_node import NodeProxy
-from coopnode.modules.hub.workers.service import WORKER_INFO_META_KEY, WORKER_ROUTES
+from coopnode.modules.hub.workers.service import WORKER_INFO_META_KEY
 from coopnode.node.catalog.search.index import CorruptIndexError
+from coopnode.node.runtime.https import addresses
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.server.api import catalog, products
 from coopnode.node.server.listener import PublicListener
@@ -39,6 +41,7 @@ from coopnode.node.server.shutdown import SHUTDOWN_TIMEOUT_S
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.keystore import MemberKeys
 from coopnode.node.storage import StorageError, StorageUnavailableError, Transaction
+from coopnode.node.storage.database import translate_errors
 from coopnode.protocol.encoding import unpack
 from coopnode.shop.products.pages import catalog as catalog_pages
 
@@ -49,26 +52,37 @@ DEBOUNCE_S = 0.02
 """Time to let changes accumulate."""
 RETRY_DELAY_S = 1.0
 """Delay before retrying after an error."""
+WORKER_ROUTES = frozenset(
+    (
+        *("/", "/category/{category}", "/api/v1/categories", "/product/{product_id}", "/listing/{member}/{sku}"),
+        *("/api/v1/products", "/api/v1/products/{product_id}", "/api/v1/listings", "/api/v1/listings/{member}/{sku}"),
+        "/api/v1/suggestions",
+    )
+)
+"""Routes that are expensive and return the same response to everyone."""
 HEALTH_PATHS = ("/healthz", "/readyz")
 
 
-class RemoteWorker:
+class ReadWorker:
     """A read-only node that follows the main node's database."""
 
     def __init__(self, data_dir: DataDirectory, config: NodeConfig, node_url: str) -> None:
-        """Open the database named by the `database_url` setting. Raises NodeError or StorageError."""
-        self.database: ReadOnlyPostgresDatabase = open_reader_database(data_dir.database, config.database_url)
+        """Open the database named by the `database_url` setting. Raises NodeError or StorageError.
+
+        *data_dir* is the worker's own. Without that setting, it must be directly inside the node's.
+        """
+        self.database = open_reader_database(DataDirectory(data_dir.path.parent).database, config.database_url)
         try:
             info, self._nonce = self.database.read(_read_worker_info)
             url = node_url or info["url"]
             if not node_url and url.startswith(("http://0.0.0.0:", "http://[::]:")):
                 raise NodeError("Specify how this worker reaches its node: `--node http://HOST:8420`.")
-            _discard_foreign_index(data_dir, self._nonce)
+            discard_foreign_index(data_dir, self._nonce)
             keys = MemberKeys(b"", b"", tuple(info["identity_log"]), info["claim_id"] or None)
             context = NodeContext(
                 data_dir,
                 keys,
-                replace(config, database_url="", workers=0, **info["settings"]),
+                replace(config, database_url="", **info["settings"]),
                 Environment(),
                 self.database,
             )
@@ -124,11 +138,11 @@ class RemoteWorker:
     @property
     def unready_reasons(self) -> list[str]:
         """Why this worker cannot serve requests itself; empty if it can."""
-        reasons = ["The node's PostgreSQL database is not responding."] if self.database_error else []
+        reasons = ["The node's database is not responding."] if self.database_error else []
         return reasons if self.node.indexer.is_ready else [*reasons, "The search index is being built."]
 
     def _poll_changes(self, tx: Transaction) -> tuple[list[StreamChange], bool]:
-        check_version(tx.connection)
+        self.database.check_version(tx.connection)
         if tx.meta.get(NONCE_META_KEY) != self._nonce:
             raise NodeError(
                 "The database was replaced by an older copy or belongs to another node. Restart this worker."
@@ -138,7 +152,17 @@ class RemoteWorker:
         return self._trail.poll(tx), has_new_block
 
 
-def create_app(worker: RemoteWorker) -> web.Application:
+def open_reader_database(path: Path, url: str) -> ReadOnlyDatabase:
+    """Open a node's SQLite database at *path*, or its PostgreSQL database at *url*. Raises StorageError."""
+    with translate_errors(path):
+        if not url:
+            return ReadOnlyDatabase(path)
+        from coopnode.modules.hub.postgres.database import ReadOnlyPostgresDatabase  # The driver is optional.
+
+        return ReadOnlyPostgresDatabase(path, url)
+
+
+def create_app(worker: ReadWorker) -> web.Application:
     """Create the worker's application, which serves the same URLs as the node."""
     node = worker.node
     services = WebServices(worker.node)
@@ -177,7 +201,7 @@ def create_app(worker: RemoteWorker) -> web.Application:
 async def serve(data_dir: DataDirectory, config: NodeConfig, node_url: str, on_ready: Callable[[str], None]) -> None:
     """Run a worker until it is stopped. Raises NodeError or StorageError on a fatal error."""
     reduce_collections()
-    worker = await asyncio.to_thread(RemoteWorker, data_dir, config, node_url)
+    worker = await asyncio.to_thread(ReadWorker, data_dir, config, node_url)
     runner = create_limited_runner(
         create_app(worker), config, worker.node.context.env, SHUTDOWN_TIMEOUT_S, worker.node.context.tasks
     )
@@ -202,7 +226,7 @@ async def serve(data_dir: DataDirectory, config: NodeConfig, node_url: str, on_r
         await worker.stop()
 
 
-def _create_fallback_middleware(worker: RemoteWorker) -> Middleware:
+def _create_fallback_middleware(worker: ReadWorker) -> Middleware:
     """Return middleware that forwards a request to the main node if this worker cannot serve it."""
 
     @web.middleware
@@ -211,7 +235,7 @@ def _create_fallback_middleware(worker: RemoteWorker) -> Middleware:
         pattern = "" if resource is None else resource.canonical
         if pattern in HEALTH_PATHS:
             return await handler(request)
-        if pattern in WORKER_ROUTES and response_cache.is_cacheable_request(request) and not worker.unready_reasons:
+        if pattern in WORKER_ROUTES and not _needs_node(request, worker.node.context) and not worker.unready_reasons:
             try:
                 return await handler(request)
             except (StorageError, CorruptIndexError) as error:
@@ -219,6 +243,16 @@ def _create_fallback_middleware(worker: RemoteWorker) -> Middleware:
         return await worker.proxy.forward(request)
 
     return serve_or_proxy
+
+
+def _needs_node(request: web.Request, context: NodeContext) -> bool:
+    """Return whether a request for one of `WORKER_ROUTES` depends on more than the catalogs."""
+    return (
+        not response_cache.is_cacheable_request(request, context.member_id)
+        # Only the node knows the domains of storefronts and tenants, and counts the visits of a storefront.
+        or addresses.can_serve_domain(addresses.get_host_name(request.host), context.config.public_url)
+        or "via" in request.query
+    )
 
 
 def _read_worker_info(tx: Transaction) -> tuple[dict[str, Any], bytes]:
@@ -231,7 +265,7 @@ def _read_worker_info(tx: Transaction) -> tuple[dict[str, Any], bytes]:
     return cast(dict[str, Any], unpack(info)), tx.meta.get(NONCE_META_KEY) or b""
 
 
-def _discard_foreign_index(data_dir: DataDirectory, nonce: bytes) -> None:
+def discard_foreign_index(data_dir: DataDirectory, nonce: bytes) -> None:
     """Delete the search index if it was built from another database."""
     marker_file = data_dir.path / "database"
     if not marker_file.exists() or marker_file.read_text("utf-8") != nonce.hex():

@@ -1,4 +1,4 @@
-"""A remote worker needs only the database URL: it reads from there and proxies the rest to the node."""
+"""A worker needs only the database URL: it reads from there and proxies the rest to the node."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from tests.support.web_harness import LocalCoop, MemberNode, listing_record, run
 
 try:
     from coopnode.modules.hub.postgres.driver import PostgresDriver
-    from coopnode.modules.hub.workers.remote_read_worker import RemoteWorker, serve
+    from coopnode.modules.hub.workers.read_worker import ReadWorker, serve
 except (ImportError, StorageError):
     pytest.skip(postgres.MISSING_DRIVER_MESSAGE, allow_module_level=True)
 
@@ -108,13 +108,15 @@ async def test_worker_reads_database_and_proxies_the_rest(tmp_path: Path, anna: 
             assert (await fetch("/api/v1/admin/products/b"))[0] == 401, "the response to the token was not cached"
 
             postgres.get_server().stop()
-            while await fetch("/readyz") != (503, "The node's PostgreSQL database is not responding.\n"):
+            while await fetch("/readyz") != (503, "The node's database is not responding.\n"):
                 pass
             postgres.get_server().start()
             while await fetch("/readyz") != (200, "ready\n"):
                 pass
             assert await count_products("q=hammer") == 2
         assert await count_products("q=hammer") == 2, "search still works after the node has stopped"
+        for path in ("/", "/?q=hammer", f"/listing/{anna.context.member_id.hex()}/a"):
+            assert (await fetch(path))[0] == 200, path
         status, text = await fetch("/api/v1/members")
         assert (status, "temporarily unavailable, but you can still search" in text) == (503, True)
 
@@ -125,7 +127,7 @@ async def test_worker_reports_startup_errors(tmp_path: Path, anna: MemberNode) -
 
     def startup_error(address: str) -> str:
         with pytest.raises((NodeError, StorageError)) as caught:
-            RemoteWorker(directory, NodeConfig(database_url=address), "")
+            ReadWorker(directory, NodeConfig(database_url=address), "")
         return str(caught.value)
 
     assert "This PostgreSQL database contains no node" in startup_error(postgres.get_server().url(tmp_path / "empty"))
