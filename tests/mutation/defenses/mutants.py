@@ -184,7 +184,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/node/server/middleware/response_cache.py",
         (
-            "request.cookies.keys() <= {LANGUAGE_COOKIE}",
+            "request.cookies.keys().isdisjoint((get_session_cookie_name(member_id), get_buyer_cookie_name(member_id)))",
             "True",
             "modules/trade_accounts/test_quick_order.py::test_company_sees_its_prices_everywhere_and_nobody_else_does",
         ),

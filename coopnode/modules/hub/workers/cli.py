@@ -21,7 +21,7 @@ from coopnode.node.cli.context import CliContext, pass_unchecked_state, with_exa
 )
 @click.option("--host", help="Listen address. Overrides the setting.")
 @click.option("--port", type=click.IntRange(0, 65535), help="Listen port; 0 picks a free one. Overrides the setting.")
-@click.option("--child", type=int, hidden=True, help="Run as the node's own worker with this number.")
+@click.option("--child", type=int, help="Used by a node to start its own workers.")
 @with_examples("coopnode worker postgresql://reader@db.example/hub --node http://10.0.0.5:8420 --host 0.0.0.0")
 @pass_unchecked_state
 def worker(

@@ -23,7 +23,7 @@ from aiohttp.typedefs import Handler, Middleware
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
-from coopnode.common.errors import NodeError
+from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.garbage_collector import reduce_collections
 from coopnode.modules.hub.read_only_database import ReadOnlyDatabase
 from coopnode.modules.hub.workers.change_poller import ChangePoller, StreamChange
@@ -238,6 +238,10 @@ def _create_fallback_middleware(worker: ReadWorker) -> Middleware:
         if pattern in WORKER_ROUTES and not _needs_node(request, worker.node.context) and not worker.unready_reasons:
             try:
                 return await handler(request)
+            except NotFoundError:
+                if responses.is_api_request(request):
+                    raise
+                # The node redirects the page of a partner co-op's listing.
             except (StorageError, CorruptIndexError) as error:
                 log.warning("Falling back to the node: %s", error)
         return await worker.proxy.forward(request)
