@@ -40,7 +40,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     def list_sellers(catalog: CatalogReader) -> dict[str, str]:
         own_member = node.context.member_id.hex()
-        return {row["member"]: row["name"] for row in catalog.list_members() if row["member"] != own_member}
+        return {member: name for member, name in catalog.list_member_names() if member != own_member}
 
     async def load_list(request: web.Request, _form: Form) -> PageValues:
         """List group buys."""

@@ -165,7 +165,8 @@ def list_known_group_buys(
     """Return the group buys, without products, of members who may sell, or of all with *include_inactive*."""
     by_organizer = {context.member_id: list_own_group_buys(tx, context)}
     if coop := context.coop:
-        for member_id in sorted(coop.state.members.keys() - {context.member_id}):
+        organizers = coop.state.members.keys() & tx.catalogs.get_collection_roots(records.GROUP_BUY)
+        for member_id in sorted(organizers - {context.member_id}):
             if include_inactive or coop.state.can_sell(member_id):
                 rows = tx.catalogs.iter_records(StreamId(member_id, STREAM_MEMBERS), records.GROUP_BUY)
                 by_organizer[member_id] = _parse_group_buys(islice(rows, _MAX_PER_ORGANIZER))

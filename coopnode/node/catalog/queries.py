@@ -8,7 +8,7 @@ timestamps are capped at the time the seller signed its catalog.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property, lru_cache
 from hashlib import sha256
 from itertools import chain
@@ -333,12 +333,28 @@ class CatalogReader:
         member_ids = () if coop is None else coop.state.current
         return [member_id for member_id in member_ids if include_hidden or self.visibility.shows_member(member_id)]
 
-    def list_members(self, limit: int | None = None, offset: int = 0, *, include_hidden: bool = False) -> list[Json]:
-        """Return members sorted by name, as `get_member` does. *include_hidden* is for the operator only."""
+    def list_member_names(self, *, include_hidden: bool = False) -> list[tuple[str, str]]:
+        """Return (hex ID, name) of the members, sorted by name. *include_hidden* is for the operator only."""
         member_ids = self.list_member_ids(include_hidden=include_hidden)
-        member_ids.sort(key=lambda member_id: (self.get_member_name(member_id).casefold(), member_id))
-        page = member_ids[offset : None if limit is None else offset + limit]
-        return [self.get_member(member_id, include_hidden=include_hidden) for member_id in page]
+        names = [(member_id.hex(), self.get_member_name(member_id)) for member_id in member_ids]
+        return sorted(names, key=lambda entry: (entry[1].casefold(), entry[0]))
+
+    def list_members(self, limit: int | None = None, offset: int = 0, *, include_hidden: bool = False) -> list[Json]:
+        """Return a page of `list_member_names`, as `get_member` does."""
+        page = self.list_member_names(include_hidden=include_hidden)[offset:][:limit]
+        return self.get_members([bytes.fromhex(member) for member, _ in page], include_hidden=include_hidden)
+
+    def list_largest_members(self, limit: int) -> list[Json]:
+        """Return the members who publish the most listings, as `get_member` does."""
+        counts = self._tx.catalogs.count_by_member(LISTING) | self._valid_counts
+        member_ids = [bytes.fromhex(member) for member, _ in self.list_member_names()]
+        member_ids.sort(key=lambda member_id: -counts.get(member_id, 0))
+        return self.get_members(member_ids[:limit])
+
+    def get_members(self, member_ids: Sequence[bytes], *, include_hidden: bool = False) -> list[Json]:
+        """Like `get_member` for many members, whose catalogs are read together."""
+        self._load_member_summaries(member_ids)
+        return [self.get_member(member_id, include_hidden=include_hidden) for member_id in member_ids]
 
     def get_member(self, member_id: bytes, *, include_hidden: bool = False) -> Json:
         """Return a member's name, profile, replication status and catalog age.
@@ -401,7 +417,8 @@ class CatalogReader:
         coop = self._context.coop
         member_ids = () if coop is None else coop.state.current
         if self._cache.signed_at_ms is None:
-            summaries = [self._get_member_summary(member_id) for member_id in member_ids]
+            self._load_member_summaries(member_ids)
+            summaries = [self._cache.members[member_id] for member_id in member_ids]
             self._cache.remote_count = sum(summary.is_remote for summary in summaries)
             self._cache.signed_at_ms = sorted(
                 summary.as_of_ms for summary in summaries if summary.is_complete and summary.as_of_ms is not None
@@ -434,14 +451,26 @@ class CatalogReader:
         return self._get_member_summary(member_id).is_remote
 
     def _get_member_summary(self, member_id: bytes) -> _MemberSummary:
-        summary = self._cache.members.get(member_id)
-        if summary is None:
-            summary = self._cache.members[member_id] = self._load_member_summary(member_id)
-        return summary
+        self._load_member_summaries([member_id])
+        return self._cache.members[member_id]
 
-    def _load_member_summary(self, member_id: bytes) -> _MemberSummary:
-        stream = StreamId(member_id, STREAM_PUBLIC)
-        state = self._tx.catalogs.get_stream(stream)
+    def _load_member_summaries(self, member_ids: Iterable[bytes]) -> None:
+        missing = [member_id for member_id in member_ids if member_id not in self._cache.members]
+        if not missing:
+            return
+        states = self._tx.catalogs.get_streams(missing, STREAM_PUBLIC)
+        profiles = self._tx.catalogs.get_from_each(states.values(), PROFILE, PROFILE_KEY)
+        slots = [member_id + bytes([STREAM_PUBLIC]) for member_id in missing]
+        heads = self._tx.gossip_items.get_by_slots(ItemKind.HEAD, slots)
+        for member_id in missing:
+            self._cache.members[member_id] = self._build_member_summary(
+                member_id, states.get(member_id), heads.get(member_id), profiles.get(member_id)
+            )
+
+    def _build_member_summary(
+        self, member_id: bytes, state: StreamState | None, latest: bytes | None, profile: bytes | None
+    ) -> _MemberSummary:
+        """*latest* is the newest known head, which may be ahead of the stored catalog."""
         head = None
         summaries = {}
         remote_collections = {}
@@ -449,7 +478,6 @@ class CatalogReader:
             head = _parse_head(state.head)
             summaries = state.local_summaries
             remote_collections = state.remote_summaries
-        latest = self._tx.gossip_items.get_by_slot(ItemKind.HEAD, stream.member_id + bytes([stream.number]))
         latest_head = None if latest is None else _parse_head(latest)
         complete = latest is not None and state is not None and state.head == latest and not remote_collections
         as_of_ms = None if head is None else head.signed_at_ms
@@ -463,7 +491,7 @@ class CatalogReader:
             "state_root": None if head is None else head.state_root.hex(),
             "as_of_ms": as_of_ms,
             "complete": complete,
-            "profile": {} if head is None else self._get_profile(stream),
+            "profile": {} if head is None else self._decode_profile(member_id, profile),
         }
         return _MemberSummary(data, as_of_ms, complete, not {LISTING, STOCK}.isdisjoint(remote_collections))
 
@@ -506,10 +534,10 @@ class CatalogReader:
         listing = self._decode_listing(head, sku, value, stock)
         return None if listing is None else self._add_ages(listing)
 
-    def _get_profile(self, stream: StreamId) -> Json:
-        profile = _select_fields(self._get_record(stream, PROFILE, PROFILE_KEY) or {}, PROFILE_FIELDS)
+    def _decode_profile(self, member_id: bytes, value: bytes | None) -> Json:
+        profile = _select_fields(try_decode_record(PROFILE, PROFILE_KEY, value) or {}, PROFILE_FIELDS)
         if "name" in profile:
-            profile["name"] = self._context.get_trading_names(self._tx).screen_name(profile["name"], stream.member_id)
+            profile["name"] = self._context.get_trading_names(self._tx).screen_name(profile["name"], member_id)
         return profile
 
     def _get_record(self, stream: StreamId, collection: str, key: bytes) -> Json | None:

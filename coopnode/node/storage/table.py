@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
 from contextlib import contextmanager
 from typing import Any, TypeVar
 
@@ -105,3 +105,8 @@ MAX_QUERY_CHARS = 500
 def to_search_pattern(text: str) -> str:
     """Return the parameter of `SEARCH_CONDITION` that finds *text* anywhere, in any case."""
     return "%" + re.sub(r"[!%_]", r"!\g<0>", text[:MAX_QUERY_CHARS].casefold().replace("\0", "\ufffd")) + "%"
+
+
+def to_placeholders(values: Sized) -> str:
+    """Return the contents of `IN (...)` for these parameters. Without any, it matches nothing."""
+    return ", ".join("?" * len(values)) or "NULL"

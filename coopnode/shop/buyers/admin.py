@@ -32,7 +32,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "guest_email": form.get("email", ""),
                 "entered_buyer": form.get("buyer", ""),
                 "blocked": settings.blocked,
-                "members": catalog.list_members(include_hidden=True),
+                "members": catalog.list_member_names(include_hidden=True),
             }
 
         return build

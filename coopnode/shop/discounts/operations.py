@@ -68,7 +68,8 @@ def list_discounts(tx: Transaction, context: NodeContext, request: schemas.ListD
     now_ms = context.env.now_ms()
     coop = context.coop
     available = []
-    for member_id in () if coop is None else coop.state.current:
+    authors = tx.catalogs.get_collection_roots(discounts.DISCOUNT)
+    for member_id in () if coop is None else sorted(authors.keys() & coop.state.current):
         terms = SellerTerms(tx, context, member_id)
         rules = [] if terms.is_own else terms.list_published_discounts()
         buyer = terms.get_discount_buyer(context.member_id) if rules else None

@@ -71,6 +71,7 @@ class CustomerPrices:
         self._now_ms = context.env.now_ms()
         self._cache: dict[str, _SellerRules | None] = {}
         self._get_terms = cache(lambda member: SellerTerms(tx, context, bytes.fromhex(member)))
+        self._list_discounting_sellers = cache(lambda: tx.catalogs.get_collection_roots(discounts.DISCOUNT).keys())
 
     def apply(self, listing: ListingView) -> ListingView:
         """Return the listing with the customer's price and tiers, or unchanged if no discount applies.
@@ -118,8 +119,9 @@ class CustomerPrices:
     def _get_rules(self, member: str) -> _SellerRules | None:
         if member not in self._cache:
             terms = self._get_terms(member)
-            rules = terms.list_discounts(self.customer_id)
             contract = terms.get_contract(self.customer_id)
+            may_discount = terms.is_own or contract.names or terms.member_id in self._list_discounting_sellers()
+            rules = terms.list_discounts(self.customer_id) if may_discount else []
             buyer = terms.get_discount_buyer(self.customer_id) if rules or contract.names else None
             self._cache[member] = None if buyer is None else (rules, buyer, contract)
         return self._cache[member]

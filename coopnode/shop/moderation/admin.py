@@ -61,10 +61,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show the form for hiding or holding what `member` and `sku` name."""
 
         def build(_tx: Transaction, catalog: CatalogReader) -> Json:
-            members = catalog.list_members(include_hidden=True)
             return {
                 "form": {"days": "180", **(form or request.query)},
-                "members": [(member["member"], member["name"]) for member in members],
+                "members": catalog.list_member_names(include_hidden=True),
                 "outsiders": {seller.hex(): name for seller, name in catalog.external_sellers.items()},
                 "hold_days": HOLD_DAYS,
                 "is_steward": holds.is_steward(node.context.require_state(), node.context.member_id),

@@ -18,7 +18,6 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.local_coop_state import LocalCoopView
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
-from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.office_records import OfficeTerm
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.state import CoopState
@@ -173,8 +172,8 @@ def is_treasurer(tx: Transaction, context: NodeContext, at_ms: int | None = None
 
 def iter_node_costs(tx: Transaction, coop: LocalCoopView) -> Iterator[tuple[bytes, int, str]]:
     """Yield (member ID, amount, currency) for what members report paying per month to run their nodes."""
-    for member_id in coop.state.current:
-        value = tx.catalogs.get(StreamId(member_id, STREAM_MEMBERS), COST_COLLECTION, COST_KEY)
+    states = tx.catalogs.get_streams(coop.state.current, STREAM_MEMBERS)
+    for member_id, value in sorted(tx.catalogs.get_from_each(states.values(), COST_COLLECTION, COST_KEY).items()):
         if record := records.try_decode_record(COST_COLLECTION, COST_KEY, value):
             yield member_id, record["monthly_minor"], record["currency"]
 

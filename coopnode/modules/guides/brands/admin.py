@@ -34,7 +34,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return {
                 "brands": views,
                 "form": form,
-                "members": [(member["member"], member["name"]) for member in catalog.list_members()],
+                "members": catalog.list_member_names(),
                 "is_steward": office_records.holds_office(tx, node.context, STEWARD),
             }
 

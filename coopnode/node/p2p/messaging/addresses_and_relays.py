@@ -8,6 +8,7 @@ keeps choices stable when members join.
 from __future__ import annotations
 
 import hashlib
+from collections import defaultdict
 from functools import lru_cache, partial
 from typing import Any
 
@@ -28,6 +29,7 @@ from coopnode.node.storage.tables.peers import PeerAddressRow
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_RELAYS
+from coopnode.protocol.p2p.items import ItemKind
 
 MAX_MDNS_ATTEMPTS = 3
 """Addresses are tried in turn, so forged announcements could otherwise delay a message for a long time."""
@@ -56,10 +58,20 @@ def get_member_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressR
 
 def _get_direct_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressRow]:
     """Return a member's direct addresses, ending with a few of those that mDNS has announced."""
-    stored = tx.peers.list_member_addresses(member_id)
+    return _merge_addresses(member_id, tx.peers.list_member_addresses(member_id), get_contact(tx, member_id))
+
+
+def _load_current_contacts(tx: Transaction, context: NodeContext) -> dict[bytes, SignedStatement]:
+    slots = [statements.compute_slot(statements.CONTACT, member_id) for member_id in context.require_state().current]
+    items = tx.gossip_items.get_by_slots(ItemKind.STATEMENT, slots)
+    return {member_id: _decode_contact(data) for member_id, data in items.items()}
+
+
+def _merge_addresses(
+    member_id: bytes, stored: list[PeerAddressRow], contact: SignedStatement | None
+) -> list[PeerAddressRow]:
     discovered = [address for address in stored if parse_address_source(address.source) is AddressSource.MDNS]
     by_url = {address.url: address for address in stored if address not in discovered}
-    contact = get_contact(tx, member_id)
     for url in () if contact is None else list_endpoints(contact):
         by_url.setdefault(url, PeerAddressRow(url, member_id, "contact", 0))
     return [*by_url.values(), *discovered[:MAX_MDNS_ATTEMPTS]]
@@ -83,10 +95,14 @@ def list_dialable_addresses(tx: Transaction, context: NodeContext) -> list[PeerA
             return False
         return source is not AddressSource.MDNS and classify_url(address.url) in policy.kinds
 
-    addresses = [address for address in stored if address.member_id is None]
+    stored_by_member = defaultdict(list)
+    for address in stored:
+        stored_by_member[address.member_id].append(address)
+    contacts = _load_current_contacts(tx, context)
+    addresses = stored_by_member[None]
     for member_id in context.require_state().current:
         if member_id != context.member_id:
-            addresses += _get_direct_addresses(tx, member_id)
+            addresses += _merge_addresses(member_id, stored_by_member[member_id], contacts.get(member_id))
     return sorted(filter(is_allowed, addresses), key=lambda address: -address.last_seen_ms)
 
 
@@ -98,8 +114,9 @@ def list_shareable_urls(tx: Transaction, context: NodeContext) -> list[str]:
         if address.member_id is not None:
             urls_by_member.setdefault(address.member_id, []).append(address.url)
     shareable = []
+    contacts = _load_current_contacts(tx, context)
     for member_id, urls in urls_by_member.items():
-        contact = get_contact(tx, member_id)
+        contact = contacts.get(member_id)
         if contact is None:
             shareable.append(urls[0])
         elif not contact.fields.get("circuit_relays"):

@@ -11,13 +11,13 @@ root hash. Callers check that hash against the signed one.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 
 from msgspec import Struct
 
 from coopnode.node.storage.query_cache import CachingConnection
-from coopnode.node.storage.table import Table
+from coopnode.node.storage.table import Table, to_placeholders
 from coopnode.node.storage.trie.chunk_cache import ChunkCache
 from coopnode.node.storage.trie.chunk_rows import HashedEdit
 from coopnode.node.storage.trie.collections import CollectionChanges, CollectionStore
@@ -109,23 +109,37 @@ class CatalogTable(Table):
         """Return the stored state of a catalog (its public or members-only part), or None if it is unknown."""
         if (state := self._states.get(stream)) is not None:
             return state
-        row = self._db.execute(
-            "SELECT /* cached */ id, head, desync FROM streams WHERE member_id = ? AND number = ?",
-            (stream.member_id, stream.number),
-        ).fetchone()
-        if row is None:
-            return None
-        collections = {
-            name: CollectionRow(collection_id, SubtreeSummary(count, size, root), bool(is_local))
-            for collection_id, name, count, size, root, is_local in self._db.execute(
-                "SELECT /* cached */ id, name, count, size, root, is_local FROM collections WHERE stream_id = ?",
-                (row[0],),
-            )
-        }
-        state = StreamState(row[0], stream, row[1], collections, row[2])
-        if self._data_version is not None:
+        state = self.get_streams([stream.member_id], stream.number).get(stream.member_id)
+        if state is not None and self._data_version is not None:
             self._states[stream] = state
         return state
+
+    def get_streams(self, member_ids: Sequence[bytes], number: int) -> dict[bytes, StreamState]:
+        """Like `get_stream` for many members, by member ID and in one statement."""
+        rows = self._db.execute(
+            "SELECT /* cached */ s.member_id, s.id, s.head, s.desync, c.id, c.name, c.count, c.size, c.root, c.is_local"
+            " FROM streams s LEFT JOIN collections c ON c.stream_id = s.id"
+            f" WHERE s.number = ? AND s.member_id IN ({to_placeholders(member_ids)})",
+            (number, *member_ids),
+        )
+        states = {}
+        by_member: dict[bytes, dict[str, CollectionRow]] = {}
+        for member_id, stream_id, head, desync, collection_id, name, count, size, root, is_local in rows:
+            collections = by_member.setdefault(member_id, {})
+            if collection_id is not None:
+                collections[name] = CollectionRow(collection_id, SubtreeSummary(count, size, root), bool(is_local))
+            states[member_id] = StreamState(stream_id, StreamId(member_id, number), head, collections, desync)
+        return states
+
+    def get_from_each(self, states: Iterable[StreamState], collection: str, key: bytes) -> dict[bytes, bytes]:
+        """Return the record with one key, such as the profile, from each catalog that has it, by member ID."""
+        authors = {
+            state.collections[collection].collection_id: state.stream.member_id
+            for state in states
+            if collection in state.collections
+        }
+        values = self._tries.get_from_each(list(authors), key)
+        return {authors[collection_id]: value for collection_id, value in values.items()}
 
     def list_streams(self, *, include_incomplete: bool = False) -> list[StreamState]:
         """Return all synced catalogs and, with *include_incomplete*, those still being fetched for the first time."""
@@ -211,6 +225,15 @@ class CatalogTable(Table):
             " WHERE c.name = ? AND c.is_local = 1 AND s.head IS NOT NULL",
             (collection,),
         )
+
+    def count_by_member(self, collection: str) -> dict[bytes, int]:
+        """Return how many records of one type each member publishes, whether or not they are stored here."""
+        rows = self._db.execute(
+            "SELECT s.member_id, c.count FROM collections c JOIN streams s ON s.id = c.stream_id"
+            " WHERE c.name = ? AND s.number = ? AND s.head IS NOT NULL",
+            (collection, records.get_stream_number(collection)),
+        )
+        return dict(rows.fetchall())
 
     def has_remote_listings(self) -> bool:
         """Return whether any catalog has listings or stock that are not stored here."""

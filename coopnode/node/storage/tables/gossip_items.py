@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import hashlib
 import sqlite3
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec import Struct
 
-from coopnode.node.storage.table import Table
+from coopnode.node.storage.table import Table, to_placeholders
 from coopnode.protocol.governance.statements import SignedStatement, decode_statement
 from coopnode.protocol.p2p.items import ItemKind
 
@@ -70,6 +70,11 @@ class GossipItemTable(Table):
         sql = "SELECT /* cached */ data FROM gossip_items WHERE kind = ? AND slot = ?"
         row = self._db.execute(sql, (kind.value, slot)).fetchone()
         return None if row is None else bytes(row[0])
+
+    def get_by_slots(self, kind: ItemKind, slots: Sequence[bytes]) -> dict[bytes, bytes]:
+        """Like `get_by_slot` for one slot each of many members. Return the items by member ID."""
+        sql = f"SELECT member_id, data FROM gossip_items WHERE kind = ? AND slot IN ({to_placeholders(slots)})"
+        return {bytes(member_id): bytes(data) for member_id, data in self._db.execute(sql, (kind.value, *slots))}
 
     def get_by_id(self, item_id: bytes) -> StoredItem | None:
         """Return the gossip item with this ID, or None."""

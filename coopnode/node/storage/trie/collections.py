@@ -13,13 +13,14 @@ from __future__ import annotations
 import hashlib
 import sqlite3
 from collections import OrderedDict
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import groupby
 from typing import NamedTuple, TypeVar
 
 from coopnode.node.storage.rows import build_upsert
+from coopnode.node.storage.table import to_placeholders
 from coopnode.node.storage.trie.chunk_cache import ChunkCache, MissingChunkBodyError, decode_chunk_body
 from coopnode.node.storage.trie.chunk_rows import (
     HashedEdit,
@@ -115,6 +116,27 @@ class CollectionStore:
                 self._recent_reads.clear()
             value = self._recent_reads[root, key] = self._read_record(collection_id, key, root)
         return value
+
+    def get_from_each(self, collection_ids: Sequence[int], key: bytes) -> dict[int, bytes]:
+        """Return the value of one key by collection ID, where it exists, in three statements."""
+        key_hash = _sha256(key).digest()
+        condition = f"collection_id IN ({to_placeholders(collection_ids)})"
+        rows = self._db.execute(
+            f"SELECT id, collection_id FROM chunks WHERE {condition} AND staged = 0"
+            " AND prefix = substr(CAST(? AS TEXT), 1, length(prefix))",
+            (*collection_ids, key_hash.hex()),
+        )
+        owners = dict(rows.fetchall())
+        sql = f"SELECT chunk_id, body FROM chunk_bodies WHERE chunk_id IN ({to_placeholders(owners)})"
+        values = {
+            owners[chunk_id]: decode_chunk_body(body)[0].get(key) if body else None
+            for chunk_id, body in self._db.execute(sql, tuple(owners))
+        }
+        if len(values) < len(owners):
+            raise MissingChunkBodyError
+        sql = f"SELECT collection_id, value FROM recent_records WHERE {condition} AND key_hash = ?"
+        values.update(self._db.execute(sql, (*collection_ids, key_hash)).fetchall())
+        return {collection_id: bytes(value) for collection_id, value in values.items() if value is not None}
 
     def _read_record(self, collection_id: int, key: bytes, root: bytes | None) -> bytes | None:
         key_hash = _sha256(key).digest()
