@@ -155,14 +155,12 @@ class McpServer:
     async def _run_tool(self, arguments: schemas.ToolArguments) -> Json:
         node = self._node
         node.context.require_coop()
-        read = partial(self._read_catalog, arguments)
-        match arguments:
-            case schemas.PlanShoppingList():
-                await asyncio.to_thread(import_module, f"{__package__}.shopping_lists")  # slow the first time
-                from coopnode.modules.assistants import shopping_lists
+        if isinstance(arguments, schemas.PlanShoppingList):
+            await asyncio.to_thread(import_module, f"{__package__}.shopping_lists")  # slow the first time
+            from coopnode.modules.assistants import shopping_lists
 
-                return await shopping_lists.plan_list(node, arguments)
-        return await node.read(read)
+            return await shopping_lists.plan_list(node, arguments)
+        return await node.read(partial(self._read_catalog, arguments))
 
     def _read_catalog(self, arguments: schemas.ToolArguments, tx: Transaction) -> Json:
         context = self._node.context

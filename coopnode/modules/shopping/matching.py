@@ -182,7 +182,7 @@ class ShoppingListMatcher:
 
     def _find_offers(self, tx: Transaction, number: int, filters: SearchQuery) -> Sequence[OfferHit]:
         """Return a product's offers, limited to the cheapest and nearest if there are many."""
-        find = partial(self._search_service.find_offers, tx, number, merge_equivalent=False)
+        find = partial(self._search_service.find_offers, tx, number)
         offers = find(structs.replace(filters, sort=SearchSort.PRICE)) or find(filters)  # Prices may be on request.
         if len(offers) <= MAX_CHEAPEST_OFFERS + MAX_NEAREST_OFFERS:
             return offers

@@ -146,13 +146,15 @@ class ProductHit(Struct, frozen=True):
 
 
 class OfferComparison(Struct, frozen=True):
-    """All offers of one product, and the products that may be the same."""
+    """The offers of one product, and the products that may be the same."""
 
     reference: OfferHit
     """The offer whose title, text and images describe the product."""
     offers: tuple[OfferHit, ...]
     similar: tuple[ProductHit, ...]
     """The most likely first."""
+    total: int
+    """Number of offers on all pages, including any that contradict the reference."""
 
 
 class FacetCount(Struct, frozen=True):

@@ -36,7 +36,6 @@ _MODEL_NUMBER = re.compile(r"(?=.*[a-z])(?=.*\d.*\d).{5,}|\d{6,}")
 _STANDARD = re.compile(r"(?:din|iso|en|ip|ral|ddr|pc|cat|sae)\d.*|\d+[a-z]{1,5}|\d+x\d.*|\d+w\d+")
 """Codes that many products of one brand share."""
 _WORD_PARTS = re.compile(r"[^\W\d_]+|\d+")
-_DETAILS = re.compile(r"[,(]| - ")
 _MAX_BRAND_WORDS = 3
 
 
@@ -134,12 +133,10 @@ def is_contradictory(first: ProductProfile, second: ProductProfile) -> bool:
     return not _CONDITIONS.isdisjoint(first.words ^ second.words)
 
 
-def list_search_texts(listing: ListingDetails) -> list[str]:
-    """Return search texts that together find most listings of the same or a similar product."""
-    words = re.findall(r"[^\W\d_]{3,}", _DETAILS.split(listing["title"], 1)[0])
+def list_model_numbers(listing: ListingDetails) -> list[str]:
+    """Return a listing's MPN and the first model numbers in its title, as written."""
     codes = [word for word in listing["title"].split() if _is_model_number(tokenizer.normalize_code(word))]
-    texts = (" ".join(words), " ".join(words[-2:]), listing.get("mpn", ""), *codes[:2])
-    return list(dict.fromkeys(filter(None, (" ".join(re.findall(r"\w+", listing["title"])), *texts))))
+    return list(dict.fromkeys(filter(None, (listing.get("mpn", ""), *codes[:2]))))
 
 
 def _is_model_number(code: str) -> bool:

@@ -10,7 +10,9 @@ read-only and thread-safe.
 
 from __future__ import annotations
 
+import re
 import sys
+from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
@@ -27,10 +29,10 @@ from coopnode.node.catalog.models import (
     OfferComparison,
     OfferHit,
     ProductCode,
-    ProductGrouping,
     ProductHit,
     SearchQuery,
     SearchResults,
+    SearchSort,
 )
 from coopnode.node.catalog.queries import CatalogReader, get_category_tree
 from coopnode.node.catalog.search.indexer import SearchIndexer
@@ -55,7 +57,7 @@ MAX_VARIANTS = 250
 _MAX_REMOTE_OFFERS = 1_000
 _MAX_RECENT_SEARCHES = 256
 MAX_CODE_MATCHES = 50
-_MAX_CANDIDATES = 30
+_MAX_CANDIDATES = 12
 """Results of each search for equal and similar products that are compared."""
 
 
@@ -101,18 +103,8 @@ class SearchService:
             return remote[:limit]
         return self._indexer.index.suggest(text, limit, self._build_ranking_context(tx, SearchQuery()))
 
-    def find_offers(
-        self, tx: Transaction, product_id: int, query: SearchQuery | None = None, *, merge_equivalent: bool = True
-    ) -> tuple[OfferHit, ...]:
-        """Return all offers of one product, filtered and sorted according to *query*.
-
-        With *merge_equivalent*, also include offers of the product that have another product ID, for example because
-        they lack a GTIN. That is about ten times slower.
-        """
-        query = query or SearchQuery()
-        if merge_equivalent:
-            comparison = self.compare_offers(tx, product_id, query)
-            return () if comparison is None else comparison.offers
+    def find_offers(self, tx: Transaction, product_id: int, query: SearchQuery) -> tuple[OfferHit, ...]:
+        """Return all offers that have one product ID, filtered and sorted according to *query*."""
         if (remote := self._forward(tx, forwarded_searches.OfferSearch(blur_location(query), product_id))) is not None:
             return tuple(self._check_offers(tx, remote[:_MAX_REMOTE_OFFERS], query).values())
         offers = self._indexer.index.find_offers(product_id, query, self._build_ranking_context(tx, query))
@@ -120,40 +112,61 @@ class SearchService:
         return offers
 
     def compare_offers(
-        self, tx: Transaction, product_id: int, query: SearchQuery, *, seller: bytes | None = None
+        self,
+        tx: Transaction,
+        product_id: int,
+        query: SearchQuery,
+        *,
+        seller: bytes | None = None,
+        with_similar: bool = True,
+        limit: int = sys.maxsize,
+        offset: int = 0,
     ) -> OfferComparison | None:
         """Return a product's offers and the similar products, or None if no offer passes the filters of *query*.
 
         The offer of *seller*, if it has one, describes the product. An offer that has the product's code but
-        contradicts that description counts only as similar.
+        contradicts that description counts only as similar. Only *with_similar* are the title's words searched for.
+        More offers than *limit* are split into pages, which start with each seller's cheapest.
         """
-        offers = self.find_offers(tx, product_id, query, merge_equivalent=False)
-        listings = {offer: listing for offer in offers if (listing := _get_identity(tx, offer)) is not None}
+        offers = self._find_cheapest_first(tx, product_id, query, limit)
+        listings = _load_identities(tx, [offer for offer in offers if offer.member_id == seller])
+        listings = listings or _load_identities(tx, _select_page([offers], limit, 0))
         if not listings:
             return None
-        preferred = [offer for offer in listings if offer.member_id == seller] or list(listings)
-        described = [(offer.member_id, listings[offer]) for offer in preferred]
-        reference = preferred[product_grouping.choose_reference(described, partial(get_seniority, self._context))]
-        profile = product_matching.build_profile(listings[reference])
-        same = []
-        disputed = []
-        for offer, listing in listings.items():
-            if offer != reference and product_matching.is_contradictory(
-                profile, product_matching.build_profile(listing)
-            ):
-                disputed.append(ProductHit(offer, product_id, None, 1, None))
-            else:
-                same.append(offer)
-        candidates = self._find_candidates(tx, listings[reference])
-        candidates.pop(product_id, None)
+        described = [(offer.member_id, listing) for offer, listing in listings.items()]
+        reference = list(listings)[product_grouping.choose_reference(described, partial(get_seniority, self._context))]
+        candidates = self._find_candidates(tx, listings[reference], product_id, with_similar=with_similar)
         targets = product_grouping.find_merge_targets(
             {product_id: listings[reference]} | {key: listing for key, (_, listing) in candidates.items()}
         )
+        groups = [offers]
         for key in list(candidates):
             if targets.get(key, key) == targets.get(product_id, product_id):
-                same += self.find_offers(tx, candidates.pop(key)[0].product_id, query, merge_equivalent=False)
-        similar = product_grouping.select_similar(reference, listings[reference], candidates.values())
-        return OfferComparison(reference, tuple(same), (*similar, *disputed)[: product_grouping.MAX_SIMILAR])
+                del candidates[key]
+                groups.append(self._find_cheapest_first(tx, key, query, limit))
+        page = _load_identities(tx, _select_page(groups, limit, offset))
+        profile = product_matching.build_profile(listings[reference])
+        disputed = [
+            offer
+            for offer in offers
+            if offer in page
+            and offer != reference
+            and product_matching.is_contradictory(profile, product_matching.build_profile(page[offer]))
+        ]
+        similar = []
+        if with_similar:
+            similar = product_grouping.select_similar(reference, listings[reference], candidates.values())
+            similar += (ProductHit(offer, product_id, None, 1, None) for offer in disputed)
+        return OfferComparison(
+            reference=reference,
+            offers=tuple(offer for offer in page if offer not in disputed),
+            similar=tuple(similar[: product_grouping.MAX_SIMILAR]),
+            total=sum(map(len, groups)),
+        )
+
+    def sample_category(self, tx: Transaction, path: tuple[str, ...], limit: int) -> list[tuple[bytes, str]]:
+        """Return (seller, SKU) for any *limit* listings in a category that are stored on this node."""
+        return self._indexer.index.sample_category(path, limit, self._build_exclusions(tx))
 
     def list_variants(self, tx: Transaction, member_id: bytes, listing: ListingDetails) -> list[str]:
         """Return the SKUs in a listing's family of variants, which may include its own."""
@@ -201,7 +214,7 @@ class SearchService:
             case forwarded_searches.ProductSearch():
                 return self.search(tx, search.query, merge_equivalent=search.merge_equivalent)
             case forwarded_searches.OfferSearch():
-                return self.find_offers(tx, search.product_id, search.query, merge_equivalent=False)
+                return self.find_offers(tx, search.product_id, search.query)
             case forwarded_searches.ListingSearch():
                 return self.search_listings(tx, search.text, search.limit, search.offset)
             case forwarded_searches.SuggestionSearch():
@@ -237,7 +250,7 @@ class SearchService:
 
     def _forward(self, tx: Transaction, search: ForwardedSearch[T]) -> T | None:
         """Return another node's answer, or None if the local index must be used."""
-        if remote_catalogs.get_lookups() is None or not tx.catalogs.has_remote_listings():
+        if not _is_partial(tx):
             return None
         return forwarded_searches.forward_search(search, self.load_visibility(tx).targets)
 
@@ -257,16 +270,32 @@ class SearchService:
                 checked[offer] = structs.replace(offer, distance_m=distance_m)
         return checked
 
-    def _find_candidates(self, tx: Transaction, listing: ListingRecord) -> dict[int, tuple[ProductHit, ListingRecord]]:
-        """Search for products that may equal or resemble a listing, and return one offer of each by product ID."""
+    def _find_cheapest_first(self, tx: Transaction, product_id: int, query: SearchQuery, limit: int) -> list[OfferHit]:
+        """Return all offers with a product ID. They are sorted by price only if they are more than *limit*."""
+        offers = list(self.find_offers(tx, product_id, query))
+        if len(offers) > limit:
+            # This search alone would lose the offers without a price or in another currency.
+            priced = self.find_offers(tx, product_id, structs.replace(query, sort=SearchSort.PRICE))
+            ranks = {(offer.member_id, offer.sku): rank for rank, offer in enumerate(priced)}
+            offers.sort(key=lambda offer: ranks.get((offer.member_id, offer.sku), len(ranks)))
+        return offers
+
+    def _find_candidates(
+        self, tx: Transaction, listing: ListingRecord, product_id: int, *, with_similar: bool
+    ) -> dict[int, tuple[ProductHit, ListingRecord]]:
+        """Find other products that may equal or resemble a listing, and return one offer of each by product ID."""
+        hits = self._indexer.index.find_namesakes(listing, _MAX_CANDIDATES, self._build_exclusions(tx))
+        texts = product_matching.list_model_numbers(listing)
+        if with_similar or _is_partial(tx):  # Other nodes cannot be asked for namesakes.
+            texts.append(" ".join(re.findall(r"\w+", listing["title"])))
+        for text in filter(None, texts):
+            query = SearchQuery(text, facets=False, limit=_MAX_CANDIDATES, is_lookup=True)
+            hits += self.search(tx, query, merge_equivalent=False).products
         candidates = {}
-        for text in product_matching.list_search_texts(listing):
-            query = SearchQuery(
-                text, grouping=ProductGrouping.NONE, facets=False, limit=_MAX_CANDIDATES, is_lookup=True
-            )
-            for hit in self.search(tx, query).products:
-                if hit.product_id not in candidates and (other := _get_identity(tx, hit.offer)) is not None:
-                    candidates[hit.product_id] = (hit, other)
+        for hit in hits:
+            is_new = hit.product_id != product_id and hit.product_id not in candidates
+            if is_new and (other := _get_identity(tx, hit.offer)) is not None:
+                candidates[hit.product_id] = ProductHit(hit.offer, hit.product_id, None, 1, None), other
         return candidates
 
     def load_visibility(self, tx: Transaction) -> CatalogVisibility:
@@ -321,6 +350,29 @@ def _filter_facet(results: SearchResults, name: str, is_known: Callable[[str], b
         for facet in results.facets
     )
     return replace(results, facets=tuple(facets))
+
+
+def _is_partial(tx: Transaction) -> bool:
+    """Return whether some listings are known only to other nodes, which this request may ask."""
+    return remote_catalogs.get_lookups() is not None and tx.catalogs.has_remote_listings()
+
+
+def _select_page(groups: Sequence[Sequence[OfferHit]], limit: int, offset: int) -> list[OfferHit]:
+    """Return one page of the offers of several product IDs. IDs and sellers take turns, so that none can fill it."""
+    offers = [offer for group in groups for offer in group]
+    if len(offers) > limit:
+        seller_counts = Counter[bytes]()
+        turns = {}
+        for group in groups:
+            for position, offer in enumerate(group):
+                turns[offer] = seller_counts[offer.member_id], position
+                seller_counts[offer.member_id] += 1
+        offers.sort(key=lambda offer: turns[offer])
+    return offers[offset:][:limit]
+
+
+def _load_identities(tx: Transaction, offers: Iterable[OfferHit]) -> dict[OfferHit, ListingRecord]:
+    return {offer: listing for offer in offers if (listing := _get_identity(tx, offer)) is not None}
 
 
 def _get_identity(tx: Transaction, offer: OfferHit) -> ListingRecord | None:

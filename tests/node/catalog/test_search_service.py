@@ -88,7 +88,7 @@ def test_explanation_uses_stored_seller_data(anna: NodeContext, search_indexer: 
 def test_all_offers_of_product_can_be_listed(anna: NodeContext, search_indexer: SearchIndexer) -> None:
     service = SearchService(search_indexer, anna)
     product = anna.database.read(service.search, SearchQuery("wheat")).products[0]
-    assert [offer.sku for offer in anna.database.read(service.find_offers, product.product_id)] == ["a"]
+    assert [offer.sku for offer in anna.database.read(service.find_offers, product.product_id, SearchQuery())] == ["a"]
 
 
 async def test_stock_changes_need_no_index_commit(anna: NodeContext, search_indexer: SearchIndexer) -> None:

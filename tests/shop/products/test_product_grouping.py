@@ -80,7 +80,7 @@ async def test_only_the_same_product_is_merged(shop: RunningNode) -> None:
     assert [product["listing"]["sku"] for product in details["similar"]] == ["blue"]
     assert "player, blue" in parse_page(await shop.get(f"/product/{player['id']}")).text
     own_page = parse_page(await shop.get(f"/listing/{shop.node.context.member_id.hex()}/player")).text
-    assert ("Similar products (1)" in own_page, "player, blue" in own_page) == (True, False)
+    assert ("Similar products" in own_page, "player, blue" in own_page) == (True, False)
 
 
 async def test_copied_gtin_neither_describes_nor_sells_the_product(shop: RunningNode) -> None:

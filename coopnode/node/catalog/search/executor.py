@@ -55,6 +55,8 @@ from coopnode.node.catalog.search.text_query import TextQuery
 from coopnode.node.catalog.search.top_k import MAX_HITS, ROUND_SIZE, SOLD_OUT_OFFSET, HitOrder, RankedHit, RankedHits
 from coopnode.node.catalog.search.vocabulary import Vocabulary
 from coopnode.node.catalog.seller_share import get_seller_share
+from coopnode.protocol.catalog import moderation
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.durations import HOUR_MS
 
@@ -169,6 +171,20 @@ class SearchExecutor:
             )
 
         return tuple(map(self._build_offer, self._limit_per_seller(hits, MAX_SELLER_OFFERS, is_offer)))
+
+    def find_namesakes(self, listing: ListingRecord) -> list[ProductHit]:
+        """Return one offer each of other products that have a listing's title, or a fingerprint of it as their ID."""
+        fingerprints = list(filter(None, product_identity.compute_fingerprints(listing)))
+        if not fingerprints:
+            return []
+        own_term, *terms = map(documents.product_term, fingerprints)
+        # Indexing every title's product fingerprint would slow down imports. Moderation's is there already.
+        terms += map(documents.fingerprint_term, moderation.compute_fingerprints(listing["title"], ""))
+        query = engine.combine([engine.match_terms(TERMS, terms)], (), [engine.match_term(TERMS, own_term)])
+        seed = ranking.derive_query_seed(self._context.seed, own_term)
+        hits = self._rank(with_score(query, 0), seed, _MIN_WINDOW, is_text=False)
+        best_hits = self._iter_best_hits(self._limit_per_seller(hits, get_seller_share(self._limit)))
+        return [self._build_product(hit, (), ()) for hit in islice(best_hits, self._limit)]
 
     # Matching and sorting
 

@@ -21,9 +21,17 @@ from tantivy import Document, Query
 
 from coopnode.common.errors import NodeError
 from coopnode.node.catalog.categories.classifier import NO_MAPPINGS, CategoryMappings
-from coopnode.node.catalog.models import ListingHit, ListingHits, OfferHit, ProductCode, SearchQuery, SearchResults
+from coopnode.node.catalog.models import (
+    ListingHit,
+    ListingHits,
+    OfferHit,
+    ProductCode,
+    ProductHit,
+    SearchQuery,
+    SearchResults,
+)
 from coopnode.node.catalog.search import documents as search_documents
-from coopnode.node.catalog.search import engine, facets, suggestions
+from coopnode.node.catalog.search import engine, facets, filters, suggestions
 from coopnode.node.catalog.search.documents import (
     CHECKPOINT,
     CHECKPOINT_KEY,
@@ -40,6 +48,7 @@ from coopnode.node.catalog.search.ranking_context import RankingContext
 from coopnode.node.catalog.search.tokenizer import normalize_code
 from coopnode.node.catalog.search.vocabulary import Vocabulary
 from coopnode.node.catalog.seller_share import get_seller_share, share_first_page
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 
 INDEX_FORMAT = "12"
@@ -256,13 +265,28 @@ class SearchIndex:
         """Return all offers of the product with this ID."""
         return self._run_guarded(lambda words: SearchExecutor(words, search, ranking_context).find_offers(product_id))
 
+    def find_namesakes(self, listing: ListingRecord, limit: int, ranking_context: RankingContext) -> list[ProductHit]:
+        """Return products that may equal a listing under another ID, without searching for its words."""
+        search = SearchQuery(limit=limit, is_lookup=True)
+        return self._run_guarded(lambda words: SearchExecutor(words, search, ranking_context).find_namesakes(listing))
+
     def list_family(self, family_id: int, limit: int) -> list[str]:
         """Return the SKUs of up to *limit* variants of one product. Raises CorruptIndexError."""
+        return [
+            sku for _, sku in self._list_keys(engine.match_term(TERMS, search_documents.family_term(family_id)), limit)
+        ]
 
-        def run_search(vocabulary: Vocabulary) -> list[str]:
-            query = engine.match_term(TERMS, search_documents.family_term(family_id))
+    def sample_category(self, path: tuple[str, ...], limit: int, exclusions: RankingContext) -> list[tuple[bytes, str]]:
+        """Return (seller, SKU) for any *limit* listings in a category, unranked. Raises CorruptIndexError."""
+        category = engine.match_term(TERMS, search_documents.category_term(path))
+        hidden = filters.build_exclusions(exclusions.hidden, exclusions.hidden_listings)
+        return self._list_keys(engine.combine([category], (), hidden), limit)
+
+    def _list_keys(self, query: Query, limit: int) -> list[tuple[bytes, str]]:
+        def run_search(vocabulary: Vocabulary) -> list[tuple[bytes, str]]:
             hits = vocabulary.searcher.search(query, limit, count=False).hits
-            return [bytes(vocabulary.searcher.doc(address)[KEY][0])[MEMBER_ID_BYTES:].decode() for _, address in hits]
+            keys = (bytes(vocabulary.searcher.doc(address)[KEY][0]) for _, address in hits)
+            return [(key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:].decode()) for key in keys]
 
         return self._run_guarded(run_search)
 

@@ -6,6 +6,7 @@ Images are never loaded from sellers' servers, which would reveal visitors to th
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import starmap
 from typing import cast
 from urllib.parse import urlencode
 
@@ -14,7 +15,7 @@ from aiohttp import web
 from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import _
-from coopnode.common.schemas import Json
+from coopnode.common.schemas import MAX_ROW_OFFSET, Json
 from coopnode.node.catalog import product_details, shipping_terms, variants
 from coopnode.node.catalog.listing_views import ListingView, ProductCard
 from coopnode.node.catalog.models import (
@@ -46,6 +47,7 @@ from coopnode.shop.site.hooks import HOME_PAGES
 from coopnode.shop.site.rendering import render_page
 
 PRODUCTS_PER_PAGE = 20
+OFFERS_PER_PAGE = 10
 MAX_ALTERNATIVE_LOOKUPS = 5
 """Number of unavailable items for which alternative sellers are looked up."""
 
@@ -53,6 +55,9 @@ MAX_ALTERNATIVE_LOOKUPS = 5
 HOME_CATEGORIES = 8
 HOME_FEATURED = 8
 HOME_MEMBERS = 6
+
+CATEGORY_SAMPLES = 3
+"""Listings that are tried for the picture of a category."""
 
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:
@@ -67,18 +72,20 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             return await show_search(request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            featured = services.search.search(tx, SearchQuery(group_variants=True, limit=HOME_FEATURED))
-            members = sorted(catalog.list_members(), key=lambda member: -member["listings"])
+            query = SearchQuery(group_variants=True, attribute_facet=False, limit=HOME_FEATURED)
+            featured = services.search.search(tx, query)
+            cards = format_products(catalog, featured)
+            members = catalog.list_largest_members(HOME_MEMBERS)
             return {
                 "total": featured.total,
-                "listing_count": sum(member["listings"] for member in members),
+                "has_listings": any(member["listings"] for member in members),
                 "categories": [
-                    (category, _find_pictured_listing(services.search, tx, catalog, category.id))
+                    (category, _find_pictured_listing(services.search, tx, catalog, category.id, cards))
                     for category in list_result_categories(catalog.categories, featured)[:HOME_CATEGORIES]
                 ],
-                "featured": format_products(catalog, featured),
-                "members": members[:HOME_MEMBERS],
-                "member_count": len(members),
+                "featured": cards,
+                "members": members,
+                "member_count": len(catalog.list_member_ids()),
             }
 
         return await render_page(node, request, "shop/home.html", build, cacheable=True)
@@ -124,6 +131,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
     async def show_product(request: web.Request) -> web.Response:
         """Compare all offers of one product."""
         product_id = catalog_api.parse_product_id(request)
+        offset = catalog_api.parse_int_param(request, "offset", 0, 0, MAX_ROW_OFFSET)
         location = await look_up_location(node, request.query.get("near", ""), get_client_key(request))
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
@@ -132,20 +140,27 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             comparison = None
             if product_id is not None:
                 seller = bytes.fromhex(described_by) if is_member_id(described_by) else None
-                comparison = services.search.compare_offers(tx, product_id, query, seller=seller)
+                comparison = services.search.compare_offers(
+                    tx, product_id, query, seller=seller, limit=OFFERS_PER_PAGE, offset=offset
+                )
             if comparison is None:
                 catalog.require_ranked()
-            listings = [] if comparison is None else _load_listings(catalog, comparison.offers)
+            listings = (
+                [] if comparison is None else _load_listings(catalog, comparison.offers or [comparison.reference])
+            )
             if comparison is None or not listings:
                 raise NotFoundError("This product is no longer available.")
             reference = (_load_listings(catalog, [comparison.reference]) or listings)[0]
             offers = sorted(listings, key=_price_sort_key)
             featured = product_details.select_featured_offer(reference, offers)
-            offers.sort(key=lambda offer: offer != featured)
+            offers = [featured, *(offer for offer in offers if offer != featured)]
             return _build_offer_context(tx, catalog, offers, comparison) | {
                 "listing": reference,
                 "breadcrumbs": list(map(to_link, catalog.list_listing_categories(reference))),
                 "is_comparison": True,
+                "product_id": product_id,
+                "offset": offset,
+                "near": request.query.get("near", ""),
                 "note": listing_lookup.get_outage_note(node),
             }
 
@@ -166,6 +181,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "listing": listing,
                 "breadcrumbs": list(map(to_link, catalog.list_listing_categories(listing))),
                 "is_comparison": False,
+                "has_comparison": comparison is not None,
                 "product_id": product_details.get_product_id(listing),
                 "note": "",
                 "selection": selection,
@@ -193,6 +209,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             "variant_options": variants.build_options(offer, family),
             "similar_products": _format_cards(catalog, similar),
             "other_offers": offers[1:],
+            "offer_count": comparison.total if comparison and comparison.total > OFFERS_PER_PAGE else len(offers),
+            "offers_per_page": OFFERS_PER_PAGE,
             "seller": catalog.get_member(member_id),
             "sellers": _get_seller_details(tx, catalog, offers, distances),
             "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
@@ -206,7 +224,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         """Return what is shown about each seller where offers are compared."""
         if len(offers) < 2:
             return {}
-        profiles = {offer["member"]: catalog.get_member(bytes.fromhex(offer["member"]))["profile"] for offer in offers}
+        sellers = catalog.get_members([bytes.fromhex(offer["member"]) for offer in offers])
+        profiles = {seller["member"]: seller["profile"] for seller in sellers}
         return {
             member: {
                 "logo": profile.get("logo"),
@@ -241,7 +260,9 @@ def find_alternatives(
 def _compare_listing(search_service: SearchService, tx: Transaction, listing: ListingView) -> OfferComparison | None:
     product_id = product_details.get_product_id(listing)
     seller = bytes.fromhex(listing["member"])
-    return search_service.compare_offers(tx, product_id, SearchQuery(), seller=seller)
+    return search_service.compare_offers(
+        tx, product_id, SearchQuery(), seller=seller, with_similar=False, limit=OFFERS_PER_PAGE
+    )
 
 
 def _load_alternatives(catalog: CatalogReader, comparison: OfferComparison | None, member: str) -> list[ListingView]:
@@ -309,11 +330,21 @@ def format_card(
 
 
 def _find_pictured_listing(
-    search_service: SearchService, tx: Transaction, catalog: CatalogReader, category: str
-) -> ProductCard | None:
-    """Return a listing whose image can stand for a top-level category, or None."""
-    results = search_service.search(tx, SearchQuery(category=(category,), facets=False, limit=HOME_FEATURED))
-    return next(filter(get_image_path, format_products(catalog, results)), None)
+    search_service: SearchService,
+    tx: Transaction,
+    catalog: CatalogReader,
+    category: str,
+    featured: Sequence[ListingView],
+) -> ListingView | None:
+    """Return a listing whose image can stand for a top-level category, preferably a *featured* one, or None."""
+    pictured = list(filter(get_image_path, featured))
+    if not pictured:  # They are a random sample, so this catalog has hardly any images.
+        return None
+    for listing in pictured:
+        if any(ancestor.id == category for ancestor in catalog.list_listing_categories(listing)):
+            return listing
+    samples = starmap(catalog.get_listing, search_service.sample_category(tx, (category,), CATEGORY_SAMPLES))
+    return next((sample for sample in samples if sample and get_image_path(sample)), None)
 
 
 def _build_seller_map(
@@ -321,8 +352,9 @@ def _build_seller_map(
 ) -> maps.MapLayout | None:
     """Build a map of the sellers in the search results. Each marker links to that seller's results."""
     markers = []
-    for seller_count in next((facet.counts for facet in results.facets if facet.name == "seller"), ()):
-        seller = catalog.get_member(bytes.fromhex(seller_count.value))
+    counts = next((facet.counts for facet in results.facets if facet.name == "seller"), ())
+    sellers = catalog.get_members([bytes.fromhex(seller_count.value) for seller_count in counts])
+    for seller_count, seller in zip(counts, sellers, strict=True):
         if place := seller["profile"].get("place"):
             name = f"{seller['name']} ({i18n.format_integer(seller_count.count)})"
             markers.append(
