@@ -68,3 +68,8 @@ def count_common_prefix(sequences: Iterable[Sequence[str]]) -> int:
             break
         length += 1
     return length
+
+
+def split_entries(text: str) -> list[str]:
+    """Return the lines of a list that was typed or checked in a form, trimmed and without blank ones."""
+    return [line.strip() for line in text.splitlines() if line.strip()]

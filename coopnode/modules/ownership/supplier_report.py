@@ -97,7 +97,8 @@ class PurchaseTally(Struct):
 def tally_group_buys(tx: Transaction, members: Collection[bytes]) -> dict[tuple[str, int, str], PurchaseTally]:
     """Add up what organizers and participants have published, by normalized supplier, year and currency."""
     tallies: dict[tuple[str, int, str], PurchaseTally] = {}
-    for author in members:
+    authors = tx.catalogs.get_collection_roots(SUPPLIER_PURCHASES)
+    for author in (member for member in members if member in authors):
         for key, value in tx.catalogs.iter_records(StreamId(author, STREAM_MEMBERS), SUPPLIER_PURCHASES):
             with suppress(ProtocolError):
                 row = decode_record(SUPPLIER_PURCHASES, key, value)

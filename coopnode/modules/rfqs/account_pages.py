@@ -14,9 +14,9 @@ from coopnode.modules.companies.users import CompanyAccess
 from coopnode.modules.rfqs import company_requests, forms
 from coopnode.modules.rfqs import service as requests
 from coopnode.modules.rfqs.company_requests import RFQS_PATH
+from coopnode.node.catalog.member_names import resolve_current_member
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.server.services.container import WebServices
-from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers import saved_details
 from coopnode.shop.buyers.pages.session import BuyerAuth
@@ -63,7 +63,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Send a request to the chosen sellers."""
         rfq = forms.parse_request(form)
         site_id = forms.parse_count(form.get("site", ""))
-        sellers = [parse_member_id(member) for member in rfq.members]
+        sellers = await node.read(lambda tx: [resolve_current_member(tx, context, name) for name in rfq.members])
         user_id = session.user.user_id
         rfq_id = await node.run_action(
             lambda tx: company_requests.send_rfq(tx, context, user_id, rfq, sellers, site_id)

@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping
 
 from coopnode.common.money import format_amount
+from coopnode.common.text import split_entries
 from coopnode.modules.rfqs.rpc_schemas import QuotedItemInput, QuoteRfq, SendRfq
 from coopnode.modules.rfqs.service import MAX_ITEMS
 from coopnode.node.catalog.queries import CatalogReader
@@ -31,7 +32,7 @@ def parse_count(text: str) -> int:
 
 def parse_request(form: Mapping[str, str]) -> SendRfq:
     """Return the request in a form, not yet validated."""
-    members = form.get("members", "").split()
+    members = split_entries(form.get("members", ""))
     items = form.get("items", "").splitlines()
     return SendRfq(members, form.get("title", ""), items, form.get("text", ""), parse_count(form.get("days", "")))
 

@@ -70,7 +70,7 @@ def derive_rfq_key(title: str) -> bytes:
 
 def list_rfqs(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[PublishedRfq]:
     """Return all members' open requests for quotation, newest first, except that nobody fills the first page."""
-    ids = catalog.list_member_ids()
+    ids = tx.catalogs.get_collection_roots(RFQ).keys() & catalog.list_member_ids()
     rfqs = [rfq for member_id in ids for rfq in iter_member_rfqs(tx, catalog, member_id, context.env.now_ms())]
     rfqs.sort(key=lambda rfq: (-rfq.updated_at_ms, rfq.member, rfq.key))
     return share_first_page(rfqs, _FIRST_PAGE_SIZE, lambda rfq: rfq.member)

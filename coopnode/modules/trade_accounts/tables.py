@@ -147,7 +147,9 @@ class TradeAccountTable(FeatureTable):
         self._execute("DELETE FROM trade_accounts WHERE seller = ? AND customer_id = ?", (seller, customer_id))
 
     def _select_where(self, condition: str, *parameters: object) -> list[TradeAccountRow]:
-        return self._select(TradeAccountRow, f"WHERE {condition} ORDER BY name, seller, customer_id", parameters)
+        return self._select(
+            TradeAccountRow, f"WHERE {condition} ORDER BY name, seller, customer_id", parameters, is_cached=True
+        )
 
     # Orders
 

@@ -51,5 +51,7 @@ def find_order(tx: Transaction, thread_id: bytes) -> OrderReference | None:
 
 
 @Hook
-def count_sales(tx: Transaction, *, updated_since_ms: int | None = None, needs_action: bool = False) -> int:
-    """Return the number of orders in which this member is the seller, optionally only recent or waiting ones."""
+def count_sales(
+    tx: Transaction, *, updated_since_ms: int | None = None, needs_action: bool = False, limit: int | None = None
+) -> int:
+    """Count the orders in which this member is the seller up to *limit*, optionally only recent or waiting ones."""

@@ -19,7 +19,9 @@ def find_order(tx: Transaction, thread_id: bytes) -> OrderReference | None:
 
 
 @hooks.count_sales.implement
-def count_sales(tx: Transaction, *, updated_since_ms: int | None = None, needs_action: bool = False) -> int:
+def count_sales(
+    tx: Transaction, *, updated_since_ms: int | None = None, needs_action: bool = False, limit: int | None = None
+) -> int:
     """Count the matching orders on the seller's side."""
     order_filter = OrderFilter(OrderSide.SELLER, updated_since_ms=updated_since_ms, needs_action=needs_action)
-    return tx.table(OrderTable).count(order_filter)
+    return tx.table(OrderTable).count(order_filter, limit)

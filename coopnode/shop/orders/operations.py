@@ -94,7 +94,7 @@ def list_orders(tx: Transaction, context: NodeContext, request: schemas.ListOrde
     rows = tx.table(OrderTable).search(order_filter, limit, offset, sort=request.sort)
     unread = tx.table(NotificationTable).get_unseen(request.side, [row.thread_id for row in rows])
     return schemas.OrderList(
-        len(rows) if not offset and len(rows) < limit else tx.table(OrderTable).count(order_filter),
+        len(rows) if not offset and len(rows) < limit else tx.table(OrderTable).count(order_filter, request.max_total),
         {side.value: tx.table(OrderTable).count(OrderFilter(side, needs_action=True)) for side in OrderSide},
         request.offset,
         [views.build_order_summary(row, catalog, unread.get(row.thread_id, ()), now_ms) for row in rows],

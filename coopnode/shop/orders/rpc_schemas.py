@@ -296,6 +296,8 @@ class ListOrders(RpcRequest[OrderList], tag="order.list"):
 
     customer: str = ""
     """The `id` of one of `ListCustomers`."""
+    max_total: int | None = None
+    """Stop counting the matches at this number."""
 
 
 class CustomerSummary(Struct):

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.common.schemas import Json
+from coopnode.common.text import split_entries
 from coopnode.modules.companies import suppliers, users
 from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.suppliers import SUPPLIERS_PATH
@@ -58,7 +59,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
     async def apply(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Apply to the selected sellers."""
-        arguments = session.user.user_id, form.get("sellers", "").split(), form.get("text", "")
+        arguments = session.user.user_id, split_entries(form.get("sellers", "")), form.get("text", "")
         await auth.node.run_action(lambda tx: suppliers.apply_to_sellers(tx, context, *arguments))
         return see_other(SUPPLIERS_PATH, done=_APPLIED)
 

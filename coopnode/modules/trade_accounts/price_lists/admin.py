@@ -9,6 +9,7 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import Json
+from coopnode.common.text import split_entries
 from coopnode.modules.trade_accounts.price_lists import files
 from coopnode.modules.trade_accounts.price_lists import rpc_schemas as schemas
 from coopnode.node.server.headers import download_response
@@ -78,7 +79,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def create_price_list(request: web.Request, form: Form) -> web.StreamResponse:
         """Create a list from an uploaded file, or an empty one."""
         name = " ".join(form.get("name", "").split())
-        customers = form.get("customers", "").split()
+        customers = split_entries(form.get("customers", ""))
         try:
             file = (await read_posted_form(request)).get_file("file")
             if any(row.name == name for row in (await admin.execute(request, schemas.ListPriceLists())).price_lists):
@@ -116,7 +117,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 return await import_file(request, form, file, None)
             if action == "customers":
                 await admin.execute(request, schemas.GetPriceList(name))  # or a list removed meanwhile would come back
-                await admin.execute(request, schemas.SetPriceListCustomers(name, form.get("customers", "").split()))
+                await admin.execute(
+                    request, schemas.SetPriceListCustomers(name, split_entries(form.get("customers", "")))
+                )
             elif action == "add":
                 await admin.execute(
                     request, schemas.AddPriceListLine(name, {field: form.get(field, "") for field in _LINE_FIELDS})

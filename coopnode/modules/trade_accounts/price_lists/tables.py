@@ -56,7 +56,7 @@ class PriceListTable(FeatureTable):
         return self._select_where("id IN (SELECT list_id FROM price_list_customers WHERE customer_id = ?)", customer_id)
 
     def _select_where(self, condition: str, *values: object) -> list[PriceListRow]:
-        return self._select(PriceListRow, f"WHERE {condition} ORDER BY seller, name", values)
+        return self._select(PriceListRow, f"WHERE {condition} ORDER BY seller, name", values, is_cached=True)
 
     def save(
         self,

@@ -75,7 +75,7 @@ class BackupReport(Struct, frozen=True):
     missing_period_ms: tuple[int, int] | None
     """The period whose changes a recent restore may have lost."""
     unprotected_order_count: int = 0
-    """How many sales are new or changed, and would be lost with this machine's disk."""
+    """How many sales are new or changed, and would be lost with this machine's disk. Counted up to 1,000."""
 
     @property
     def is_current(self) -> bool:

@@ -29,6 +29,7 @@ GAP_NOTICE_MS = 14 * DAY_MS
 SHEET_TEST_INTERVAL_MS = 365 * DAY_MS
 _SHEET_TESTED_KEY = "sheet_tested_ms"
 _MAX_LISTED_ORDERS = 50
+_MAX_COUNTED_ORDERS = 1_000
 
 
 def load_progress(data_dir: DataDirectory) -> BackupProgress:
@@ -70,7 +71,7 @@ def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -
         findings = [BackupFinding("postgresql", "note", text, Message("Use PostgreSQL's continuous archiving."))]
     else:
         if progress.is_lagging or (newest_ms or 0) < now_ms - MAX_LAG_MS:
-            unprotected_count = sum(count_sales.run(tx, updated_since_ms=newest_ms))
+            unprotected_count = sum(count_sales.run(tx, updated_since_ms=newest_ms, limit=_MAX_COUNTED_ORDERS))
         findings = [_describe_progress(progress, _describe_copies(remote, now_ms), unprotected_count)]
     for copy in copies:
         if copy.problem and (not copy.member or all(other.problem for other in remote) or findings[0].severity != "ok"):
@@ -108,7 +109,8 @@ def _describe_progress(progress: BackupProgress, newest: BackupFinding, unprotec
         finding = BackupFinding("stopped", "error", text, advice)
     if not unprotected_count:
         return finding
-    text = Message("{state} Orders without a backup: {count}.", state=finding.text, count=unprotected_count)
+    count = f"{unprotected_count}+" if unprotected_count == _MAX_COUNTED_ORDERS else unprotected_count
+    text = Message("{state} Orders without a backup: {count}.", state=finding.text, count=count)
     if finding.severity == "ok":
         return BackupFinding("unprotected_orders", "note", text)
     return replace(finding, text=text)

@@ -40,6 +40,8 @@ from coopnode.shop.site.redirects import see_other
 
 PATH = "/admin/orders"
 EXPORT_BATCH_SIZE = 200
+MAX_COUNTED_ORDERS = 1_000
+"""How far the list counts ahead of the current page."""
 NEEDS_ACTION = "needs_action"
 """Value of the `status` filter that selects the orders waiting for this member's action."""
 _REFUND_REQUESTED = flash("refund_requested", "Refund requested. It is recorded here as soon as Stripe confirms it.")
@@ -70,9 +72,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         query = {
             name: request.query.get(name, "") for name in ("side", "status", "payment", "days", "sort", "customer")
         }
+        offset = (page - 1) * lists.PAGE_SIZE
+        max_total = offset + MAX_COUNTED_ORDERS
         values = {
+            "max_total": max_total,
             "order_list": await admin.execute(
-                request, replace(filters, limit=lists.PAGE_SIZE, offset=(page - 1) * lists.PAGE_SIZE)
+                request, replace(filters, limit=lists.PAGE_SIZE, offset=offset, max_total=max_total)
             ),
             "form": query | {"q": filters.query},
             "page": page,

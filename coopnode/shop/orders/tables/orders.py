@@ -21,6 +21,9 @@ _THREAD_HEX_LENGTH = 32
 _THREAD_PREFIX = re.compile(r"[0-9a-fA-F]{1,32}")
 _FAR_FUTURE_MS = 2**60
 """Later than any reservation expiry."""
+_OPEN_STATUSES = frozenset({"ordered", "accepted", "shipped"})
+_IS_OPEN = "status IN ('ordered', 'accepted', 'shipped')"
+"""The statuses are literals, so that the partial index applies."""
 STAFF_CONTACT = "staff"
 """Marks the guest's side of an order that the seller has entered."""
 GUEST_SIDE = "guest"
@@ -214,10 +217,13 @@ class OrderTable(FeatureTable):
         """Return a few sales with an order number. There are several only if two copies of the shop have used it."""
         return self._select_where("number = ? AND side = 'seller' LIMIT 10", number)
 
-    def count(self, order_filter: OrderFilter) -> int:
-        """Return the number of orders that match a filter."""
+    def count(self, order_filter: OrderFilter, limit: int | None = None) -> int:
+        """Return the number of orders that match a filter, or *limit* if there are more."""
         condition, values = _build_where(order_filter)
-        return self._get_int(f"SELECT count(*) FROM orders WHERE {condition}", values)
+        if limit is None:
+            return self._get_int(f"SELECT count(*) FROM orders WHERE {condition}", values)
+        sql = f"SELECT count(*) FROM (SELECT 1 FROM orders WHERE {condition} LIMIT ?) AS matches"
+        return self._get_int(sql, (*values, limit))
 
     def list_customers(self, text: str, limit: int, offset: int) -> tuple[list[CustomerRow], int]:
         """Return a page of the customers with a sale that matches *text*, latest first, and their total number."""
@@ -259,9 +265,7 @@ class OrderTable(FeatureTable):
 
     def count_open_sales(self) -> int:
         """Return the number of this member's sales that are placed, accepted or on their way."""
-        # The statuses are literals, so that the partial index applies.
-        sql = "SELECT count(*) FROM orders WHERE status IN ('ordered', 'accepted', 'shipped') AND side = 'seller'"
-        return self._get_int(sql)
+        return self._get_int(f"SELECT count(*) FROM orders WHERE {_IS_OPEN} AND side = 'seller'")
 
     def list_trading_partners(self) -> set[bytes]:
         """Return the IDs of the members with which this member has orders."""
@@ -466,16 +470,22 @@ class OrderTable(FeatureTable):
         *ended_before_ms*. One without a link qualifies before *unlinked_before_ms*, once all its messages are
         delivered. Orders in a buyer's account never do. An unanswered request is open, since its seller may be away.
         """
-        return self._list(
+        old = self._list(
             bytes,
-            "SELECT thread FROM orders WHERE side = 'guest'"
+            "SELECT thread FROM orders WHERE side = 'guest' AND updated_at_ms < ?"
             " AND NOT EXISTS (SELECT 1 FROM buyer_checkouts WHERE buyer_checkouts.cart_id = orders.cart_id)"
-            " AND (updated_at_ms < ?"
-            " OR status NOT IN ('ordered', 'accepted', 'shipped') AND (status <> 'requested' AND updated_at_ms < ?"
-            "  OR cart_id IS NULL AND updated_at_ms < ? AND NOT EXISTS ("
-            "   SELECT 1 FROM messages JOIN outbox USING (message_id) WHERE messages.thread = orders.thread)))",
-            (inactive_before_ms, ended_before_ms, unlinked_before_ms),
+            f" AND (updated_at_ms < ? OR NOT {_IS_OPEN} AND status <> 'requested')",
+            (max(ended_before_ms, inactive_before_ms), inactive_before_ms),
         )
+        unlinked = self._list(
+            bytes,
+            f"SELECT thread FROM orders WHERE side = 'guest' AND cart_id IS NULL AND updated_at_ms < ?"
+            f" AND NOT {_IS_OPEN}"
+            " AND NOT EXISTS ("
+            " SELECT 1 FROM messages JOIN outbox USING (message_id) WHERE messages.thread = orders.thread)",
+            (unlinked_before_ms,),
+        )
+        return sorted({*old, *unlinked})
 
     def delete_guest_order(self, thread_id: bytes) -> None:
         """Delete the guest's copy of an order. If this node is also the seller, the seller's copy is kept."""
@@ -490,7 +500,12 @@ def _build_search_text(order: OrderRow) -> str:
 
 def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
     """Return the SQL WHERE condition for an order filter, and its parameters."""
-    conditions = ["side = ?"]
+    is_open = bool(order_filter.statuses) and _OPEN_STATUSES.issuperset(order_filter.statuses)
+    # Few orders are open or need action. The expression keeps the planner on their partial indexes: to save a sort,
+    # it would walk through all of a side's orders.
+    conditions = ["side || '' = ?" if is_open or order_filter.needs_action else "side = ?"]
+    if is_open:
+        conditions.append(_IS_OPEN)
     values: list[Any] = [order_filter.side]
     if order_filter.text:  # first, because it usually excludes the most rows
         member_condition = (

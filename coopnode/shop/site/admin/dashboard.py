@@ -11,6 +11,7 @@ from coopnode.common.i18n import _, format_month
 from coopnode.common.schemas import Json
 from coopnode.node.catalog import publication_status
 from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import MemberSchema
 from coopnode.node.governance.ballot_status import list_unconfirmed_ballots
 from coopnode.node.governance.members.rpc_schemas import ReconnectToCoop
 from coopnode.node.governance.operator_alerts import get_term_end_warning
@@ -103,9 +104,19 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             status = node_operations.get_status(tx, node.context, GetStatus())
             restrictions = peer_status.format_restrictions(snapshot, node, catalog)
+            connected = {member.member for member in report.members.connected}
+            faulty = {fault.member for fault in status.faults}
+
+            def rank_problems_first(member: MemberSchema) -> tuple[bool, bool, bool]:
+                is_current = member.complete or bool(member.remote_collections)
+                return member.member not in faulty, is_current, member.member in connected
+
+            others = (member for member in status.members if member.member != status.member)
             return {
-                "members": [member for member in status.members if member.member != status.member],
-                "connected_members": {member.member for member in report.members.connected},
+                "members": sorted(others, key=rank_problems_first),
+                "page": lists.parse_page(request),
+                "page_size": lists.PAGE_SIZE,
+                "connected_members": connected,
                 "connectivity": report,
                 "publication": status.publication,
                 "warnings": [*unready_reasons, *status.warnings],
