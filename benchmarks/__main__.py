@@ -25,6 +25,7 @@ from benchmarks.large_coop import benchmark_large_coop
 from benchmarks.large_hub import benchmark_large_hub
 from benchmarks.matching import benchmark_matching
 from benchmarks.orders import benchmark_backup, benchmark_orders
+from benchmarks.pages import benchmark_pages
 from benchmarks.propagation import benchmark_propagation, benchmark_quota_flood
 from benchmarks.reconnect import benchmark_reconnect
 from benchmarks.relevance import benchmark_relevance
@@ -38,7 +39,17 @@ from benchmarks.startup import benchmark_startup
 from benchmarks.treasury import benchmark_treasury
 from benchmarks.trip_planning import benchmark_trip_planning
 
-SUMMARY_SUITES = ("replication", "import", "search", "change-propagation", "gossip", "large-coop", "orders", "startup")
+SUMMARY_SUITES = (
+    "replication",
+    "import",
+    "search",
+    "pages",
+    "change-propagation",
+    "gossip",
+    "large-coop",
+    "orders",
+    "startup",
+)
 """Run by default. Their main rows make up docs/development/benchmarks.md."""
 
 
@@ -146,6 +157,7 @@ def build_suites(
         "orders": lambda: benchmark_orders(600, 1_000),
         "backup": benchmark_backup,
         "mcp-search": benchmark_mcp_search,
+        "pages": benchmark_pages,
         "search-page": benchmark_search_page,
         "contract-prices": lambda: benchmark_contract_prices(count),
         "admin": lambda: benchmark_admin_pages(count),
