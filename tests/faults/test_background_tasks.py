@@ -14,7 +14,8 @@ import pytest
 from coopnode.modules.feeds.service import get_scheduler
 from coopnode.modules.standing_orders.service import StandingOrderService
 from coopnode.node.catalog.search import indexer
-from coopnode.node.state import supervision
+from coopnode.node.server.middleware import connection_limits
+from coopnode.node.state import supervision, wakeups
 from tests.faults.hostile.honest_node import run_honest_node
 from tests.support.admin_session import log_in_admin
 from tests.support.fork_server import run_forked
@@ -42,7 +43,8 @@ async def test_each_failing_task_is_reported_and_resumes(tmp_path: Path, monkeyp
         with waiting():
             yield
 
-    monkeypatch.setattr(supervision, "waiting", fail_round)
+    for module in (supervision, wakeups, connection_limits):
+        monkeypatch.setattr(module, "waiting", fail_round)
     monkeypatch.setattr(supervision, "MAX_RESTART_DELAY_S", 0.5)
     monkeypatch.setattr(indexer, "RETRY_DELAY_S", 0.5)
     async with run_honest_node(tmp_path) as honest:

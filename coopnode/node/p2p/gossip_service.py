@@ -85,6 +85,7 @@ class GossipService:
         self._pending_requests: Counter[PeerConnection] = Counter()
         self._tasks: set[asyncio.Task[Any]] = set()
         self._is_stopped = False
+        self._durable_cursor = 0
         self.verified_addresses: list[tuple[str, bytes]] = []
 
     # Connections
@@ -453,8 +454,7 @@ class GossipService:
             async with self.request_limiter.acquire(connection):
                 response = await self._host.read(handle_request, request)
                 if isinstance(response, messages.ChangesResponse | messages.ReconcileResponse):
-                    # The peer keeps the cursor. If a power failure undid it, that would look like a restored backup.
-                    await self._host.make_durable()
+                    await self._make_cursor_durable(response.cursor)
                 connection.send(response)
         except QueueFullError as error:
             connection.send(messages.BusyMessage(request.request, error.retry_ms))
@@ -463,6 +463,12 @@ class GossipService:
             return
         if await self._host.read(indicates_rollback, request):
             await self._host.write(self._context.publisher.report_data_loss, connection.peer, request.store_nonce)
+
+    async def _make_cursor_durable(self, cursor: int) -> None:
+        """The peer keeps the cursor. If a power failure undid it, that would look like a restored backup."""
+        if cursor != self._durable_cursor:
+            await self._host.make_durable()
+            self._durable_cursor = cursor
 
     # Items
 

@@ -140,6 +140,8 @@ def repeat(
 
 async def idle(timeout_s: float | None, wakeup: asyncio.Event | None = None) -> bool:
     """End the current task's round, and wait for `wakeup` or the timeout. Return whether `wakeup` ended the wait."""
+    if timeout_s is None and is_recovering():  # only another round can show that the task works again
+        timeout_s = MIN_RESTART_DELAY_S
     with waiting():
         if wakeup is None:
             assert timeout_s is not None, "nothing would end the wait"
@@ -177,6 +179,12 @@ def waiting() -> Iterator[None]:
         yield
     finally:
         report_progress()
+
+
+def is_recovering() -> bool:
+    """Return whether the current task has failed and has yet to complete a round since."""
+    state = _get_own_state()
+    return state is not None and state.has_round_failed
 
 
 def report_progress() -> None:

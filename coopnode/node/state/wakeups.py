@@ -17,7 +17,7 @@ from contextlib import suppress
 from enum import Flag, auto
 
 from coopnode.common.environment import Environment
-from coopnode.node.state.supervision import TaskWork, idle, repeat, wait_for_event, waiting
+from coopnode.node.state.supervision import TaskWork, idle, is_recovering, repeat, wait_for_event, waiting
 
 CLOCK_CHECK_INTERVAL_S = 1.0
 MIN_CLOCK_JUMP_S = 0.5
@@ -64,6 +64,7 @@ class ChangeWatcher:
         """Like `idle`, until a change or the timeout. Changes within `min_interval_s` share one round."""
         loop = self._loop = asyncio.get_running_loop()
         earliest_s = loop.time() + (min_interval_s if timeout_s is None else min(min_interval_s, timeout_s))
+        self._has_change |= is_recovering()  # a failed round has not dealt with its change
         with waiting():
             if self._has_change or await wait_for_event(self._changed, timeout_s):
                 await wait_for_event(self._urgent, earliest_s - loop.time())

@@ -6,6 +6,7 @@ import asyncio
 
 import pytest
 
+from coopnode.node.state.supervision import TaskSupervisor, report_failure
 from coopnode.node.state.wakeups import NodeChange, TaskWakeups, get_timeout_s
 
 pytestmark = pytest.mark.quick
@@ -37,3 +38,13 @@ async def test_change_during_a_round_ends_the_next_wait(
 def test_timeout_ignores_deadlines_that_have_passed() -> None:
     assert get_timeout_s([1_000, 9_000, 3_500], 1_000) == 2.5
     assert get_timeout_s([1_000], 1_000) is None
+
+
+async def test_failed_round_is_repeated_without_a_change() -> None:
+    watcher = TaskWakeups().watch(NodeChange.DATA)
+
+    async def work() -> None:
+        report_failure(ValueError())
+        await watcher.wait(None, min_interval_s=0)
+
+    await asyncio.wait_for(TaskSupervisor().start("failing", work), 30)
