@@ -63,13 +63,13 @@ async def test_scheduler_starts_with_the_first_subscriber(
 ) -> None:
     open_poll(four_members, title="Fee", window_ms=3 * 24 * 3_600_000)
 
-    async def subscribe_while_idle(_timeout_s: float) -> None:
-        subscribe_to_notifications(four_members, "anna", inbox.url)
-
-    monkeypatch.setattr("coopnode.shop.notifications.tasks.idle", subscribe_while_idle)
+    monkeypatch.setattr("coopnode.shop.notifications.tasks.SUBSCRIBER_CHECK_INTERVAL_S", 0)
     async with serve_member(four_members) as node:
-        task = asyncio.create_task(run_notifications(node.node))
+        task = node.node.context.tasks.start("notifications", lambda: run_notifications(node.node))
         try:
+            await asyncio.sleep(0)
+            await wait_until(lambda: node.node.context.tasks._states[task].deadline_s is None)  # it has found nobody
+            subscribe_to_notifications(four_members, "anna", inbox.url)
             await wait_until(lambda: len(inbox.received) == 1)
         finally:
             await cancel_tasks(task)
