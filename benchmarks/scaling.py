@@ -43,8 +43,8 @@ from coopnode.protocol.encoding import encode
 from tests.support.postgres import CITUS_BIN_DIR, CitusServer, PostgresServer
 
 SKUS = ("flour", "salt", "yeast")
-WARM_UP_ORDERS = 16
-ORDERS = 80
+WARM_UP_ORDERS = 8
+ORDERS = 64
 
 
 def measure_setup(path: Path, workers: int, titles: Sequence[str]) -> tuple[float, float]:

@@ -39,7 +39,7 @@ def test_database_of_version_0_1_is_rejected(tmp_path: Path) -> None:
     rename = "UPDATE _sqlite_migrations SET name = 'm001_first_tables' WHERE name LIKE 'v001%'"
     db.write(lambda tx: tx.connection.execute(rename))
     db.close()
-    for open_database in (database.PostgresDatabase, database.open_reader_database):
+    for open_database in (database.PostgresDatabase, database.ReadOnlyPostgresDatabase):
         with pytest.raises(StorageError, match=r"created by coopnode 0\.1 and cannot be upgraded"):
             open_database(tmp_path / "node.db", url)
 
