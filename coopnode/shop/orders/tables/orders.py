@@ -474,13 +474,13 @@ class OrderTable(FeatureTable):
             bytes,
             "SELECT thread FROM orders WHERE side = 'guest' AND updated_at_ms < ?"
             " AND NOT EXISTS (SELECT 1 FROM buyer_checkouts WHERE buyer_checkouts.cart_id = orders.cart_id)"
-            f" AND (updated_at_ms < ? OR NOT {_IS_OPEN} AND status <> 'requested')",
+            f" AND (updated_at_ms < ? OR NOT ({_IS_OPEN}) AND status <> 'requested')",
             (max(ended_before_ms, inactive_before_ms), inactive_before_ms),
         )
         unlinked = self._list(
             bytes,
             f"SELECT thread FROM orders WHERE side = 'guest' AND cart_id IS NULL AND updated_at_ms < ?"
-            f" AND NOT {_IS_OPEN}"
+            f" AND NOT ({_IS_OPEN})"
             " AND NOT EXISTS ("
             " SELECT 1 FROM messages JOIN outbox USING (message_id) WHERE messages.thread = orders.thread)",
             (unlinked_before_ms,),
