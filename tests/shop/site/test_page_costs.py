@@ -28,11 +28,12 @@ from coopnode.node.state import keystore, local_coop_state
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction, database
 from coopnode.protocol.durations import HOUR_MS
-from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
+from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
 from coopnode.shop.site.template_cache import TemplateCache
 from tests.support.admin_session import log_in_admin
+from tests.support.guest_browser import GuestBrowser
 from tests.support.sample_coop import product_records, profile_record
-from tests.support.web_harness import LocalCoop, MemberNode, RunningNode, running_node
+from tests.support.web_harness import LocalCoop, MemberNode, RunningNode, running_node, wait_until
 
 pytestmark = [pytest.mark.on_file, pytest.mark.self_hosted]
 
@@ -109,13 +110,16 @@ def add_members(tx: Transaction, context: NodeContext, count: int) -> None:
         store_catalog(tx, context, keys, coop.coop_id, deltas)
 
 
-def list_paths(node: RunningNode) -> list[str]:
-    """Return every path without parameters, and the pages of a search, a product and a member."""
+def list_fixed_paths(node: RunningNode) -> list[str]:
+    """Return every path without parameters."""
     routes = create_app(node.node).router.routes()
     patterns = {route.resource.canonical for route in routes if route.resource and route.method == "GET"}
+    return sorted(path for path in patterns if "{" not in path and not path.startswith("/api/"))
+
+
+def list_detail_paths(node: RunningNode) -> list[str]:
     member = node.node.context.member_id.hex()
     return [
-        *sorted(path for path in patterns if "{" not in path and not path.startswith("/api/")),
         "/?q=flour",
         "/?q=flour&near=47.1,8.3",
         "/?q=flour&near=Village",
@@ -123,6 +127,7 @@ def list_paths(node: RunningNode) -> list[str]:
         PRODUCT_PATH,
         f"/listing/{member}/pen",
         f"/members/{member}",
+        f"/members/{member}/terms",
     ]
 
 
@@ -133,17 +138,24 @@ async def test_no_page_grows_with_the_coop(shop: MemberNode, costs: list[Request
     sizes = {}
     async with running_node(shop, index_timeout_s=120) as node:
         session = await log_in_admin(node)
-        for path in list_paths(node):
+        await wait_until(lambda: not node.node.indexer.index.unranked_count)
+        guest = GuestBrowser(node)
+        line = shop.context.member_id.hex(), "pen", 1
+        guest_paths = [await guest.buy(line), "/cart", "/cart/checkout", "/goal"]
+        await guest.add_to_cart(line)
+        (sale,) = await node.node.read(lambda tx: tx.table(OrderTable).search(OrderFilter("seller")))
+        required = [*guest_paths, *list_detail_paths(node), f"/admin/orders/{sale.thread_id.hex()}"]
+        for path in dict.fromkeys([*list_fixed_paths(node), *required]):
             # As after a new block, nothing that was read about members is valid any more.
             node.node.catalog_cache = CatalogCache()
             await node.node.write(lambda tx: tx.meta.set_int("requests", len(costs)))
-            response = await session.get(path)
+            response = await (guest if path in guest_paths else session).get(path)
             assert response.status < 500, path
             if response.status == 200 and response.headers["Content-Type"].startswith("text/html"):
                 statements[path] = len(costs[-1].statements)
                 sizes[path] = 0 if path in FIXED_DOCUMENTS else len(response.text.encode())
     assert len(statements) > 80
-    assert statements["/"] > 0
+    assert [path for path in required if not statements.get(path)] == []
     assert {path: count for path, count in statements.items() if count > MAX_STATEMENTS} == {}
     assert {path: size for path, size in sizes.items() if size > MAX_PAGE_BYTES} == {}
 
@@ -182,7 +194,6 @@ async def test_past_orders_do_not_slow_down_the_admin(shop: MemberNode, costs: l
                 assert (await session.get(path)).status == 200
                 counts.append(costs[-1].steps)
         last_counted = (await session.get("/admin/orders?page=20")).text
-    print(steps)
     assert {path: counts for path, counts in steps.items() if not 0 < counts[1] <= 2 * counts[0]} == {}
     assert "1,950+" in last_counted
     assert 'rel="next"' in last_counted
@@ -210,6 +221,17 @@ async def test_searches_of_each_page(shop: MemberNode) -> None:
             with patch.object(index, "search_products", wraps=index.search_products) as search:
                 assert (await node.get(path)).status == 200
             assert [call.args[0].text for call in search.call_args_list] == texts
+
+
+async def test_category_without_a_featured_product_has_a_picture(
+    shop: MemberNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("coopnode.shop.products.pages.catalog.HOME_FEATURED", 1)
+    for sku, title in (("pen", "Yellow pen"), ("flour", "Wheat flour")):
+        shop.publish_records(product_records(sku, title, 199, images=[bytes(32)]))
+    async with running_node(shop) as node:
+        (tiles,) = re.findall('class="category-tiles".*?</ul>', (await node.get("/")).text)
+    assert tiles.count("<img") == 2
 
 
 async def test_listing_page_finds_equal_offers_with_and_without_a_gtin(shop: MemberNode) -> None:
