@@ -127,7 +127,7 @@ async def test_caching_member_responses_would_leak_prices(
     member: AdminSession, anna: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Control for the previous test, with the cache check disabled."""
-    monkeypatch.setattr(response_cache, "is_cacheable_request", lambda _: True)
+    monkeypatch.setattr(response_cache, "is_cacheable_request", lambda *_: True)
     await member.get(f"/listing/{anna}/flour")
     assert reveals_discount(await member.node.get(f"/listing/{anna}/flour"))
 
