@@ -44,6 +44,7 @@ from coopnode.protocol.limits import (
     SUSPECT_AFTER_MS,
 )
 from coopnode.protocol.p2p import messages
+from coopnode.protocol.p2p.dial_back import DialBackRequest, DialBackResponse
 
 HANDSHAKE_DOMAIN = "handshake"
 SESSION_VERSION = 1
@@ -51,7 +52,14 @@ MESSAGE_OVERHEAD_BYTES = 64
 """Approximate memory overhead per queued message."""
 DIALER_PING_LEAD_PERCENT = 3
 """The dialer pings this much earlier, so that its ping usually makes the listener's unnecessary."""
-_ROUTINE_MESSAGES = (messages.PingMessage, messages.PongMessage, messages.ChangesRequest, messages.ChangesResponse)
+_ROUTINE_MESSAGES = (
+    messages.PingMessage,
+    messages.PongMessage,
+    messages.ChangesRequest,
+    messages.ChangesResponse,
+    DialBackRequest,
+    DialBackResponse,
+)
 """Sent on a timer, so they do not make a connection active."""
 
 

@@ -27,7 +27,6 @@ MAX_WAKEUPS_PER_MINUTE = Counter(
         "connection limits": 12,  # the public port and the tunnels
         "anti-entropy": 4,
         "search index": 3,
-        "continuous backup": 2,
         "message maintenance": 1,
         "throttle": 1,
     }

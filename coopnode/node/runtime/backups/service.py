@@ -41,8 +41,8 @@ T = TypeVar("T")
 
 INTERVAL_S = 10.0
 """The time between rounds while this node's own data keeps changing."""
-IDLE_INTERVAL_S = 55.0
-"""Without changes, a round only finds edited files and confirms that the copies are current (`status.MAX_LAG_MS`)."""
+IDLE_INTERVAL_S = 300.0
+"""Without changes, a round only finds files edited by hand, and starts the hourly checks of the stores."""
 MAX_WAIT_S = 3.0
 """How long a round waits for the stores. A slow one goes on by itself and delays no other."""
 MAX_COMPARISON_S = 30.0
@@ -110,7 +110,8 @@ class ContinuousBackup:
         is_full = sum(replica.is_chosen for replica in self._candidates) >= min(
             self._context.config.backup_holders, sum(replica.is_eligible for replica in self._candidates)
         )
-        return is_current and is_full and not is_sending and not self._write_problem
+        has_returned = any(replica.failing_since_ms and self._is_connected(replica) for replica in self._candidates)
+        return is_current and is_full and not (is_sending or has_returned or self._write_problem)
 
     async def stop(self) -> None:
         """Send the last changes, as far as that is quick."""
