@@ -26,7 +26,6 @@ from benchmarks.orders import FLOUR_LISTING
 from benchmarks.search_speed import (
     CLIENTS,
     RUN_QUERIES,
-    RUNS,
     SELLERS,
     WARM_UP_QUERIES,
     SearchServer,
@@ -43,6 +42,7 @@ from coopnode.protocol.encoding import encode
 from tests.support.postgres import CITUS_BIN_DIR, CitusServer, PostgresServer
 
 SKUS = ("flour", "salt", "yeast")
+SEARCHES = 500
 WARM_UP_ORDERS = 8
 ORDERS = 64
 
@@ -56,7 +56,7 @@ def measure_setup(path: Path, workers: int, titles: Sequence[str]) -> tuple[floa
         servers = [SearchServer(startup["urls"], "/api/v1/products?q={}", node.read_cpu_seconds)]
         queries = generate_queries(titles)
         measure(servers, queries, CLIENTS, WARM_UP_QUERIES // RUN_QUERIES)
-        _, _, search_rate, _ = measure(servers, queries, CLIENTS, RUNS)[0]
+        _, _, search_rate, _ = measure(servers, queries, CLIENTS, SEARCHES // RUN_QUERIES)[0]
         asyncio.run(_measure_order_rate(startup["urls"], startup["member"], WARM_UP_ORDERS))
         return search_rate, asyncio.run(_measure_order_rate(startup["urls"], startup["member"], ORDERS))
     finally:
