@@ -770,6 +770,7 @@ class SimulatedGossipNetwork:
 
     def deliver(self, source: int, node: int, message: BroadcastMessage) -> None:
         tree = self.nodes[node]
+        assert not isinstance(message, DeltaPushMessage), "nobody has asked for these"
         if not isinstance(message, PushMessage):
             tree.receive(source, message, self.now_ms)
             return
