@@ -148,7 +148,8 @@ class ReadWorker:
                 "The database was replaced by an older copy or belongs to another node. Restart this worker."
             )
         coop = self.node.context.coop
-        has_new_block = bool(tx.blocks.list_after(-1 if coop is None else coop.state.slot, 1))
+        # The node may have just founded or joined a co-op, whose genesis is not among the blocks.
+        has_new_block = coop is None or bool(tx.blocks.list_after(coop.state.slot, 1))
         return self._trail.poll(tx), has_new_block
 
 

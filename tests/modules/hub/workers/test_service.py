@@ -16,6 +16,7 @@ from coopnode.modules.hub.workers.read_worker import open_reader_database
 from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.catalog.skipped_records import SkippedRecords, load_valid_counts
+from coopnode.node.governance.members.rpc_schemas import CreateCoop
 from coopnode.node.inventory.rpc_schemas import SetStock
 from coopnode.node.storage import open_database
 from coopnode.protocol.catalog.records import LISTING
@@ -98,3 +99,16 @@ def test_invalid_listing_does_not_make_a_worker_write(tmp_path: Path, engine: st
         skipped.add(bytes(20), LISTING, b"a", ValueError())
         skipped.save()
         assert not reader.read(load_valid_counts)
+
+
+async def test_worker_notices_a_new_coop(tmp_path: Path) -> None:
+    with closing(LocalCoop(tmp_path)) as coop:
+        anna = coop.add_node("Anna")
+        anna.context.config = replace(anna.context.config, workers=1, worker_port=0)
+        async with running_node(anna) as node:
+            url = await wait_for_worker(node)
+            await node.perform(rpc(CreateCoop), name="Valley", charter="fast")
+            page = ""
+            while "Valley" not in page:
+                async with aiohttp.request("GET", url) as response:
+                    page = await response.text()
