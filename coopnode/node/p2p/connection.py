@@ -178,6 +178,9 @@ class PeerConnection:
     def wake(self) -> None:
         """Wake the task that writes to the socket, and also the timer task if the next deadline has moved earlier."""
         self._wake.set()
+        self._update_timer()
+
+    def _update_timer(self) -> None:
         deadline_ms = self.session.next_deadline()
         if deadline_ms is not None and deadline_ms < self._deadline_ms:
             self._deadline_changed.set()
@@ -258,7 +261,9 @@ class PeerConnection:
                     await self._handle_events(
                         self.session.close(RejectionReason.TOO_MANY, "send buffer limit exceeded")
                     )
-                self.wake()
+                if self.session.unsent_bytes:
+                    self._wake.set()
+                self._update_timer()
                 if self.session.state is SessionState.CLOSED:
                     break
                 await self._pace(self)  # delay reading from a peer that sends too much
@@ -343,4 +348,5 @@ class PeerConnection:
             wait_s = max(0.02, (deadline_ms - self._env.monotonic_ms()) / 1000)
             await wait_for_event(self._deadline_changed, wait_s)
             await self._handle_events(self.session.tick(self._env.monotonic_ms()))
-            self._wake.set()
+            if self.session.unsent_bytes or self.session.state is SessionState.CLOSED:
+                self._wake.set()
