@@ -128,7 +128,7 @@ class SearchService:
         contradicts that description counts only as similar. Only *with_similar* are the title's words searched for.
         More offers than *limit* are split into pages, which start with each seller's cheapest.
         """
-        offers = self._find_cheapest_first(tx, product_id, query, limit)
+        offers = list(self.find_offers(tx, product_id, query))
         listings = _load_identities(tx, [offer for offer in offers if offer.member_id == seller])
         listings = listings or _load_identities(tx, _select_page([offers], limit, 0))
         if not listings:
@@ -139,11 +139,14 @@ class SearchService:
         targets = product_grouping.find_merge_targets(
             {product_id: listings[reference]} | {key: listing for key, (_, listing) in candidates.items()}
         )
-        groups = [offers]
+        offers_by_id = {product_id: offers}
         for key in list(candidates):
             if targets.get(key, key) == targets.get(product_id, product_id):
                 del candidates[key]
-                groups.append(self._find_cheapest_first(tx, key, query, limit))
+                offers_by_id[key] = list(self.find_offers(tx, key, query))
+        groups = list(offers_by_id.values())
+        if sum(map(len, groups)) > limit:
+            groups = [self._sort_by_price(tx, key, query, group) for key, group in offers_by_id.items()]
         page = _load_identities(tx, _select_page(groups, limit, offset))
         profile = product_matching.build_profile(listings[reference])
         disputed = [
@@ -270,15 +273,14 @@ class SearchService:
                 checked[offer] = structs.replace(offer, distance_m=distance_m)
         return checked
 
-    def _find_cheapest_first(self, tx: Transaction, product_id: int, query: SearchQuery, limit: int) -> list[OfferHit]:
-        """Return all offers with a product ID. They are sorted by price only if they are more than *limit*."""
-        offers = list(self.find_offers(tx, product_id, query))
-        if len(offers) > limit:
-            # This search alone would lose the offers without a price or in another currency.
-            priced = self.find_offers(tx, product_id, structs.replace(query, sort=SearchSort.PRICE))
-            ranks = {(offer.member_id, offer.sku): rank for rank, offer in enumerate(priced)}
-            offers.sort(key=lambda offer: ranks.get((offer.member_id, offer.sku), len(ranks)))
-        return offers
+    def _sort_by_price(
+        self, tx: Transaction, product_id: int, query: SearchQuery, offers: Sequence[OfferHit]
+    ) -> list[OfferHit]:
+        """Return the offers with a product ID, cheapest first."""
+        # This search alone would lose the offers without a price or in another currency.
+        priced = self.find_offers(tx, product_id, structs.replace(query, sort=SearchSort.PRICE))
+        ranks = {(offer.member_id, offer.sku): rank for rank, offer in enumerate(priced)}
+        return sorted(offers, key=lambda offer: ranks.get((offer.member_id, offer.sku), len(ranks)))
 
     def _find_candidates(
         self, tx: Transaction, listing: ListingRecord, product_id: int, *, with_similar: bool

@@ -91,7 +91,9 @@ def shop(tmp_path: Path, costs: list[RequestCost]) -> Iterator[MemberNode]:
         yield shop
 
 
-def add_members(tx: Transaction, context: NodeContext, count: int) -> None:
+def add_members(
+    tx: Transaction, context: NodeContext, count: int, pen: str = "Yellow pen", without_gtin: int = 0
+) -> None:
     """Add founders beyond the charter's limit. Each has a place, a product of their own and one that all sell."""
     coop = context.require_coop()
     all_keys = [keystore.generate_keys(context.env.random_bytes)[0] for _ in range(count)]
@@ -101,9 +103,10 @@ def add_members(tx: Transaction, context: NodeContext, count: int) -> None:
     context.ingest.coop = local_coop_state.coop_from_genesis(genesis)
     for number, keys in enumerate(all_keys):
         deltas: dict[str, dict[bytes, bytes]] = {}
+        code: dict[str, Any] = {"gtin": GTIN} if number < count - without_gtin else {}
         for collection, key, value in (
             profile_record(names[keys.identity.member_id], 470_000_000 + 10_000 * number),
-            *product_records("pen", "Yellow pen", 200 + number, gtin=GTIN),
+            *product_records("pen", pen, 200 + number, **code),
             *product_records("flour", f"Wheat flour {number + 100} g", 300, category=["Flour"]),
         ):
             deltas.setdefault(collection, {})[key] = value
@@ -252,6 +255,16 @@ async def test_pages_of_offers_start_with_the_cheapest_and_miss_none(shop: Membe
     assert set(re.findall(r"€2\.(\d\d)", first)) == {f"{cents:02}" for cents in range(9)}  # and our own for 1.99
     assert set(re.findall(r"€2\.(\d\d)", second)) == {f"{cents:02}" for cents in range(9, 14)}
     assert 'rel="next"' not in second
+
+
+async def test_first_page_has_the_cheapest_offers_although_some_lack_the_gtin(shop: MemberNode) -> None:
+    title = "Yellow fineliner drawing pen"  # A shorter one identifies no product.
+    shop.publish_records(product_records("pen", title, 199, gtin=GTIN))
+    shop.context.write(add_members, shop.context, 14, pen=title, without_gtin=5)
+    async with running_node(shop) as node:
+        page = (await node.get(PRODUCT_PATH)).text
+    assert 'rel="next"' in page
+    assert set(re.findall(r"€2\.(\d\d)", page)) >= {"00", "01", "02", "03"}
 
 
 async def test_members_of_a_large_coop_are_chosen_by_name(shop: MemberNode) -> None:
