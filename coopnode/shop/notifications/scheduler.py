@@ -216,7 +216,7 @@ async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float |
         if version != seen_version:  # the subject of a proposal hears of it at once
             seen_version = version
             due_s[VOTE_SOURCE] = 0.0
-        for source in [source for source in sources if due_s[source] <= clock()]:
+        for source in [source for source in sources if source is SECURITY_SOURCE or due_s[source] <= clock()]:
             due_s[source] = clock() + (poll_interval_s or source.poll_interval_s)
             for channel in channels:
                 with contain_errors():
