@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from msgspec import Struct
 
@@ -16,11 +16,13 @@ if TYPE_CHECKING:
     from coopnode.node.p2p.peer_client import PeerClient
     from coopnode.node.p2p.secure_socket import ChannelListener
     from coopnode.node.state.ingest.pipeline import IngestResult
+    from coopnode.node.storage import Transaction
     from coopnode.node.storage.post_commit import PostCommit
     from coopnode.node.storage.trie.collections import CollectionChanges
     from coopnode.protocol.catalog.head import SignedHead, StreamId
 
 
+T = TypeVar("T")
 IncomingItem = tuple[ItemKind, bytes]
 PushedDeltas = Mapping[bytes, DeflatedDelta]
 """Unverified changes by the encoded head with which they arrived."""
@@ -62,6 +64,9 @@ class PeerHost(NodeHost, Protocol):
         self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool = False
     ) -> None:
         """Run the follow-up work of a committed transaction."""
+
+    async def write_replica(self, function: Callable[[Transaction], T]) -> T:
+        """Change other members' catalogs in a transaction that a power failure may undo."""
 
     async def make_durable(self) -> None:
         """Return once everything committed so far would survive a power failure."""

@@ -96,7 +96,7 @@ class IngestQueue:
         store = partial(_store_batches, context=self._host.context, batches=batches)
         needs_sync = not all(batch.has_only_remote_heads for batch in batches)
         try:
-            stored_batches = await (self._host.write(store) if needs_sync else self._host.write_without_sync(store))
+            stored_batches = await (self._host.write(store) if needs_sync else self._host.write_replica(store))
         except Exception as error:
             for batch in batches:
                 if not batch.future.done():

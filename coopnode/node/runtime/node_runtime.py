@@ -463,6 +463,14 @@ class NodeRuntime:
         """Run a write transaction without waiting for fsync. A power failure may undo it."""
         return await self._run_on_writer(self.context.database.write_unsynced, function)
 
+    async def write_replica(self, function: Callable[[Transaction], T]) -> T:
+        """Change other members' catalogs, without waiting for fsync unless workers may follow the database.
+
+        A worker cannot sync it, so its index would miss the changes that get the numbers of undone ones.
+        """
+        may_have_workers = self.context.config.workers or self.context.config.database_url
+        return await (self.write(function) if may_have_workers else self.write_without_sync(function))
+
     async def make_durable(self) -> None:
         """Return once everything committed so far would survive a power failure. Raises StorageError."""
         if self.context.database.has_unsynced_commits:

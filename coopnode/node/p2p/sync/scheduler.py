@@ -305,7 +305,7 @@ class SyncScheduler:
     ) -> DeltaSyncOutcome:
         """Apply catalog changes to the record types that we replicate. For the others, store only hashes and sizes."""
         try:
-            changed, change_seq = await self._host.write_without_sync(
+            changed, change_seq = await self._host.write_replica(
                 lambda tx: deltas.apply_partial_deltas(tx, walk, current, segments)
             )
         except ProtocolError as rejection:
@@ -336,7 +336,7 @@ class SyncScheduler:
             return peer_head
         segments: DeltaSegments = [(rev, bodies) for rev, bodies in response.segments]
         try:
-            changed, change_seq = await self._host.write_without_sync(
+            changed, change_seq = await self._host.write_replica(
                 lambda tx: deltas.apply_deltas(tx, peer_head, current, segments)
             )
         except DeltasTooLargeError:
