@@ -208,11 +208,10 @@ async def assert_still_syncs(anna: LiveNode, context: NodeContext) -> None:
     new = peer_catalog.sign_head(time.time_ns() // 1_000)
 
     def reply(message: WireMessage) -> WireMessage | None:
-        return (
-            peer_catalog.serve_nodes(message)
-            if isinstance(message, TrieRequest)
-            else honest_responder(context)(message)
-        )
+        # The node may still ask for an earlier head, and would take this catalog for a forgery of that one.
+        if isinstance(message, TrieRequest) and message.state_root == peer_catalog.root:
+            return peer_catalog.serve_nodes(message)
+        return honest_responder(context)(message)
 
     async with connect_peer(context, anna, reply) as peer:
         await peer.send(PushMessage([new.signed.to_bytes()], [], []))

@@ -99,7 +99,7 @@ def _drop_broadcasts(live_node: LiveNode) -> Any:
     on_message = live_node.node.gossiper._on_message
 
     async def handle(connection: Any, message: Any) -> None:
-        if type(message).__name__ not in ("PushMessage", "HaveMessage"):
+        if type(message).__name__ not in ("PushMessage", "DeltaPushMessage", "HaveMessage"):
             await on_message(connection, message)
 
     return handle
