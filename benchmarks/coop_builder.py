@@ -15,9 +15,16 @@ from coopnode.common.environment import Environment
 from coopnode.node.state import keystore
 from coopnode.node.state.charter_presets import CHARTER_PRESETS
 from coopnode.node.state.context import NodeContext, open_context
+from coopnode.node.state.ingest.pipeline import get_head_slot
 from coopnode.node.storage import Transaction
+from coopnode.node.storage.trie.collections import CollectionChanges
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog.head import ZERO_HASH, StreamId, StreamVersion
+from coopnode.protocol.crypto import signing
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.governance import blocks
+from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.protocol.p2p.items import ItemKind
 
 ENV = Environment()
 
@@ -82,3 +89,33 @@ def find_free_ports(count: int) -> list[int]:
     """Return ports that are currently unused."""
     with ExitStack() as stack:
         return [int(stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]) for _ in range(count)]
+
+
+def store_catalog(
+    tx: Transaction,
+    context: NodeContext,
+    keys: keystore.MemberKeys,
+    coop_id: bytes,
+    deltas: dict[str, dict[bytes, bytes]],
+) -> tuple[StreamId, dict[str, CollectionChanges], int]:
+    """Store a member's records as if they had been replicated, and return the change for the indexer."""
+    stream = StreamId(keys.identity.member_id, STREAM_PUBLIC)
+    stream_state, changed = tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(stream), deltas)
+    summaries = stream_state.local_summaries.values()
+    body = catalog_head.encode_head_body(
+        stream=stream,
+        version=StreamVersion(0, ENV.now_us()),
+        instance=context.publisher.instance,
+        prev=ZERO_HASH,
+        state_root=stream_state.root,
+        record_count=sum(summary.count for summary in summaries),
+        record_bytes=sum(summary.size for summary in summaries),
+        since_rev=0,
+        delta_root=ZERO_HASH,
+        delta_op_count=0,
+        delta_bytes=0,
+    )
+    data = signing.sign_object(catalog_head.HEAD_DOMAIN, coop_id, body, keys.signing_seed).to_bytes()
+    head = catalog_head.decode_head(data)
+    tx.gossip_items.save(ItemKind.HEAD, get_head_slot(head), head.head_id, stream.member_id, data, ENV.now_ms())
+    return stream, changed, tx.catalogs.set_head(stream_state, data)

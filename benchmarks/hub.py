@@ -15,7 +15,7 @@ from pathlib import Path
 
 import aiohttp
 
-from benchmarks.coop_builder import ENV, create_charter, create_data_dir
+from benchmarks.coop_builder import ENV, create_charter, create_data_dir, store_catalog
 from benchmarks.listing_generator import ListingGenerator
 from benchmarks.worker import get_peak_memory_mb, report_to_parent, serve_while, wait_until_indexed, wait_until_ranked
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
@@ -25,16 +25,9 @@ from coopnode.node.catalog.search.indexer import SearchIndexer
 from coopnode.node.runtime.node_runtime import NodeRuntime
 from coopnode.node.state import keystore
 from coopnode.node.state.context import NodeContext, open_context
-from coopnode.node.state.ingest.pipeline import get_head_slot
-from coopnode.node.storage import Transaction
-from coopnode.node.storage.trie.collections import CollectionChanges
-from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
-from coopnode.protocol.catalog.head import ZERO_HASH, StreamId, StreamVersion
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
-from coopnode.protocol.crypto import signing
-from coopnode.protocol.limits import MAX_FOUNDERS, STREAM_PUBLIC
-from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.limits import MAX_FOUNDERS
 
 SEED = 5
 
@@ -72,36 +65,6 @@ def populate_hub(
     indexer.index.close()
     context.database.close()
     lock.release()
-
-
-def store_catalog(
-    tx: Transaction,
-    context: NodeContext,
-    keys: keystore.MemberKeys,
-    coop_id: bytes,
-    deltas: dict[str, dict[bytes, bytes]],
-) -> tuple[StreamId, dict[str, CollectionChanges], int]:
-    """Store a member's records as if they had been replicated, and return the change for the indexer."""
-    stream = StreamId(keys.identity.member_id, STREAM_PUBLIC)
-    stream_state, changed = tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(stream), deltas)
-    summaries = stream_state.local_summaries.values()
-    body = catalog_head.encode_head_body(
-        stream=stream,
-        version=StreamVersion(0, ENV.now_us()),
-        instance=context.publisher.instance,
-        prev=ZERO_HASH,
-        state_root=stream_state.root,
-        record_count=sum(summary.count for summary in summaries),
-        record_bytes=sum(summary.size for summary in summaries),
-        since_rev=0,
-        delta_root=ZERO_HASH,
-        delta_op_count=0,
-        delta_bytes=0,
-    )
-    data = signing.sign_object(catalog_head.HEAD_DOMAIN, coop_id, body, keys.signing_seed).to_bytes()
-    head = catalog_head.decode_head(data)
-    tx.gossip_items.save(ItemKind.HEAD, get_head_slot(head), head.head_id, stream.member_id, data, ENV.now_ms())
-    return stream, changed, tx.catalogs.set_head(stream_state, data)
 
 
 async def change_stock_forever(node: NodeRuntime) -> None:

@@ -18,9 +18,8 @@ import aiohttp
 
 from benchmarks.chain import ChainGenerator
 from benchmarks.chain_builder import DAY_MS, ChainBuilder
-from benchmarks.coop_builder import ENV, create_data_dir, find_free_ports
+from benchmarks.coop_builder import ENV, create_data_dir, find_free_ports, store_catalog
 from benchmarks.gossip import BUDGET, encode_stock, generate_catalog, measure_usage
-from benchmarks.hub import store_catalog
 from benchmarks.propagation import NodeProcess
 from benchmarks.results import BenchmarkResult
 from coopnode.common.data_dir import DataDirectory

@@ -21,9 +21,9 @@ from itertools import cycle, islice
 from pathlib import Path
 from unittest.mock import patch
 
-from benchmarks.coop_builder import ENV, create_charter, create_data_dir, find_free_ports
+from benchmarks.coop_builder import ENV, create_charter, create_data_dir, find_free_ports, store_catalog
 from benchmarks.http_search import ServerProcess, build_search_path, measure_bare_query_ms, send_requests
-from benchmarks.hub import SEED, copy_index_to_workers, get_worker_settings, store_catalog, wait_for_workers
+from benchmarks.hub import SEED, copy_index_to_workers, get_worker_settings, wait_for_workers
 from benchmarks.listing_generator import ListingGenerator
 from benchmarks.microbenchmarks import measure_bare_replication_rate, time_bare_sqlite_insert
 from benchmarks.propagation import quantile

@@ -20,10 +20,10 @@ from typing import Any
 import aiohttp
 
 from benchmarks.chain_builder import ChainBuilder
-from benchmarks.coop_builder import ENV, create_data_dir
+from benchmarks.coop_builder import ENV, create_data_dir, store_catalog
 from benchmarks.datasets.products import JudgedProduct, load_example_products
 from benchmarks.http_search import ServerProcess
-from benchmarks.hub import serve, store_catalog
+from benchmarks.hub import serve
 from benchmarks.propagation import quantile
 from benchmarks.results import BenchmarkResult
 from coopnode.common.data_dir import DataDirectory, DirectoryLock

@@ -19,7 +19,7 @@ import pytest
 from aiohttp import web
 from msgspec import structs
 
-from benchmarks.hub import store_catalog
+from benchmarks.coop_builder import store_catalog
 from coopnode.common.features import get_modules
 from coopnode.node.catalog.product_identity import compute_product_id
 from coopnode.node.catalog.queries import CatalogCache
