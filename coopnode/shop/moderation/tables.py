@@ -50,8 +50,10 @@ class ListingReportTable(FeatureTable):
     def list_open(self, member_id: bytes | None = None) -> list[ReportRow]:
         """Return all open reports, or those about one seller."""
         if member_id is None:
-            return self._select(ReportRow, "WHERE decided_ms IS NULL")
-        return self._select(ReportRow, "WHERE decided_ms IS NULL AND member_id = ?", (member_id,))
+            return self._select(ReportRow, "WHERE decided_ms IS NULL ORDER BY created_ms, id")
+        return self._select(
+            ReportRow, "WHERE decided_ms IS NULL AND member_id = ? ORDER BY created_ms, id", (member_id,)
+        )
 
     def list_emails(self) -> list[tuple[bytes, str]]:
         """Return (report ID, address) for each report with an email address."""
