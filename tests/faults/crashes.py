@@ -172,7 +172,7 @@ def _run_workload(recorder: SyscallRecorder, directory: Path, point: CrashPoint,
 def _defer_commits() -> None:
     """Apply the mutation that acknowledges writes without committing them."""
 
-    def transact(self: Database, work: Callable[[], Any]) -> Any:
+    def transact(self: Database, work: Callable[[], Any], *, is_synced: bool = True) -> Any:
         if not self._writer.connection.in_transaction:
             self._writer.connection.execute("BEGIN")
         return work()

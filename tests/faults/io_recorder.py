@@ -116,13 +116,13 @@ def install_markers(emit: Callable[[str, Path, str], None]) -> None:
     transact = Database._run_transaction
     write_file = data_dir.write_durably
 
-    def marked_transact(self: Database, work: Callable[[], T]) -> T:
+    def marked_transact(self: Database, work: Callable[[], T], *, is_synced: bool = True) -> T:
         def run_and_mark() -> T:
             result = work()
             emit(PREPARED, self.path, hash_database(self._writer.connection))
             return result
 
-        return transact(self, run_and_mark)
+        return transact(self, run_and_mark, is_synced=is_synced)
 
     def marked_write(self: Database, function: Callable[..., T], *args: Any, **kwargs: Any) -> T:
         result = write(self, function, *args, **kwargs)

@@ -34,16 +34,17 @@ def take_notifications(net: InMemoryCoop, name: str) -> str:
 def test_one_member_cannot_create_voters(coop: InMemoryCoop) -> None:
     invite(coop, "dora", by="cora")
     assert [get_tasks(coop[name].context) for name in ("anna", "cora")] == [{"New members without a vote": 1}, {}]
-    invite(coop, "emil", by="dora")
     assert "dora has joined, invited by cora" in take_notifications(coop, "anna")
-    coop.run_operation("cora", rpc(SupportMember), member="emil")
-    for name in ("dora", "emil"):
-        with pytest.raises(NodeError, match="someone else"):
-            coop.run_operation("cora", rpc(SupportMember), member=name)
+    with pytest.raises(NodeError, match="someone else"):
+        coop.run_operation("cora", rpc(SupportMember), member="dora")
     wait(coop)
     coop.run_operation("bert", rpc(SupportMember), member="dora")
     assert get_status(coop, "dora") == "newcomer", "late support leaves the full time to object"
     assert "unless a member objects" in take_notifications(coop, "anna")
+    invite(coop, "emil", by="dora")
+    coop.run_operation("cora", rpc(SupportMember), member="emil")
+    with pytest.raises(NodeError, match="someone else"):
+        coop.run_operation("cora", rpc(SupportMember), member="emil")
     wait(coop)
     assert (get_status(coop, "dora"), get_status(coop, "emil")) == ("active", "newcomer")
 
