@@ -529,6 +529,7 @@ class NodeRuntime:
             tx.meta.should_truncate_log = True
 
         watcher = self.context.wakeups.watch(NodeChange.DATA)
+        await idle(TICK_INTERVAL_S)  # On a full disk, the start's own writes need the space that the log has.
         while True:
             await self.write(request_truncation)
             await watcher.wait(MAX_LOG_AGE_S, min_interval_s=LOG_TRUNCATION_INTERVAL_MS / 1000)
