@@ -97,6 +97,9 @@ def test_shops_behind_double_nat_trade_vote_and_survive_the_loss_of_relays(shops
     join(dogwood, invitation["invitation"])
     wait_until(lambda: list_relays_in_use(hidden) == {ash.url}, "a circuit between the shops")
 
+    ash.rpc("coop.support", member=get_member_id(dogwood))
+    wait_until(lambda: len(dogwood.rpc("coop.tellers")["tellers"]) == 3, "dogwood to have a vote")
+
     # A vote opens. The public node is not a quorum on its own, so every block needs a teller behind NAT.
     wait_until(lambda: ash.rpc("coop.tellers")["quorum"] >= 2, "the shops to be tellers")
     proposal = dogwood.rpc("vote.propose", title="Deliver by bicycle?", window_ms=10_000)["id"]
