@@ -425,7 +425,8 @@ class NodeContext:
             self.keys = self.publisher.keys = keys
 
     def _pursue_sheet_request(self, tx: Transaction) -> None:
-        if not self.keys.is_sheet_pending or not self.is_member or self.publisher.halt_reason is not None:
+        has_asked = self.keys.is_sheet_pending or sheet_replacement.get_own_statement(tx) is not None
+        if not has_asked or not self.is_member or self.publisher.halt_reason is not None:
             return
         coop = self.require_coop()
         if versions.is_left_behind(coop.state) or not self.publisher.can_sign(tx, coop):
@@ -711,6 +712,12 @@ class NodeContext:
         """Ask the co-op for the recovery sheet that *new_keys* await. The key file must already be written."""
         self.keys = self.publisher.keys = new_keys
         if self.coop is not None:
+            self.process_pending(tx)
+
+    def cancel_sheet_request(self, tx: Transaction) -> None:
+        """End the request for a new recovery sheet, if there is one. The operator is told to ask again."""
+        if self.keys.is_sheet_pending and self.coop is not None:
+            sheet_replacement.record_refusal(tx, self.keys)
             self.process_pending(tx)
 
     def rotate_key(self, tx: Transaction, new_keys: keystore.MemberKeys) -> None:

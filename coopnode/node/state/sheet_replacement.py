@@ -25,7 +25,8 @@ from coopnode.protocol.governance.charter import ADMISSION
 from coopnode.protocol.governance.secret_ballots import secrecy
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.governance.tally.majority import YES
+from coopnode.protocol.governance.tally import ABSTAIN
+from coopnode.protocol.governance.tally.majority import NO, YES
 from coopnode.protocol.p2p.items import GossipItem
 
 PROPOSAL_TITLE = "Replace a lost recovery sheet"
@@ -70,13 +71,18 @@ def drop_refused_request(tx: Transaction, state: CoopState, keys: MemberKeys) ->
     if tx.meta.get(_REFUSED_KEY) != keys.sheet_hash:
         if not is_proposed or find_proposal(tx, state) is not None:
             return keys
-        tx.meta.set(_REFUSED_KEY, keys.sheet_hash)
-        tx.meta.set_int(_NOTICE_KEY, 1)
+        record_refusal(tx, keys)
     return keystore.cancel_sheet_request(keys)
 
 
+def record_refusal(tx: Transaction, keys: MemberKeys) -> None:
+    """Make `drop_refused_request` end the pending request, and tell the operator."""
+    tx.meta.set(_REFUSED_KEY, keys.sheet_hash)
+    tx.meta.set_int(_NOTICE_KEY, 1)
+
+
 def was_refused(tx: Transaction) -> bool:
-    """Return whether the latest request has failed, and the operator may still lack a sheet."""
+    """Return whether the latest request has failed or was canceled, and the operator may still lack a sheet."""
     return bool(tx.meta.get_int(_NOTICE_KEY))
 
 
@@ -86,10 +92,14 @@ def forget_refusal(tx: Transaction) -> None:
 
 
 def pursue_request(validation: ValidationContext, keys: MemberKeys, publish: PublishStatement) -> Iterator[GossipItem]:
-    """Sign the proposal or the ballot that a pending request still lacks. Raises ProtocolError as *publish* does."""
+    """Sign the proposal or ballot that a pending request lacks, or undo a canceled one. Raises ProtocolError."""
     tx = validation.tx
     state = validation.state
     member_id = keys.identity.member_id
+    if not keys.is_sheet_pending:
+        yield from _withdraw_proposal(validation, member_id, publish)
+        yield from _cast_ballots(validation, member_id, NO, publish)
+        return
     statement = keystore.sign_sheet_change(keys)
     if get_own_statement(tx) != statement:
         yield from _withdraw_proposal(validation, member_id, publish)
@@ -100,14 +110,23 @@ def pursue_request(validation: ValidationContext, keys: MemberKeys, publish: Pub
     if tx.meta.get(_PROPOSED_KEY) != state.coop_id + statement and can_propose(state, member_id):
         yield publish(tx, statements.PROPOSAL, _build_proposal(state, member_id, statement))
         tx.meta.set(_PROPOSED_KEY, state.coop_id + statement)
-    # Under rules version 1 the member is a voter, and in a small co-op their ballot is the quorum.
-    for poll in state.polls.values():
+    yield from _cast_ballots(validation, member_id, YES, publish)
+
+
+def _cast_ballots(
+    validation: ValidationContext, member_id: bytes, choice: str, publish: PublishStatement
+) -> Iterator[GossipItem]:
+    """Under rules version 1 the member is a voter, and in a small co-op their ballot is the quorum."""
+    tx = validation.tx
+    for poll in validation.state.polls.values():
         can_vote = member_id in poll.electorate and poll.secret is None and validation.now_ms < poll.closes_at_ms
-        if not can_vote or not _asks_for(poll.proposal, statement):
+        if not can_vote or not _asks_for(poll.proposal, get_own_statement(tx)):
             continue
-        if poll.poll_id not in own_ballots.get_pending_ballots(tx, member_id):
+        ballot = own_ballots.get_pending_ballots(tx, member_id).get(poll.poll_id)
+        # A yes never replaces what the operator has chosen.
+        if ballot is None or ballot.statement.fields["choice"] not in (choice, NO, ABSTAIN):
             version = {"version": poll.revisions.version} if poll.revisions.version else {}
-            yield publish(tx, statements.BALLOT, {"proposal": poll.poll_id, "choice": YES, **version})
+            yield publish(tx, statements.BALLOT, {"proposal": poll.poll_id, "choice": choice, **version})
 
 
 def _withdraw_proposal(
@@ -118,7 +137,7 @@ def _withdraw_proposal(
     if proposal is None or proposal.member_id != member_id:
         return
     poll = validation.state.polls.get(proposal.statement_id)
-    if poll is None or validation.now_ms < poll.opens_at_ms:
+    if poll is None or poll.is_withdrawable(validation.now_ms):
         with suppress(ProtocolError):
             yield publish(validation.tx, statements.WITHDRAWAL, {"proposal": proposal.statement_id})
 

@@ -146,6 +146,10 @@ class PollState(Struct, frozen=True, dict=True):
         """Return whether the member can withdraw or amend alone: the proposer, until a majority amends the proposal."""
         return member_id == self.proposal.member_id and self.revisions.base_id is None
 
+    def is_withdrawable(self, now_ms: int) -> bool:
+        """Return whether a withdrawal is in time. An own key request concerns only its author, so it always is."""
+        return now_ms < self.opens_at_ms or self.is_own_key_request
+
     def get_represented(self, voted: Collection[bytes]) -> dict[bytes, bytes]:
         """Return giver ID -> holder ID for the members who vote by proxy if those in `voted` have a counted ballot."""
         voted = frozenset(voted)

@@ -146,7 +146,7 @@ def _set_user(tx: Transaction, context: NodeContext, request: rpc_schemas.SetUse
     if changed.is_disabled:
         tx.table(SessionTable).delete_for_user(user.user_id)
     if changed.is_disabled or changed.role != Role.OWNER:
-        _revoke_issued_links(tx, user)
+        _revoke_owner_secrets(tx, context, user)
     if changed.is_disabled or not changed.can_vote:
         _revoke_known_invitations(tx, context, user)
     return build_user_view(tx, changed)
@@ -158,15 +158,16 @@ def _remove_user(tx: Transaction, context: NodeContext, request: rpc_schemas.Rem
     view = build_user_view(tx, user)
     tx.table(SessionTable).delete_for_user(user.user_id)
     tx.table(UserTable).delete(user.user_id)
-    _revoke_issued_links(tx, user)
+    _revoke_owner_secrets(tx, context, user)
     _revoke_known_invitations(tx, context, user)
     return view
 
 
-def _revoke_issued_links(tx: Transaction, user: UserRow) -> None:
-    """Revoke all unused login links if *user* could have made one for another account, and kept it."""
+def _revoke_owner_secrets(tx: Transaction, context: NodeContext, user: UserRow) -> None:
+    """Revoke what *user* could have made and kept: login links for other accounts, and a pending recovery sheet."""
     if user.role == Role.OWNER and not user.is_disabled:
         tx.table(SessionTable).delete_login_links()
+        context.cancel_sheet_request(tx)
 
 
 def _revoke_known_invitations(tx: Transaction, context: NodeContext, user: UserRow) -> None:
@@ -184,7 +185,7 @@ def _reset_user(tx: Transaction, context: NodeContext, request: rpc_schemas.Rese
     for passkey in tx.table(UserTable).list_passkeys(user.user_id):
         tx.table(UserTable).delete_passkey(user.user_id, passkey.credential_id)
     tx.table(SessionTable).delete_for_user(user.user_id)
-    _revoke_issued_links(tx, user)
+    _revoke_owner_secrets(tx, context, user)
     _revoke_known_invitations(tx, context, user)
     return build_user_view(tx, user)
 

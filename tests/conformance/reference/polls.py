@@ -122,7 +122,7 @@ def draw_lots(state: ReferenceState, options: int) -> list[int]:
 
 
 def get_period(proposal: dict[str, Any], rule: list[Any], earliest: int) -> tuple[int, int]:
-    if proposal["effect"]["kind"] == "hold":
+    if proposal["effect"]["kind"] in ("hold", "grant_vote"):
         return earliest, earliest + max(rule[1], min(proposal["window_ms"], DAY))
     opens = earliest
     if proposal["effect"]["kind"] != "appeal" and proposal.get("opens_ms", 0) > earliest:

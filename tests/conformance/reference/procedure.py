@@ -8,7 +8,7 @@ from typing import Any
 from tests.conformance.reference.effects import check_effect, get_proposal
 from tests.conformance.reference.encoding import require
 from tests.conformance.reference.identity import parse_statement
-from tests.conformance.reference.polls import draw_lots, get_period, get_question, get_voters
+from tests.conformance.reference.polls import draw_lots, get_period, get_question, get_voters, names_own_key
 from tests.conformance.reference.state import DAY, ReferenceState, StateRow
 from tests.conformance.reference.tally import check_question
 
@@ -30,7 +30,8 @@ def apply_procedure(state: ReferenceState, kind: str, data: bytes) -> None:
     require(poll is not None, "unknown_proposal")
     assert poll is not None
     require(poll["slot"] < state.slot and statement["proposal"] not in state.objections(), "bad_action")
-    require(state.time_ms < poll["closes" if kind == "candidacy" else "opens"], "poll_closed")
+    has_no_deadline = kind == "withdrawal" and "rules" in poll and names_own_key(parse_statement(poll["proposal"]))
+    require(has_no_deadline or state.time_ms < poll["closes" if kind == "candidacy" else "opens"], "poll_closed")
     if kind == "withdrawal":
         require(statement["member"] == get_controller(poll), "not_entitled")
         state.close_poll(statement["proposal"], "withdrawn")

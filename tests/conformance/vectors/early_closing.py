@@ -197,6 +197,14 @@ def build_own_key_request_vectors() -> list[Vector]:
     add_count("unopposed", "it passes, and nobody counts as absent", reopened, "---")
     add_count("one objection", "it is rejected without a quorum", reopened, "n--")
     add_count("one supporter", "it passes without a quorum", reopened, "y--")
+    withdrawal = COOP.sign_statement("withdrawal", "anna", {"proposal": poll.poll_id})
+    for name, text, version, expect in (
+        ("withdrawn", "although voting has started", 2, "ok"),
+        ("withdrawn, version 1", "voting has started", 1, "poll_closed"),
+    ):
+        fixture = STATE.with_polls(structs.replace(poll, opens_at_ms=AT_MS, rules_version=version))
+        actions = [{"kind": "withdrawal", "statement": withdrawal}]
+        add_block_vector(vectors, f"own key request: {name}", text, actions, expect, fixture=fixture)
     announced = structs.replace(make_poll(propose("dora"), dormant), opens_at_ms=AT_MS + 1)
     reactivate = COOP.sign_statement("reactivate", "dora", {"slot": dormant.state.slot})
     add_block_vector(

@@ -28,7 +28,7 @@ from coopnode.demo.mail_server import DemoMailServer
 from coopnode.modules.admin_api.rpc_schemas import AddApiToken
 from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.feeds.service import get_scheduler
-from coopnode.node.governance.members.rpc_schemas import RotateKey
+from coopnode.node.governance.members.rpc_schemas import ReplaceRecoverySheet, RotateKey
 from coopnode.node.governance.rpc_schemas import CreateProposal, RekeyEffect
 from coopnode.node.inventory.rpc_schemas import AddListing
 from coopnode.node.p2p.join import join_coop
@@ -284,16 +284,19 @@ async def test_invitation_that_he_could_read_gives_him_no_vote(scene: Scene, dis
     [RemoveUser("ben"), SetUser("ben", is_disabled=True), SetUser("ben", role=Role.MANAGER), ResetUser("ben")],
     ids=["removed", "disabled", "demoted", "reset"],
 )
-async def test_link_that_he_made_for_another_owner_ends_with_him(scene: Scene, dismissal: RpcRequest[Any]) -> None:
+async def test_link_and_sheet_that_he_made_end_with_him(scene: Scene, dismissal: RpcRequest[Any]) -> None:
     def count_links(tx: Transaction) -> int:
         return len(tx.connection.execute("SELECT * FROM login_links").fetchall())
 
     await scene.create_link()
     await scene.add_user("ben")
     await scene.execute(AddUser("intern", Role.MANAGER))
+    await scene.execute(ReplaceRecoverySheet())
     await scene.execute(RemoveUser("intern"))
     assert await scene.anna.node.read(count_links) == 1
+    assert scene.anna.context.keys.is_sheet_pending
     await scene.execute(dismissal)
+    assert not scene.anna.context.keys.is_sheet_pending
     assert await scene.anna.node.read(count_links) == 0
 
 

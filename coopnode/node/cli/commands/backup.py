@@ -235,7 +235,7 @@ def _confirm_final(question: Message) -> bool:
     """Ask whether the old node is gone. A script may be a drill beside a running shop, so its answer is no."""
     if is_interactive():
         return click.confirm(str(question), default=None, err=True)
-    output.print_note(f"{question}. Add --final to include them.")
+    output.print_note(f"{question}. To include them, run `coopnode restore` with --final.")
     return False
 
 

@@ -68,7 +68,8 @@ def _get_poll_in_notice(statement: SignedStatement, state: CoopState) -> PollSta
 
 
 def _withdraw(statement: SignedStatement, state: CoopState) -> CoopState:
-    poll = _get_poll_in_notice(statement, state)
+    poll = _get_poll(statement, state)
+    _require(poll.is_withdrawable(state.time_ms), "voting has started", RejectionReason.POLL_CLOSED)
     _require(
         poll.is_controlled_by(statement.member_id),
         "only the proposer can withdraw, and only until a majority has amended the proposal",

@@ -265,7 +265,7 @@ def test_second_request_and_a_rotation_leave_the_latest_sheet(
     net.run_operation("anna", rpc(RotateKey))
     advance_time(net, 2)
     assert get_alert_codes(net) == ["sheet_pending"]
-    assert len(get_coop_state(net).polls) == (2 if days else 1), "a poll can be withdrawn until voting opens"
+    assert len(get_coop_state(net).polls) == 1, "the earlier ones are withdrawn"
     wait_days(net, 9)
     assert is_in_effect(net, get_old_key(net))
     wait_days(net, 2)
@@ -292,6 +292,24 @@ def test_disk_image_from_before_the_request_sells_and_says_so(
     assert is_in_effect(net, new_key)
     assert not get_coop_state(net).polls, "the lost sheet is not asked back"
     assert_shop_goes_on(net)
+
+
+@pytest.mark.parametrize(("rules_version", "result"), [(1, "rejected"), (2, "withdrawn")])
+def test_canceled_request_does_not_pass(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, rules_version: int, result: str
+) -> None:
+    found_coop(net, monkeypatch, 1, rules_version)
+    context = net["anna"].context
+    recipients = context.keys.backup_recipients
+    ask_for_sheet(net)
+    wait_days(net, 5)
+    context.write_offline(context.cancel_sheet_request)
+    net.stop("anna")
+    assert net.start("anna").context.keys.backup_recipients == recipients
+    wait_days(net, 8)
+    assert [outcome.result for outcome in get_coop_state(net).outcomes.values()] == [result]
+    assert is_in_effect(net, get_old_key(net))
+    assert get_alert_codes(net) == ["sheet_refused"]
 
 
 # Thieves
