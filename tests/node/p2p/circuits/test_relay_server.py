@@ -12,6 +12,7 @@ from coopnode.node.p2p.circuits import server, splice
 from coopnode.node.p2p.circuits.call_limiter import MAX_CALL_BURST, CallLimiter
 from coopnode.node.p2p.circuits.traffic import MAX_DAILY_COUNTS, DailyTraffic
 from coopnode.node.server.middleware.connection_limits import MAX_CONNECTIONS_PER_CLIENT
+from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.p2p.circuits import ReleaseMessage
 from tests.node.p2p.circuits.relay_harness import (
     FULL_FRAME,
@@ -171,6 +172,18 @@ def test_many_callers_cannot_erase_a_large_daily_count() -> None:
         counts.add(client, 1 if client else 9, 0)
     assert counts.get(0, 0) == 9
     assert sum(counts.get(client, 0) > 0 for client in range(2 * MAX_DAILY_COUNTS)) <= MAX_DAILY_COUNTS + 1
+
+
+async def test_unsupported_newcomer_leaves_room_for_others(
+    harness: RelayHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    harness.configure(max_circuit_members=2)
+    await harness.connect_and_reserve("bert")
+    cora = await harness.connect("cora")
+    with monkeypatch.context() as patch:
+        patch.setattr(CoopState, "is_vouched_for", lambda _, member_id: member_id != cora.context.member_id)
+        assert await reserve(cora) == "full"
+    assert await reserve(cora) == "accepted"
 
 
 async def test_reservations_follow_the_settings_and_bans(harness: RelayHarness) -> None:
