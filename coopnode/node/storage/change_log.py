@@ -32,7 +32,7 @@ _DOCUMENT_COLUMN = '"private"'
 _REFERENCE_PREFIX = b"\0document:"
 """Followed by the hash, it stands in for a document in its row."""
 _SKIPPED_TABLES = frozenset(
-    {LOG_TABLE, "backup_blobs", "deltas", "inventory_index", "peer_cursors", "rejections", "sessions"}
+    {LOG_TABLE, "backup_blobs", "chunk_entries", "deltas", "inventory_index", "peer_cursors", "rejections", "sessions"}
 )
 """Derived or short-lived data."""
 _IN_OTHERS_COLLECTION = (
@@ -42,7 +42,6 @@ _IN_OTHERS_COLLECTION = (
 _IN_OTHERS_CHUNK = _IN_OTHERS_COLLECTION % "(SELECT collection_id FROM chunks WHERE id = {row}.chunk_id)"
 _SKIPPED_ROWS = {
     "chunk_bodies": _IN_OTHERS_CHUNK,
-    "chunk_entries": _IN_OTHERS_CHUNK,
     "chunks": _IN_OTHERS_COLLECTION % "{row}.collection_id",
     "recent_records": _IN_OTHERS_COLLECTION % "{row}.collection_id",
     "collections": "EXISTS (SELECT 1 FROM streams s WHERE s.id = {row}.stream_id AND s.member_id <> {member})",

@@ -277,6 +277,7 @@ class BackupReader:
         try:
             branch.member_id = branch.keys.identity.member_id
             with closing(open_database(branch.data_dir.database)) as database:
+                database.write(lambda tx: tx.catalogs.rebuild_entries())
                 branch.order_count = sum(database.read(count_sales.run))
                 database.read(_read_coop, branch)
             check_schema(branch.data_dir.database)

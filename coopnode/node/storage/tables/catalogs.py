@@ -11,6 +11,7 @@ root hash. Callers check that hash against the signed one.
 from __future__ import annotations
 
 import sqlite3
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 
@@ -28,7 +29,7 @@ from coopnode.protocol.catalog.chunks import CatalogDelta
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.catalog.trie import EMPTY_HASH, EMPTY_SUMMARY, SubtreeSummary
-from coopnode.protocol.limits import CHUNK_ENTRIES, MAX_CHUNK_BYTES, MIB, STREAM_PUBLIC
+from coopnode.protocol.limits import CHUNK_ENTRIES, KIB, MAX_CHUNK_BYTES, MIB, STREAM_PUBLIC
 from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement
 
 MAX_DELTA_BYTES = 8 * MIB
@@ -38,6 +39,8 @@ MAX_BOUNDED_BYTES = 4 * 1024 * 1024
 MAX_CACHED_STATES = 1_000
 MAX_DELTA_COUNT = 4_096
 """Maximum number of catalog versions for which deltas are retained."""
+DELTA_PRUNING_INTERVAL = 64
+"""Pruning reads all of a catalog's deltas, so it waits for this many small ones."""
 
 
 class CollectionRow(Struct, frozen=True):
@@ -92,6 +95,7 @@ class CatalogTable(Table):
         self._prefetcher = RecordPrefetcher(connection, chunk_cache or ChunkCache())
         self._data_version: int | None = None
         self._states: dict[StreamId, StreamState] = {}
+        self._saved_delta_counts = Counter[int]()
 
     def begin_read(self, data_version: int | None) -> None:
         """Let a read-only transaction reuse what earlier ones with the same *data_version* have loaded."""
@@ -414,6 +418,10 @@ class CatalogTable(Table):
         """Delete up to *limit* chunks that an urgent `commit_staged` has left behind. Return False if none."""
         return self._tries.delete_replaced(limit)
 
+    def rebuild_entries(self) -> None:
+        """Compute the hashes of all records. Backups leave them out, since a sale would add up to 70 kB of them."""
+        self._tries.rebuild_entries()
+
     def mark_remote(
         self, state: StreamState, remote_summaries: Mapping[str, SubtreeSummary]
     ) -> tuple[StreamState, dict[str, CollectionChanges]]:
@@ -479,6 +487,11 @@ class CatalogTable(Table):
             " DO UPDATE SET since_rev = excluded.since_rev, bodies = excluded.bodies",
             (state.stream_id, epoch, since_rev, rev, bodies),
         )
+        if self._saved_delta_counts[state.stream_id] % DELTA_PRUNING_INTERVAL == 0 or len(bodies) > KIB:
+            self._prune_deltas(state)
+        self._saved_delta_counts[state.stream_id] += 1
+
+    def _prune_deltas(self, state: StreamState) -> None:
         sql = "SELECT count(*), sum(length(bodies) + 64) FROM deltas WHERE stream_id = ?"
         count, total = self._db.execute(sql, (state.stream_id,)).fetchone()
         while total > MAX_DELTA_BYTES or count > MAX_DELTA_COUNT:

@@ -34,6 +34,7 @@ from coopnode.node.storage.trie.outline import ChunkRow, TrieOutline
 from coopnode.node.storage.trie.record_lookup import PartialReadError, read_single_record
 from coopnode.protocol.catalog import chunks, trie
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY, SubtreeSummary
+from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import CHUNK_ENTRIES, KIB, LEAF_ENTRIES
 
 _sha256 = hashlib.sha256
@@ -49,6 +50,7 @@ MAX_INDIVIDUAL_CHANGES = 64
 MAX_CACHED_OUTLINES = 256
 MAX_KNOWN_COLLECTIONS = 2_000
 MAX_RECENT_READS = 400
+_INSERT_ENTRIES = "INSERT INTO chunk_entries (chunk_id, entries) VALUES (?, ?)"
 _CHUNK_EXISTS = "SELECT 1 FROM chunks WHERE id = ? AND staged >= 0"
 
 
@@ -369,6 +371,15 @@ class CollectionStore:
             self._delete_chunk(chunk_id)
         return bool(rows)
 
+    def rebuild_entries(self) -> None:
+        """Hash the records of all chunks again. A chunk that cannot be read is left for `coopnode doctor` to find."""
+        self._db.execute("DELETE FROM chunk_entries")
+        stored = self._db.execute("SELECT id, collection_id, prefix, staged, recent FROM chunks").fetchall()
+        for chunk_id, collection_id, prefix, staged, overlay_count in stored:
+            with suppress(MissingChunkBodyError, ProtocolError):
+                rows = self._load_rows(collection_id, prefix, chunk_id, 0 if staged else overlay_count)
+                self._db.execute(_INSERT_ENTRIES, (chunk_id, build_entries(rows)))
+
     # Internals
 
     def _edit_chunk(
@@ -540,7 +551,7 @@ class CollectionStore:
             (collection_id, staged, prefix, summary.count, summary.size, summary.hash),
         )
         chunk_id = cursor.lastrowid or 0
-        self._db.execute("INSERT INTO chunk_entries (chunk_id, entries) VALUES (?, ?)", (chunk_id, entries))
+        self._db.execute(_INSERT_ENTRIES, (chunk_id, entries))
         self._db.execute("INSERT INTO chunk_bodies (chunk_id, body) VALUES (?, ?)", (chunk_id, body))
         return chunk_id
 
