@@ -90,10 +90,8 @@ READER_THREADS = 2
 TICK_INTERVAL_S = 5.0
 BULK_PAUSE_S = 0.05
 """How long a step of bulk work waits after another write. An order or a peer's change takes several in a row."""
-LOG_TRUNCATION_INTERVAL_MS = 30_000
+LOG_TRUNCATION_INTERVAL_MS = 300_000
 """How long deleted data can remain in the database's files, unless a long read such as a backup is under way."""
-MAX_LOG_AGE_S = 600.0
-"""The same for what unsynced writes delete, such as other members' listings."""
 
 
 class NodeRuntime:
@@ -523,16 +521,15 @@ class NodeRuntime:
         return min(due_ms for due_ms in deadlines_ms if due_ms is not None)
 
     async def _run_log_truncation(self) -> None:
-        """Empty the write-ahead log after any change, so that no erasure or expiry has to remember to ask for it."""
+        """Empty the write-ahead log now and then, so that no erasure or expiry has to remember to ask for it."""
 
         def request_truncation(tx: Transaction) -> None:
             tx.meta.should_truncate_log = True
 
-        watcher = self.context.wakeups.watch(NodeChange.DATA)
         await idle(TICK_INTERVAL_S)  # On a full disk, the start's own writes need the space that the log has.
         while True:
             await self.write(request_truncation)
-            await watcher.wait(MAX_LOG_AGE_S, min_interval_s=LOG_TRUNCATION_INTERVAL_MS / 1000)
+            await idle(LOG_TRUNCATION_INTERVAL_MS / 1000)
 
     async def _update_scope(self) -> None:
         """Re-resolve the `replica_members` setting after a member joins or is renamed, and sync or drop catalogs to

@@ -44,6 +44,10 @@ T = TypeVar("T")
 BUSY_TIMEOUT_S = 10
 MAX_PAUSE_S = 0.02
 MAX_READ_ATTEMPTS = 3
+PAGE_BYTES = 1_024
+"""A sale anywhere in the co-op changes a dozen tables and indexes, and each costs a whole page in the log."""
+CHECKPOINT_BYTES = 4_096_000
+"""The size of the write-ahead log at which it is copied into the database. SQLite's default, for its default pages."""
 WRITER_CACHE_KB = 16_000
 READER_CACHE_KB = 4_000
 """Page cache per reader thread. Small, because readers mostly read each chunk once and the OS caches those."""
@@ -358,7 +362,10 @@ def _connect(path: Path, cache_kb: int) -> sqlite3.Connection:
         path, isolation_level=None, check_same_thread=False, timeout=BUSY_TIMEOUT_S, factory=CachingConnection
     )
     try:
+        connection.execute(f"PRAGMA page_size = {PAGE_BYTES}")  # An existing file keeps its own.
         connection.execute("PRAGMA journal_mode = WAL")
+        (page_bytes,) = connection.execute("PRAGMA page_size").fetchone()
+        connection.execute(f"PRAGMA wal_autocheckpoint = {CHECKPOINT_BYTES // page_bytes}")
         connection.execute("PRAGMA synchronous = FULL")
         connection.execute("PRAGMA foreign_keys = ON")
         connection.execute("PRAGMA secure_delete = ON")  # For erased key shares. Not every build has it by default.

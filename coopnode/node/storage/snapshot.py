@@ -9,7 +9,13 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from coopnode.node.storage.change_log import ChangeLog
-from coopnode.node.storage.database import IncompatibleSchemaError, StorageError, Transaction, translate_errors
+from coopnode.node.storage.database import (
+    PAGE_BYTES,
+    IncompatibleSchemaError,
+    StorageError,
+    Transaction,
+    translate_errors,
+)
 from coopnode.node.storage.migrations import build_migrations
 from coopnode.node.storage.versions import list_applied_migrations, list_newer_migrations
 
@@ -76,5 +82,6 @@ def open_for_replay(path: Path) -> Iterator[ChangeLog]:
     Raises StorageError or RejectedValueError.
     """
     with translate_errors(path), closing(sqlite3.connect(path, isolation_level=None)) as connection:
+        connection.execute(f"PRAGMA page_size = {PAGE_BYTES}")
         connection.executescript("PRAGMA synchronous = OFF; PRAGMA secure_delete = ON; BEGIN")
         yield ChangeLog(connection)

@@ -223,6 +223,7 @@ def erase_customer_data(
     if is_unfulfilled and not request.force:
         raise InvalidInputError("This order still needs the customer's address. Ship or cancel it first.")
     retained = {} if order is None else archive.list_retained(tx, context, order)
+    tx.meta.should_truncate_log = True
     tx.table(OrderTable).erase_customer(row.thread_id)
     erased = tx.messages.erase_private_parts(row.thread_id, retained)
     until_ms = max(retained.values(), default=None)

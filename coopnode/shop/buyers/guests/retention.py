@@ -70,6 +70,7 @@ def purge_expired_guests(mailbox: MessageBox) -> None:
 
 def erase_records(mailbox: MessageBox, erasure: Erasure) -> Counter[str]:
     """Delete accounts and guest orders, in all modules too. Returns and raises what `erase_personal_data` does."""
+    mailbox.tx.meta.should_truncate_log = True
     results = guest_hooks.erase_personal_data.run_installed(mailbox.tx, mailbox, erasure)
     if erasure.email:
         emails.erase_emails(mailbox.tx, erasure.email)
@@ -88,6 +89,7 @@ def erase_records(mailbox: MessageBox, erasure: Erasure) -> Counter[str]:
 
 def forget_guest(tx: Transaction, row: OrderRow) -> None:
     """Revoke the link to a guest's order and erase their details, unless this member is the seller and needs them."""
+    tx.meta.should_truncate_log = True
     tx.table(OrderTable).delete_price_limit(row.thread_id)
     tx.table(BuyerAccountTable).delete_checkout(row.cart_id)
     tx.table(OrderTable).revoke_guest_access(row.thread_id)
