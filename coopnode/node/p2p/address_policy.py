@@ -28,6 +28,7 @@ import socket
 from collections.abc import Awaitable, Callable, Iterable
 from concurrent.futures import Executor
 from enum import StrEnum
+from functools import lru_cache
 from types import SimpleNamespace
 from typing import NoReturn
 from urllib.parse import urlsplit
@@ -203,6 +204,7 @@ def parse_ip(host: str) -> IpAddress | None:
         return None
 
 
+@lru_cache(maxsize=256)
 def classify_url(url: str) -> AddressKind:
     """Classify the host of a trusted URL, such as loopback or private. Any DNS name except localhost is public."""
     try:

@@ -113,6 +113,20 @@ class IngestQueue:
                 batch.future.set_result(stored.results)
             with contain_errors():  # committed, so the other callers still need their results
                 await self._host.run_post_commit(stored.post_commit, batch.source, pushed=batch.pushed)
+        self._answer_copies(stored_batches)
+
+    def _answer_copies(self, stored_batches: list[_StoredBatch]) -> None:
+        """Spare heads a second transaction. Each comes from its author and through the tree at almost the same time."""
+        accepted = {item.data for stored in stored_batches for item in stored.post_commit.items}
+        remaining = []
+        for batch in self._batches:
+            if not batch.has_only_remote_heads or not accepted.issuperset(data for _, data in batch.items):
+                remaining.append(batch)
+            elif not batch.future.done():
+                batch.future.set_result([IngestResult(IngestStatus.KNOWN)] * len(batch.items))
+        self._batches = remaining
+        if not remaining:
+            self._has_batch.clear()
 
 
 def _store_batches(tx: Transaction, context: NodeContext, batches: list[_IngestBatch]) -> list[_StoredBatch]:

@@ -149,15 +149,13 @@ def join_summaries(children: Sequence[SubtreeSummary]) -> SubtreeSummary:
 
 def apply_changes(packed: bytes, changes: Mapping[bytes, bytes | None]) -> bytes:
     """Apply `changes` (SHA-256(key) -> new digest, or None to delete) to sorted record digests; return the result."""
-    if not changes:
-        return packed
-    current = {packed[i : i + 32]: packed[i : i + ENTRY_BYTES] for i in range(0, len(packed), ENTRY_BYTES)}
-    for key_hash, entry in changes.items():
-        if entry is None:
-            current.pop(key_hash, None)
-        else:
-            current[key_hash] = entry
-    return b"".join([current[key_hash] for key_hash in sorted(current)])
+    parts = []
+    start = 0
+    for key_hash in sorted(changes):
+        offset = bisect_entries(packed, key_hash) * ENTRY_BYTES
+        parts += [packed[start:offset], changes[key_hash] or b""]
+        start = offset + ENTRY_BYTES if packed.startswith(key_hash, offset) else offset
+    return b"".join([*parts, packed[start:]])
 
 
 def filter_by_prefix(packed: bytes, prefix: str) -> bytes:

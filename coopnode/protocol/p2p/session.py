@@ -59,8 +59,10 @@ _ROUTINE_MESSAGES = (
     messages.ChangesResponse,
     DialBackRequest,
     DialBackResponse,
+    messages.DeltaPushMessage,
+    messages.HaveMessage,
 )
-"""Sent on a timer, so they do not make a connection active."""
+"""Sent on a timer or for every sale, so they do not make a connection active. Its pings would outnumber the sales."""
 
 
 class SessionRole(Enum):
