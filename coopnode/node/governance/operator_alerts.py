@@ -366,9 +366,10 @@ def _add_theft_advice(progress: str) -> str:
 
 
 def _iter_takeover_proposals(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:
-    """Yield the valid rekey proposals that this node has not asked for. A thief's copy can propose in our name."""
+    """Yield the valid rekey proposals that this node does not ask for. A thief's copy can propose in our name."""
     for proposal in iter_rekey_proposals(tx, context):
-        own_statements = (*context.keys.identity_log, sheet_replacement.get_own_statement(tx))
+        requested = sheet_replacement.get_own_statement(tx) if context.keys.is_sheet_pending else None
+        own_statements = (*context.keys.identity_log, requested)
         if proposal.fields["effect"]["statement"] not in own_statements:
             yield proposal
 
@@ -389,7 +390,8 @@ def iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[Sign
 def _build_takeover_alert(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> OperatorAlert:
     state = context.require_state()
     poll = state.polls.get(proposal.statement_id)
-    if proposal.member_id == context.member_id:
+    is_canceled = proposal.fields["effect"]["statement"] == sheet_replacement.get_own_statement(tx)
+    if proposal.member_id == context.member_id and not is_canceled:
         text = _(
             "POSSIBLE TAKEOVER OF YOUR MEMBERSHIP. Another copy of this node has asked for a new recovery sheet, so "
             "run `coopnode key rotate --recovery` now with yours."

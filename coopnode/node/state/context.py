@@ -419,9 +419,11 @@ class NodeContext:
         """Adopt a change of our identity that keeps the signing key, such as a new recovery sheet."""
         known = None if self.coop is None else self.coop.get_identity(self.member_id)
         if known is not None:
-            self.keys = self.publisher.keys = keystore.follow_identity(self.keys, known)
+            # First, because a canceled sheet must open no backup even if the members have passed it.
+            keys = sheet_replacement.drop_refused_request(tx, self.keys)
+            self.keys = self.publisher.keys = keystore.follow_identity(keys, known)
         if known is not None and self.keys.is_sheet_pending:
-            keys = sheet_replacement.drop_refused_request(tx, self.require_state(), self.keys)
+            keys = sheet_replacement.drop_failed_request(tx, self.require_state(), self.keys)
             self.keys = self.publisher.keys = keys
 
     def _pursue_sheet_request(self, tx: Transaction) -> None:

@@ -45,10 +45,10 @@ def get_own_statement(tx: Transaction) -> bytes | None:
     return tx.meta.get(_STATEMENT_KEY)
 
 
-def find_proposal(tx: Transaction, state: CoopState) -> SignedStatement | None:
+def find_proposal(tx: Transaction, state: CoopState, *, include_withdrawn: bool = False) -> SignedStatement | None:
     """Return the unfinished proposal for this node's request, whoever made it. One with a poll comes first."""
     statement = get_own_statement(tx)
-    withdrawn = list_withdrawals(tx)
+    withdrawn = set() if include_withdrawn else list_withdrawals(tx)
     waiting = tx.gossip_items.list_statements(statements.PROPOSAL.encode())
     for proposal in (*(poll.proposal for poll in state.polls.values()), *waiting):
         if _asks_for(proposal, statement) and (proposal.statement_id, proposal.member_id) not in withdrawn:
@@ -65,14 +65,19 @@ def can_propose(state: CoopState, member_id: bytes) -> bool:
     return state.rules_version >= 2 or state.is_active(member_id)
 
 
-def drop_refused_request(tx: Transaction, state: CoopState, keys: MemberKeys) -> MemberKeys:
+def drop_failed_request(tx: Transaction, state: CoopState, keys: MemberKeys) -> MemberKeys:
     """Return *keys* without their pending request if its proposal has failed. It may have been an intruder's."""
     is_proposed = tx.meta.get(_PROPOSED_KEY) == state.coop_id + keystore.sign_sheet_change(keys)
-    if tx.meta.get(_REFUSED_KEY) != keys.sheet_hash:
-        if not is_proposed or find_proposal(tx, state) is not None:
-            return keys
+    if is_proposed and find_proposal(tx, state) is None:
         record_refusal(tx, keys)
-    return keystore.cancel_sheet_request(keys)
+    return drop_refused_request(tx, keys)
+
+
+def drop_refused_request(tx: Transaction, keys: MemberKeys) -> MemberKeys:
+    """Return *keys* without their pending request if its refusal is recorded."""
+    if keys.is_sheet_pending and tx.meta.get(_REFUSED_KEY) == keys.sheet_hash:
+        return keystore.cancel_sheet_request(keys)
+    return keys
 
 
 def record_refusal(tx: Transaction, keys: MemberKeys) -> None:

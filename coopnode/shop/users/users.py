@@ -167,7 +167,9 @@ def _revoke_owner_secrets(tx: Transaction, context: NodeContext, user: UserRow) 
     """Revoke what *user* could have made and kept: login links for other accounts, and a pending recovery sheet."""
     if user.role == Role.OWNER and not user.is_disabled:
         tx.table(SessionTable).delete_login_links()
-        context.cancel_sheet_request(tx)
+        # A sole owner is only ever reset, and may have lost the password along with the sheet.
+        if any(owner.user_id != user.user_id for owner in _list_enabled_owners(tx)):
+            context.cancel_sheet_request(tx)
 
 
 def _revoke_known_invitations(tx: Transaction, context: NodeContext, user: UserRow) -> None:

@@ -58,10 +58,10 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.Rota
 
 def _check_sheet_is_not_due(tx: Transaction, context: NodeContext) -> None:
     """Raise NodeError if a new sheet may have taken effect unseen. A rotation would then lock this node out."""
-    if context.coop is None or not context.keys.is_sheet_pending or context.publisher.is_confirmed:
+    if context.coop is None or context.publisher.is_confirmed:
         return
     state = context.require_state()
-    proposal = sheet_replacement.find_proposal(tx, state)
+    proposal = sheet_replacement.find_proposal(tx, state, include_withdrawn=True)  # It may have come too late.
     rule = state.charter[ADMISSION]
     if proposal is not None and context.env.now_ms() >= proposal.revision // 1_000 + rule.notice_ms + rule.window_ms:
         raise NodeError(

@@ -312,6 +312,26 @@ def test_canceled_request_does_not_pass(
     assert get_alert_codes(net) == ["sheet_refused"]
 
 
+def test_canceled_sheet_opens_no_backup_although_members_pass_it(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    found_coop(net, monkeypatch, 4, rules_version=1)
+    context = net["anna"].context
+    recipients = context.keys.backup_recipients
+    new_key = ask_for_sheet(net)
+    net.run_operation("bert", rpc(SecondProposal), proposal=get_alerts(net)[0]["proposal"])
+    wait_days(net, 4)
+    cast_ballots(net, get_poll_id(net), bert="yes", cora="yes", dora="yes")
+    context.write_offline(context.cancel_sheet_request)
+    sync_all(net)
+    assert any("`coopnode key rotate` now" in alert["text"] for alert in get_alerts(net))
+    wait_days(net, 8)
+    assert is_in_effect(net, new_key)
+    net.stop("anna")
+    assert net.start("anna").context.keys.backup_recipients == recipients
+    assert "sheet_outdated" in get_alert_codes(net)
+
+
 # Thieves
 
 
