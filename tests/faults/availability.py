@@ -1,8 +1,8 @@
 """Measure what buyers see when the node, a worker or PostgreSQL is killed under load.
 
-Runs a hub on PostgreSQL with two workers, once with socket activation and once without. Killed processes restart after
-the delay in the systemd unit. The load is open-loop (50 requests and one order per second), so a stall shows up as
-latency.
+Runs a hub on PostgreSQL with two workers behind Caddy, once with socket activation and once without. Killed processes
+restart after the delay in the systemd unit. The load is open-loop (50 requests and one order per second), so a stall
+shows up as latency.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import base64
 import json
 import os
 import random
+import re
 import signal
 import socket
 import time
@@ -20,11 +21,12 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from subprocess import CalledProcessError
+from subprocess import DEVNULL, CalledProcessError, Popen
 from typing import Any
 
 import aiohttp
 
+from benchmarks.coop_builder import find_free_ports
 from coopnode.modules.systemd.units import RESTART_DELAY_S
 from tests.e2e.shop_process import ShopProcess, wait_until, write_stock_csv
 from tests.e2e.socket_activation import SocketActivatedShop
@@ -32,6 +34,7 @@ from tests.faults.suite import GuaranteeResult, SuiteBudget
 from tests.support.metrics import parse_unlabeled_metrics
 from tests.support.postgres import PostgresServer
 
+BALANCER_EXAMPLE = Path(__file__).parents[2] / "examples" / "proxy" / "workers.caddy"
 LISTING_COUNT = 2_000
 WORKERS = 2
 REQUESTS_PER_SECOND = 50
@@ -191,10 +194,14 @@ class SupervisedHub:
         self.server = server
         self._port = socket.create_server(("127.0.0.1", 0), backlog=1_024)
         port = self._port.getsockname()[1]
+        self._directory = directory
+        self._node_port = port
+        self._worker_port = _find_worker_ports()
+        self._balancer: Popen[bytes] | None = None
         settings = {
             "port": port,
             "workers": WORKERS,
-            "worker_port": 0,
+            "worker_port": self._worker_port,
             "guest_checkouts_per_hour": 10_000,
             "database_url": server.url(directory),
         }
@@ -213,9 +220,29 @@ class SupervisedHub:
         wait_until(
             lambda: self.shop.get("/api/v1/listings?q=oak")["total"] == LISTING_COUNT, "all listings to be searchable"
         )
-        return BuyerLoad(self.shop.url, self.shop.rpc("status")["member"])
+        return BuyerLoad(self._start_balancer(), self.shop.rpc("status")["member"])
+
+    def _start_balancer(self) -> str:
+        """Run the documented example, and return its URL."""
+        (port,) = find_free_ports(1)
+        ports = {"8420": self._node_port, "8520": self._worker_port, "8521": self._worker_port + 1}
+        routes = re.sub(r"8\d2\d", lambda match: str(ports[match[0]]), BALANCER_EXAMPLE.read_text("utf-8"))
+        # Keep the buyers' made-up addresses.
+        routes = routes.replace("transport http", "trusted_proxies 127.0.0.1\ntransport http")
+        config = self._directory / "Caddyfile"
+        config.write_text(f"{{\nadmin off\n}}\n:{port} {{\nbind 127.0.0.1\n{routes}}}\n", "utf-8")
+        self._balancer = Popen(
+            ["caddy", "run", "--config", config, "--adapter", "caddyfile"],
+            env=os.environ | dict.fromkeys(("XDG_DATA_HOME", "XDG_CONFIG_HOME"), str(self._directory)),
+            stderr=DEVNULL,
+        )
+        wait_until(lambda: _is_listening(port), "Caddy to listen")
+        return f"http://127.0.0.1:{port}"
 
     def close(self) -> None:
+        if self._balancer is not None:
+            self._balancer.kill()
+            self._balancer.wait()
         self.shop.kill()
         self._port.close()
 
@@ -269,6 +296,16 @@ class SupervisedHub:
                 if len(body.get("orders", ())) != 1:
                     missing.append(f"checkout {token} was acknowledged but is missing")
         return missing
+
+
+def _find_worker_ports() -> int:
+    """Return the first of consecutive free ports, below the range that outgoing connections use."""
+    return next(port for port in range(18_520, 19_000) if not any(map(_is_listening, range(port, port + WORKERS))))
+
+
+def _is_listening(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
 def _list_workers(pid: int) -> list[int]:

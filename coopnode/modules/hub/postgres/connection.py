@@ -177,7 +177,9 @@ class PostgresConnection:
                 driver.execute_script(sql)
                 self._has_begun = True
                 return
-            except PostgresError:
+            except PostgresError as error:
+                if error.code == "25006":  # The URL may lead to the primary next time.
+                    self.close()
                 if is_last_attempt or not (self._driver is None or self._driver.is_closed):
                     raise
                 self.close()
@@ -349,6 +351,9 @@ _TRANSIENT_ERRORS = {
     ),
     "25006": _READ_ONLY_MESSAGE,
     "40001": "PostgreSQL canceled a query, which can happen on a lagging standby. Try again.",
+    "40P01": "PostgreSQL ended a deadlock with another program. Try again.",
+    "25P03": "PostgreSQL ended a transaction. Increase `idle_in_transaction_session_timeout` on the server.",
+    "53200": "The PostgreSQL server is out of memory. The node resumes automatically.",
     "53100": "The PostgreSQL server's disk is full. Free up space there. No data was lost.",
 }
 _AUTH_FAILED_MESSAGE = (

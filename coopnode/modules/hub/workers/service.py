@@ -76,6 +76,8 @@ class WorkerPool(ModuleService[NodeRuntime]):
     async def _start_workers(self) -> None:
         context = self.node.context
         await self.node.write(publish_worker_info, self.node)
+        if context.config.workers and not context.config.public_url:
+            log.warning("Set public_url. Without it, the workers forward all requests for a domain to this node.")
         if context.scope.replica is ReplicaMode.FULL:
             for number in range(context.config.workers):
                 self._tasks.append(context.tasks.start("worker process", partial(self._supervise, number)))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
@@ -215,6 +215,16 @@ def test_standby_is_reported_as_read_only(tmp_path: Path, store: Database) -> No
     ):
         standby.write(_increment)
     standby.close()
+
+
+def test_writer_does_not_stay_with_a_standby(tmp_path: Path, store: Database) -> None:
+    store.close()
+    with closing(open_database(tmp_path / "hub", postgres.get_server().url(tmp_path / "hub"))) as database:
+        connection: Any = database._writer.connection
+        connection.close()
+        connection.execute_script("SET default_transaction_read_only = on")  # as if it had reached a standby
+        database.write(_increment)
+        assert _read_count(database) == 1
 
 
 def test_missing_database_or_server_is_reported(tmp_path: Path) -> None:
