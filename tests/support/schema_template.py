@@ -10,6 +10,7 @@ import sqlite3
 import threading
 
 from coopnode.node.storage import versions
+from coopnode.node.storage.database import PAGE_BYTES
 from coopnode.node.storage.migrations import MIGRATIONS
 
 
@@ -21,6 +22,7 @@ class SchemaTemplate:
         self._migrations = list(MIGRATIONS)
         self._lock = threading.Lock()
         self._template = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
+        self._template.execute(f"PRAGMA page_size = {PAGE_BYTES}")
 
     def upgrade_schema(self, connection: sqlite3.Connection) -> None:
         """Give a new database the current schema, or migrate an existing one."""

@@ -2,21 +2,27 @@
 
 from __future__ import annotations
 
+import asyncio
 import shutil
 import sqlite3
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from contextlib import closing
+from functools import partial
+from itertools import pairwise
 from pathlib import Path
+from statistics import median
 from typing import Any
 
 import pytest
 
-from coopnode.node.inventory.rpc_schemas import SetStock
+from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.node.p2p.connection import PeerConnection
+from coopnode.node.state.ingest.pipeline import IngestResult, IngestStatus
 from coopnode.node.storage import Database
 from coopnode.protocol.catalog.chunks import encode_delta
 from coopnode.protocol.encoding import deflate
+from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.messages import DeltaPushMessage, PushMessage, WireMessage
 from coopnode.protocol.p2p.session import PeerSession
 from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
@@ -100,6 +106,48 @@ async def test_burst_of_changes_shares_its_transactions(cluster: LiveCluster, mo
         get_connection(cluster["anna"]).send(DeltaPushMessage([sign_change(cluster["anna"], quantity)]))
     await converge(cluster)
     assert transactions.count("unsynced") <= 33
+
+
+@pytest.mark.on_file
+async def test_copy_that_arrives_during_the_commit_takes_no_transaction(
+    cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    bert = cluster["bert"].node
+    head, delta = sign_change(cluster["anna"], 5)
+    submit = partial(bert.ingest_items, [(ItemKind.HEAD, head)], None, pushed=True, deltas={head: delta})
+    copies: list[asyncio.Task[list[IngestResult]]] = []
+    write = bert.write_replica
+
+    async def write_while_copy_arrives(function: Any) -> Any:
+        assert not copies, "a second transaction"
+        copies.append(asyncio.create_task(submit()))
+        return await write(function)
+
+    monkeypatch.setattr(bert, "write_replica", write_while_copy_arrives)
+    results = [*await submit(), *await copies[0]]
+    assert [result.status for result in results] == [IngestStatus.ACCEPTED, IngestStatus.KNOWN]
+
+
+@pytest.mark.on_file
+async def test_change_adds_few_bytes_to_the_log_and_to_its_authors_backup(cluster: LiveCluster) -> None:
+    anna = cluster["anna"]
+
+    async def sell(quantity: int) -> list[int]:
+        await anna.node.execute(SetStock(sku="eggs", quantity_milli=1_000 * quantity))
+        await converge(cluster)
+        await anna.node.continuous_backup.run_round()
+        backup_bytes = sum(path.stat().st_size for path in anna.context.data_dir.backup_log.glob("*.log"))
+        return [cluster["bert"].context.database.path.with_suffix(".db-wal").stat().st_size, backup_bytes]
+
+    for number in range(100):
+        await anna.node.execute(AddListing(sku=f"S{number}", listing={"title": "Tea"}, quantity_milli=1_000))
+    await cluster["bert"].node.write(lambda tx: setattr(tx.meta, "should_truncate_log", True))
+    sizes = [await sell(quantity) for quantity in range(10)]
+    log_bytes, backup_bytes = (
+        median(after - before for before, after in pairwise(column)) for column in zip(*sizes, strict=True)
+    )
+    assert 0 < log_bytes < 25_000
+    assert 0 < backup_bytes < 3_000
 
 
 @pytest.mark.parametrize("fault", ["no delta", "forged delta", "garbage", "missed change"])

@@ -267,7 +267,7 @@ def check_lazy_push(harness: ViolationHarness) -> None:
     )
     short_id = head.head_id[:SHORT_ID_BYTES]
     harness.expect(head.signed.to_bytes() not in puts, "After Prune, other members' items must not be pushed.")
-    harness.expect(short_id in announced_ids, "After Prune, other members' items must be announced promptly.")
+    harness.expect(short_id in announced_ids, "After Prune, a neighbor's heads must be announced.")
     own_head = harness.target.publish(b"own item")
     harness.run_for(1)
     harness.expect(
@@ -284,6 +284,30 @@ def check_lazy_push(harness: ViolationHarness) -> None:
     harness.run_for(2)
     harness.expect(adversary.was_pushed(after_graft, start_index), "After Graft, all new items must be pushed.")
     harness.disconnect(adversary)
+
+
+def check_prompt_announcement(harness: ViolationHarness) -> None:
+    """Only a neighbor's heads may be announced late."""
+    adversary = harness.connect_as_member()
+    adversary.send_messages(PruneMessage())
+    author = harness.next_member()
+    publisher = harness.connect_as_member(author)
+    invitation = statements.sign_statement(
+        statements.INVITATION,
+        member_id=author.member_id,
+        epoch=1,
+        revision=1,
+        coop_id=harness.cluster.coop.coop_id,
+        seed=author.seed,
+        fields={"nonce": b"announced by ID.", "until_ms": 2**53, "uses": 1},
+    )
+    harness.run_for(FAST_REPAIR_MS / 1_000)
+    publisher.send_messages(PushMessage([], [invitation.signed.to_bytes()], []))
+    harness.run_for(1)
+    announced_ids = b"".join(message.ids for message in adversary.get_received(HaveMessage))
+    harness.expect(invitation.statement_id[:SHORT_ID_BYTES] in announced_ids, "Statements must be announced promptly.")
+    harness.disconnect(adversary)
+    harness.disconnect(publisher)
 
 
 def check_pruning(harness: ViolationHarness) -> None:
@@ -544,6 +568,7 @@ SESSION_CHECKS = (
     check_ping_pong,
     check_idle_ping_rate,
     check_lazy_push,
+    check_prompt_announcement,
     check_pruning,
     check_eager_promotion,
     check_out_of_band_item,
