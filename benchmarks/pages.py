@@ -33,6 +33,7 @@ from benchmarks.results import BenchmarkResult, format_table
 LISTINGS = 50_000
 ROUNDS = 15
 TIMEOUT_S = 300
+FIRST_VISIT_DELAY_S = 2.0
 QUIET_S = 0.05
 """A node has finished its work once it has used hardly any CPU time for this long."""
 API_SEARCH = "API search"
@@ -121,6 +122,7 @@ def benchmark_pages(count: int = LISTINGS, other_python: str = "") -> Iterator[B
             with shop.run():
                 shop.measure("  first page after installing", "/")
             stack.enter_context(shop.run())
+            time.sleep(FIRST_VISIT_DELAY_S)
             shop.measure("first page after a restart", "/")
         for number in range(ROUNDS):
             sample = rng.sample(products, 3)

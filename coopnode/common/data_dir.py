@@ -56,6 +56,8 @@ class DataDirectory:
         self.config = path / "config.toml"
         self.high_water = path / "high-water.json"
         self.index = path / "index"
+        self.templates = self.index / "templates"
+        """Compiled templates. Like the search index, they are never backed up and can be deleted."""
         self.images = path / "images"
         self.columns = path / "columns.json"
         self.layouts = path / "confirmed-layouts"

@@ -17,6 +17,7 @@ MANIFEST = Manifest(
         "admin.settings": ["/admin/settings"],
         "admin.onboarding": ["/admin/checklist"],
     },
+    tasks={"page warm-up": "warm_up:warm_up_pages"},
     # Its prefix "/" matches every path, so it comes last.
     priority=1,
     providers={"admin_auth": {"site": "admin.auth:AdminAuth"}, "error_page": {"site": "rendering:render_error_page"}},

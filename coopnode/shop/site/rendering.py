@@ -227,8 +227,8 @@ async def render_page(
     Set `cacheable` if the page depends only on the database, and `is_anonymous` to show what a guest would see.
     *build* is the template's values, or a function that reads them. A `referral` names the storefront around the page.
     """
-    if _TEMPLATES.bytecode_cache is None:  # Like the search index, it is never backed up and can be deleted.
-        _TEMPLATES.bytecode_cache = TemplateCache(node.context.data_dir.index / "templates")
+    if _TEMPLATES.bytecode_cache is None:
+        _TEMPLATES.bytecode_cache = TemplateCache(node.context.data_dir.templates)
     visitor = PageVisitor() if is_anonymous else get_visitor(request, node)
     coop = node.context.coop
     needs_coop = coop is None and template not in ACCOUNT_TEMPLATES

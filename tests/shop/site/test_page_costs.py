@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import re
 import sqlite3
 from collections.abc import Iterator
@@ -29,6 +30,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction, database
 from coopnode.protocol.durations import HOUR_MS
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
+from coopnode.shop.site import warm_up
 from coopnode.shop.site.template_cache import TemplateCache
 from tests.support.admin_session import log_in_admin
 from tests.support.guest_browser import GuestBrowser
@@ -43,7 +45,7 @@ STEPS_PER_CALLBACK = 100
 GTIN = "4006381333931"
 PRODUCT_PATH = f"/product/{compute_product_id('', None, GTIN)}"
 FIXED_DOCUMENTS = ("/api-reference", "/verify")
-"""A manual and a program in one file. They are larger than a page, but the same in every co-op."""
+"""A manual and a program in one file. They are the same in every co-op, and fit the limit only when compressed."""
 
 
 @dataclass
@@ -156,7 +158,8 @@ async def test_no_page_grows_with_the_coop(shop: MemberNode, costs: list[Request
             assert response.status < 500, path
             if response.status == 200 and response.headers["Content-Type"].startswith("text/html"):
                 statements[path] = len(costs[-1].statements)
-                sizes[path] = 0 if path in FIXED_DOCUMENTS else len(response.text.encode())
+                body = response.text.encode()
+                sizes[path] = len(gzip.compress(body, 1) if path in FIXED_DOCUMENTS else body)
     assert len(statements) > 80
     assert [path for path in required if not statements.get(path)] == []
     assert {path: count for path, count in statements.items() if count > MAX_STATEMENTS} == {}
@@ -295,3 +298,14 @@ def test_compiled_templates_are_reused_unless_damaged(tmp_path: Path) -> None:
     file.write_bytes(file.read_bytes()[:20])
     assert [count_compilations(tmp_path) for _ in range(2)] == [1, 0]
     assert count_compilations(file / "unwritable") == 1
+
+
+@pytest.mark.parametrize("has_shown_pages", [False, True])
+async def test_only_a_shop_with_visitors_warms_up(
+    shop: MemberNode, costs: list[RequestCost], has_shown_pages: bool
+) -> None:
+    async with running_node(shop) as node:
+        if has_shown_pages:
+            shop.context.data_dir.templates.mkdir()
+        await warm_up.warm_up_pages(node.node)
+    assert [bool(cost.statements) for cost in costs] == [True, True] * has_shown_pages
