@@ -66,7 +66,7 @@ class ChangeWatcher:
         earliest_s = loop.time() + (min_interval_s if timeout_s is None else min(min_interval_s, timeout_s))
         self._has_change |= is_recovering()  # a failed round has not dealt with its change
         with waiting():
-            if self._has_change or await wait_for_event(self._changed, timeout_s):
+            if self._has_change or (await wait_for_event(self._changed, timeout_s) and loop.time() < earliest_s):
                 await wait_for_event(self._urgent, earliest_s - loop.time())
         self._has_change = False
         self._changed.clear()

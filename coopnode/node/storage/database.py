@@ -109,6 +109,8 @@ class Transaction:
         self.messages = MessageTable(connection)
         self.relay = RelayTable(connection)
         self.jobs = JobTable(connection)
+        self.is_quiet = False
+        """Set it in a write that concerns no background task, so that the commit wakes none."""
         self._tables: dict[object, Any] = {}
         self._post_commits = [PostCommit()]
         """One for the transaction and one for each open savepoint."""
@@ -185,8 +187,9 @@ class Database:
         """
         with self._write_lock:
             version = self.version
+            self._writer.is_quiet = False
             result = self._run_transaction(lambda: function(self._writer, *args, **kwargs))
-            if self.version != version:
+            if self.version != version and not self._writer.is_quiet:
                 self.on_change()
             return result
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Mapping
+from functools import lru_cache
 from typing import Any
 
 from msgspec import Struct
@@ -351,6 +352,7 @@ def sign_statement(
     return decode_statement(signing.sign_object(kind, coop_id, encode(value), seed).to_bytes())
 
 
+@lru_cache(maxsize=64)  # Whoever looks for an address decodes the members' contact statements.
 def decode_statement(data: bytes) -> SignedStatement:
     """Decode a statement of any kind without checking its signature.
 

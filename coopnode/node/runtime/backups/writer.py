@@ -163,6 +163,7 @@ class BackupWriter:
         state.save_chain(tx, None, {}, {})
 
     def _save(self, tx: Transaction, update: _Update) -> None:
+        tx.is_quiet = True
         sizes = {name: size for entry in update.chains for name, size in entry.chain.generations.items()}
         proofs = {name: proof for entry in update.chains for name, proof in entry.proofs.items()}
         state.save_chain(tx, update.chains[-1].chain, sizes, proofs)
