@@ -124,7 +124,7 @@ class CoopTraffic:
             match event:
                 case session.SessionOpened():
                     connection.send(messages.StatusMessage(state.slot, state.block_id, bytes(8), []))
-                case session.MessageReceived(message=messages.DeltaPushMessage()):
+                case session.MessageReceived(message=messages.NeighborsMessage()):
                     connection.admitted.set()
 
         socket = await dial_channel(self._client, self._url, builder.coop_id, ChannelService.GOSSIP, ENV)
@@ -140,7 +140,7 @@ class CoopTraffic:
         )
         self.tasks.append(asyncio.create_task(connection.run()))
         await connection.admitted.wait()
-        connection.send(messages.DeltaPushMessage([]) if len(self._neighbors) < 2 else messages.PruneMessage())
+        connection.send(messages.NeighborsMessage(bytes(32)) if len(self._neighbors) < 2 else messages.PruneMessage())
         self._neighbors.append(connection)
 
     async def run(self, rate: int, seconds: float, *, has_buyer: bool) -> None:

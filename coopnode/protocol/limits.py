@@ -100,7 +100,6 @@ ANTI_ENTROPY_INTERVAL_MS = 30_000  # Average interval between syncs with a rando
 MAX_QUEUED_ITEMS = 20_000
 SHORT_ID_BYTES = 8
 LAZY_PUSH_DELAY_MS = 200  # Announcements are batched for this long.
-DIRECT_LAZY_PUSH_DELAY_MS = 2_500  # The same for a connected author's heads, which most peers got from the author too.
 MAX_PUSHED_DELTA_BYTES = 1 * KIB  # A larger delta does not travel with its head.
 MAX_PUSHED_DELTAS = 100  # Per message.
 MAX_GRAFT_TIMEOUT_MS = 2_000  # Longest wait for the tree to deliver an announced item.

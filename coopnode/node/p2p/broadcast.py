@@ -1,6 +1,7 @@
 """Gossip broadcast with Plumtree: the sans-I/O state machine plus a timer and a cache of seen item IDs.
 
 Items (signed catalog versions and statements) are pushed along a spanning tree and announced by ID to other peers.
+In a clique, where all are connected to each other, an author's own push of a catalog version reaches everyone.
 """
 
 from __future__ import annotations
@@ -15,15 +16,19 @@ from coopnode.node.state.ingest.pipeline import IngestResult, IngestStatus, get_
 from coopnode.node.state.supervision import idle
 from coopnode.node.storage.post_commit import PostCommit
 from coopnode.protocol.limits import MAX_SEEN_ITEMS
-from coopnode.protocol.p2p.messages import GraftMessage, HaveMessage, PruneMessage, WireMessage
-from coopnode.protocol.p2p.plumtree import LinkStats, PlumtreeBroadcast
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.p2p.messages import GraftMessage, HaveMessage, NeighborsMessage, PruneMessage, WireMessage
+from coopnode.protocol.p2p.plumtree import LinkStats, PlumtreeBroadcast, hash_neighbors
 
 
 class GossipBroadcaster:
     """Pushes new gossip items to some of a node's peers and announces their IDs to the others."""
 
-    def __init__(self, env: Environment) -> None:
+    def __init__(self, env: Environment, member_id: bytes) -> None:
         self._env = env
+        self._member_id = member_id
+        self._sent_hashes: dict[PeerConnection, bytes] = {}
+        """What we last told each connection about our neighbors."""
         self._broadcast: PlumtreeBroadcast[PeerConnection] = PlumtreeBroadcast()
         self._seen: OrderedDict[bytes, None] = OrderedDict()
         self._timer_wakeup = asyncio.Event()
@@ -35,15 +40,20 @@ class GossipBroadcaster:
         """Start broadcasting to a connection whose peer is a confirmed member."""
         assert connection.peer is not None
         self._broadcast.add_connection(connection, connection.peer, self._env.monotonic_ms())
+        self._sent_hashes[connection] = b""
+        self._announce_neighbors()
 
     def remove(self, connection: PeerConnection) -> None:
         """Stop broadcasting gossip to a connection."""
         self._broadcast.remove_connection(connection, self._env.monotonic_ms())
+        self._sent_hashes.pop(connection, None)
+        self._announce_neighbors()
         self._reschedule_timer()
 
     def mark_suspect(self, connection: PeerConnection) -> None:
         """Mark a peer as unresponsive, so that we stop waiting for the gossip items that it announced."""
         self._broadcast.mark_suspect(connection, self._env.monotonic_ms())
+        self._announce_neighbors()
         self._reschedule_timer()
 
     def __contains__(self, connection: PeerConnection) -> bool:
@@ -65,16 +75,37 @@ class GossipBroadcaster:
     def next_message(self, connection: PeerConnection) -> WireMessage | None:
         """Return the next message to send on *connection*, if any."""
         now_ms = self._env.monotonic_ms()
-        return self._broadcast.pop_message(connection, now_ms, accepts_deltas=connection.accepts_deltas)
+        return self._broadcast.pop_message(connection, now_ms, accepts_deltas=bool(connection.neighbors_hash))
+
+    @property
+    def is_in_clique(self) -> bool:
+        """Whether all peers have the same neighbors as this node. See protocol/spec/gossip.md §5.5."""
+        return all(connection.neighbors_hash == self._sent_hashes[connection] for connection in self._list_responsive())
+
+    def _list_responsive(self) -> list[PeerConnection]:
+        return [connection for connection in self._sent_hashes if not connection.session.is_unresponsive]
+
+    def _announce_neighbors(self) -> None:
+        peers = (connection.peer for connection in self._list_responsive() if connection.peer)
+        neighbors_hash = hash_neighbors([self._member_id, *peers])
+        for connection, sent_hash in self._sent_hashes.items():
+            if sent_hash != neighbors_hash:
+                self._sent_hashes[connection] = neighbors_hash
+                connection.send(NeighborsMessage(neighbors_hash))
 
     # Items
 
     def broadcast(self, post_commit: PostCommit, origin: PeerConnection | None, *, pushed: bool) -> None:
         """Queue newly stored gossip items for the peers that should receive them."""
         now_ms = self._env.monotonic_ms()
+        self._announce_neighbors()  # No event tells that a suspect peer has answered.
+        reaches_all = pushed and origin in self._sent_hashes and self.is_in_clique
         for items, source in ((post_commit.items, origin), (post_commit.own_items, None)):
             for item in items:
                 self.mark_seen(item.item_id)
+                if reaches_all and source is not None and item.kind is ItemKind.HEAD and item.author == source.peer:
+                    self.skip_item(item.item_id)
+                    continue
                 _wake_connections(self._broadcast.broadcast(item, source, now_ms, pushed=pushed))
         self._reschedule_timer()
 

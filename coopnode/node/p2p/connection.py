@@ -115,8 +115,8 @@ class PeerConnection:
         """The same for our own clock, as our latest status message showed it to the peer."""
         self.replica = ReplicaMode.FULL
         """How much of the catalogs the peer replicates, from its latest status message."""
-        self.accepts_deltas = False
-        """Whether the peer has said that it understands a DeltaPushMessage."""
+        self.neighbors_hash = b""
+        """From the peer's latest NeighborsMessage. Release 0.3 sends none, and accepts no pushed deltas."""
         self.waiting_head_count = 0
         """How many of the heads that the peer has pushed are not stored yet."""
         self.opened_ms = 0

@@ -70,7 +70,7 @@ class GossipService:
         self._peer_bans = peer_bans
         self._sync_scheduler = sync_scheduler
         self.request_limiter: PeerRequestLimiter[PeerConnection] = PeerRequestLimiter(host.context.env)
-        self.broadcaster = GossipBroadcaster(self._context.env)
+        self.broadcaster = GossipBroadcaster(self._context.env, self._context.member_id)
         self.duplicate_detector = DuplicateNodeDetector(host)
         self.dial_back = DialBackService(host.context)
         self.connections: set[PeerConnection] = set()
@@ -277,11 +277,11 @@ class GossipService:
             # Catch-up covers what a new member pushes too early.
             case messages.PushMessage() if self._is_member(connection):
                 await self._on_push(connection, ReceivedItems(message.identities, message.statements, message.heads))
-            case messages.DeltaPushMessage():
-                connection.accepts_deltas = True
-                if self._is_member(connection):
-                    deltas = dict(message.updates)
-                    await self._on_push(connection, ReceivedItems(heads=list(deltas)), deltas)
+            case messages.DeltaPushMessage() if self._is_member(connection):
+                deltas = dict(message.updates)
+                await self._on_push(connection, ReceivedItems(heads=list(deltas)), deltas)
+            case messages.NeighborsMessage():
+                connection.neighbors_hash = message.neighbors_hash
             case messages.HaveMessage() | messages.GraftMessage() | messages.PruneMessage():
                 self.broadcaster.handle_control_message(connection, message)
             case _ if isinstance(message, messages.PeerRequest):
@@ -324,7 +324,6 @@ class GossipService:
             if connection.is_visit:
                 connection.send(messages.PruneMessage())
             else:
-                connection.send(messages.DeltaPushMessage([]))
                 self.broadcaster.add(connection)
             connection.admitted.set()
             self._context.wakeups.notify(NodeChange.NETWORK)

@@ -89,13 +89,17 @@ class PushMessage(Struct, frozen=True):
 
 
 class DeltaPushMessage(Struct, frozen=True):
-    """Pushes heads with their changes, as `[head, [[collection, deflated body], ...]]`.
+    """Pushes heads with their changes, as `[head, [[collection, deflated body], ...]]`."""
 
-    An empty one tells the peer that the sender accepts these messages.
-    """
-
-    updates: Annotated[list[list[Any]], validation.array(HEAD_WITH_DELTA, 0, limits.MAX_PUSHED_DELTAS)]
+    updates: Annotated[list[list[Any]], validation.array(HEAD_WITH_DELTA, 1, limits.MAX_PUSHED_DELTAS)]
     number: ClassVar[int] = 40
+
+
+class NeighborsMessage(Struct, frozen=True):
+    """Says to whom the sender is connected, as `plumtree.hash_neighbors`, and that it accepts a DeltaPushMessage."""
+
+    neighbors_hash: Annotated[bytes, HASH]
+    number: ClassVar[int] = 41
 
 
 class ChangesRequest(Struct, frozen=True):
@@ -310,6 +314,7 @@ WireMessage = (
     | StatusMessage
     | PushMessage
     | DeltaPushMessage
+    | NeighborsMessage
     | ChangesRequest
     | ChangesResponse
     | DeltaRequest

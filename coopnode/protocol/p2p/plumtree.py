@@ -9,16 +9,16 @@ connections to *wake*: those on which the caller should now call `pop_message`. 
 
 from __future__ import annotations
 
+import hashlib
 import heapq
 from collections import OrderedDict
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterable
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from msgspec import Struct
 
 from coopnode.protocol.limits import (
-    DIRECT_LAZY_PUSH_DELAY_MS,
     DUPLICATE_PENALTY,
     FAST_GRAFT_TIMEOUT_MS,
     FAST_REPAIR_MS,
@@ -33,7 +33,7 @@ from coopnode.protocol.limits import (
     MIN_GRAFT_TIMEOUT_MS,
     SHORT_ID_BYTES,
 )
-from coopnode.protocol.p2p.items import GossipItem, ItemKind
+from coopnode.protocol.p2p.items import GossipItem
 from coopnode.protocol.p2p.messages import GraftMessage, HaveMessage, PruneMessage
 from coopnode.protocol.p2p.plumtree_link import BroadcastMessage, ItemSlot, PlumtreeLink, split_short_ids
 
@@ -72,6 +72,11 @@ class LinkStats(Struct, frozen=True):
     eager: bool
     items_seen: int
     items_relayed: int
+
+
+def hash_neighbors(member_ids: Iterable[bytes]) -> bytes:
+    """Return the hash for a NeighborsMessage, given the IDs of a node and its peers (gossip.md, section 5.5)."""
+    return hashlib.sha256(b"".join(sorted(set(member_ids)))).digest()
 
 
 class PlumtreeBroadcast(Generic[ConnectionT]):
@@ -169,7 +174,6 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
                 source.eager = True
                 source.prune_pending = False
         superseded_id = self._cache_item(short_id, item)
-        announcement_delay_ms = self._get_announcement_delay_ms(item)
         for connection, link_state in self._links.items():
             if superseded_id is not None:
                 link_state.announcements.pop(superseded_id, None)
@@ -182,7 +186,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
                 if link_state.enqueue_item(item, force_eager=sender is None):
                     to_wake.append(connection)
             else:
-                self._announce(link_state, short_id, now_ms, announcement_delay_ms)
+                self._announce(link_state, short_id, now_ms)
         if should_defer:
             graft_target = sender if source is not None and not source.eager and not is_early else None
             self._deferred[short_id] = _DeferredItem(
@@ -249,7 +253,7 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
     def pop_message(
         self, connection: ConnectionT, now_ms: int, *, accepts_deltas: bool = False
     ) -> BroadcastMessage | None:
-        """Return the next message to send, or None. Pass *accepts_deltas* once the peer has sent a DeltaPushMessage."""
+        """Return the next message to send, or None. Pass *accepts_deltas* once the peer has sent a NeighborsMessage."""
         link_state = self._links.get(connection)
         if link_state is None:
             return None
@@ -283,12 +287,11 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         """Forward a gossip item that was held back until it also arrived through the broadcast tree."""
         self._tree_delay_ms = max(self._tree_delay_ms, now_ms - deferred.received_at_ms)
         to_wake = []
-        delay_ms = self._get_announcement_delay_ms(deferred.item)
         for connection, link_state in self._links.items():
             if connection == sender or connection in deferred.holders:
                 continue
             if not link_state.eager:
-                self._announce(link_state, deferred.item.item_id[:SHORT_ID_BYTES], now_ms, delay_ms)
+                self._announce(link_state, deferred.item.item_id[:SHORT_ID_BYTES], now_ms)
             elif link_state.enqueue_item(deferred.item, force_eager=False):
                 to_wake.append(connection)
         return to_wake
@@ -322,18 +325,10 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
         if len(self._seen) > MAX_SEEN_ITEMS:
             self._seen.popitem(last=False)
 
-    def _announce(
-        self, link_state: PlumtreeLink, short_id: bytes, now_ms: int, delay_ms: int = LAZY_PUSH_DELAY_MS
-    ) -> None:
+    def _announce(self, link_state: PlumtreeLink, short_id: bytes, now_ms: int) -> None:
         link_state.enqueue_announcement(short_id)
-        if now_ms < self._fast_repair_until_ms:
-            delay_ms = FAST_GRAFT_TIMEOUT_MS
+        delay_ms = FAST_GRAFT_TIMEOUT_MS if now_ms < self._fast_repair_until_ms else LAZY_PUSH_DELAY_MS
         self._flush_ms = min(self._flush_ms, now_ms + delay_ms)
-
-    def _get_announcement_delay_ms(self, item: GossipItem) -> int:
-        """In a full mesh, prompt announcements would cost every pair of members a message for each sale."""
-        is_direct = item.kind is ItemKind.HEAD and any(link.peer == item.author for link in self._links.values())
-        return DIRECT_LAZY_PUSH_DELAY_MS if is_direct else LAZY_PUSH_DELAY_MS
 
     def _make_lazy(self, link_state: PlumtreeLink, now_ms: int) -> None:
         for short_id in link_state.make_lazy():

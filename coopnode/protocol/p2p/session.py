@@ -61,6 +61,7 @@ _ROUTINE_MESSAGES = (
     DialBackResponse,
     messages.DeltaPushMessage,
     messages.HaveMessage,
+    messages.NeighborsMessage,
 )
 """Sent on a timer or for every sale, so they do not make a connection active. Its pings would outnumber the sales."""
 

@@ -122,7 +122,8 @@ MESSAGE_SCHEMAS: dict[int, tuple[Validator, ...]] = {
     37: (binary(16),),
     38: (U32, text_field(33, 33), COUNT, binary(1, 65_536)),
     39: (U32, one_of("stored", "conflict", "full")),
-    40: (array_of(0, 100, tuple_of(SIGNED_HEAD, DELTA)),),
+    40: (array_of(1, 100, tuple_of(SIGNED_HEAD, DELTA)),),
+    41: (KEY,),
 }
 
 

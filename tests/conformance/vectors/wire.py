@@ -78,6 +78,7 @@ def build_wire_message_vectors() -> list[Vector]:
         "BackupRequest": [38, 8, "000000000000000-10000001-0a0b0c0d", 4_096, hash_],
         "BackupResponse": [39, 8, "stored"],
         "DeltaPushMessage": [40, [[bytes(65), [["stock", b"delta"]]]]],
+        "NeighborsMessage": [41, hash_],
     }
 
     def add_case(name: str, description: str, row: Any, expect: str = "ok") -> None:
@@ -193,7 +194,7 @@ def build_wire_message_vectors() -> list[Vector]:
         add_field_case("DialBackResponse", 2, word, "ok", word)
     add_field_case("DialBackResponse", 2, "maybe", "out_of_range", "unknown outcome")
     add_field_case("BackupRequest", 4, b"", "out_of_range", "no data")
-    add_field_case("DeltaPushMessage", 1, [], "ok", "only announces support")
+    add_field_case("DeltaPushMessage", 1, [], "out_of_range", "no rows")
     add_field_case("BackupResponse", 2, "maybe", "out_of_range", "unknown outcome")
     add_field_case("Busy", 1, 2**32, "out_of_range")
     add_field_case("Busy", 2, 0, "out_of_range", "no time")

@@ -88,8 +88,7 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "skip announcements to lazy peers",
             "gossip 5",
-            "            else:\n                self._announce(link_state, short_id, now_ms, announcement_delay_ms)\n"
-            "        if should_defer:",
+            "            else:\n                self._announce(link_state, short_id, now_ms)\n        if should_defer:",
             "            else:\n                pass\n        if should_defer:",
             REQUIRED,
             "violations",

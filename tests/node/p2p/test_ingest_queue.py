@@ -13,6 +13,7 @@ from itertools import pairwise
 from pathlib import Path
 from statistics import median
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -75,13 +76,9 @@ def watch_transactions(database: Database, monkeypatch: pytest.MonkeyPatch, on_e
     monkeypatch.setattr(database, "_run_transaction", run_and_report)
 
 
-@pytest.mark.on_file
-async def test_change_takes_one_message_and_one_transaction_without_a_sync(
-    cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    transactions: list[str] = []
+def count_messages(monkeypatch: pytest.MonkeyPatch) -> Counter[type[WireMessage]]:
+    """Return a counter of the messages that all nodes send from now on."""
     sent = Counter[type[WireMessage]]()
-    watch_transactions(cluster["bert"].context.database, monkeypatch, transactions.append)
     write = PeerSession._write
 
     def count_message(session: PeerSession, message: WireMessage) -> None:
@@ -89,6 +86,16 @@ async def test_change_takes_one_message_and_one_transaction_without_a_sync(
         write(session, message)
 
     monkeypatch.setattr(PeerSession, "_write", count_message)
+    return sent
+
+
+@pytest.mark.on_file
+async def test_change_takes_one_message_and_one_transaction_without_a_sync(
+    cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    transactions: list[str] = []
+    watch_transactions(cluster["bert"].context.database, monkeypatch, transactions.append)
+    sent = count_messages(monkeypatch)
     for quantity in range(CHANGES):
         await cluster["anna"].node.execute(SetStock(sku="eggs", quantity_milli=1_000 * quantity))
         await converge(cluster)
@@ -207,3 +214,32 @@ async def test_power_failure_undoes_nothing_that_is_known_outside_the_database(
     bert.node.dial_now()
     await converge(cluster)
     assert not bert.context.publisher.state.rollback_reporters
+
+
+async def test_head_is_forwarded_only_while_two_members_are_not_connected(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with run_cluster(tmp_path) as cluster:
+        nodes = await cluster.create_coop("anna", "bert", "cora")
+        anna, _, cora = nodes
+        await anna.add_listing("eggs", "Eggs")
+
+        async def sell(quantity: int) -> None:
+            await anna.node.execute(SetStock(sku="eggs", quantity_milli=1_000 * quantity))
+            await wait_until(lambda: all(node.get_roots() == anna.get_roots() for node in nodes), "for the change")
+
+        def list_cliques() -> list[bool]:
+            return [node.node.gossiper.broadcaster.is_in_clique for node in nodes]
+
+        await wait_until(lambda: len(cora.node.get_connections()) == 2 and all(list_cliques()), "for a clique")
+        await sell(1)
+        sent = count_messages(monkeypatch)
+        for quantity in range(2, 7):
+            await sell(quantity)
+        assert sent[DeltaPushMessage] == 2 * 5
+
+        for node in nodes:
+            monkeypatch.setattr(node.node.gossiper, "sync_with_peer", AsyncMock())  # no anti-entropy
+        cora.node.peer_bans.ban_peer(cora.node.get_connections()[anna.context.member_id], "a broken link")
+        await wait_until(lambda: not any(list_cliques()), "for the clique to end")
+        await sell(7)

@@ -48,5 +48,6 @@ EXAMPLES: list[WireMessage] = [
     BackupRequest(1, "000000000000000-10000001-0a0b0c0d", 0, HASH),
     BackupResponse(1, "stored"),
     DeltaPushMessage([[bytes(65), [["stock", b"delta"]]]]),
+    messages.NeighborsMessage(HASH),
 ]
 """One example of each message type."""

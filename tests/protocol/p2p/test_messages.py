@@ -45,7 +45,7 @@ def get_example(kind: type[WireMessage]) -> WireMessage:
 
 def test_every_message_type_has_an_example_and_unique_number() -> None:
     assert {type(sample) for sample in EXAMPLES} == set(get_args(WireMessage)) == set(messages.MESSAGE_TYPES.values())
-    assert len(messages.MESSAGE_TYPES) == len(EXAMPLES) == 33
+    assert len(messages.MESSAGE_TYPES) == len(EXAMPLES) == 34
 
 
 @pytest.mark.parametrize("message", EXAMPLES, ids=lambda sample: type(sample).__name__)

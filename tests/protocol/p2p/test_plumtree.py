@@ -10,7 +10,6 @@ from itertools import count
 import pytest
 
 from coopnode.protocol.limits import (
-    DIRECT_LAZY_PUSH_DELAY_MS,
     FAST_GRAFT_TIMEOUT_MS,
     FAST_REPAIR_MS,
     GRAFT_RETRY_MS,
@@ -116,13 +115,8 @@ def test_deltas_go_only_to_peers_that_accept_them_and_overtake_nothing() -> None
     assert drain(tree, "old") == [make_put(1, 2, 3)]
 
 
-def test_connected_authors_heads_share_a_later_announcement_unless_a_statement_comes() -> None:
-    tree = make_lazy_broadcast("author", "tree", "lazy")
-    tree.broadcast(make_item(1), "tree", 0)
-    tree.broadcast(make_item(2), "tree", 1_000)
-    assert tree.next_deadline() == DIRECT_LAZY_PUSH_DELAY_MS
-    tree.broadcast(make_item(3, kind=ItemKind.STATEMENT), "tree", 1_000)
-    assert drain(tree, "lazy", 1_000 + LAZY_PUSH_DELAY_MS) == [HaveMessage(b"".join(map(short_id, (1, 2, 3))))]
+def test_hash_of_neighbors_ignores_order_and_second_connections() -> None:
+    assert plumtree.hash_neighbors([b"c", b"a", b"b", b"a"]).hex().startswith("ba7816bf8f01cfea")  # FIPS 180-2: "abc"
 
 
 def test_only_links_with_empty_queue_are_woken() -> None:
@@ -327,7 +321,7 @@ def test_item_from_author_is_forwarded_when_tree_delivers_it() -> None:
     assert tree.on_duplicate(make_item(1).item_id, "parent", 290) == ["child"]
     assert drain(tree, "child", 290) == [make_put(1)]
     tree.tick(290 + LAZY_PUSH_DELAY_MS)
-    assert drain(tree, "lazy", 290 + DIRECT_LAZY_PUSH_DELAY_MS) == [HaveMessage(short_id(1))]
+    assert drain(tree, "lazy", 290 + LAZY_PUSH_DELAY_MS) == [HaveMessage(short_id(1))]
     assert drain(tree, "parent", 290 + LAZY_PUSH_DELAY_MS) == []
     assert tree.on_duplicate(make_item(1).item_id, "child", 600) == [
         "child"

@@ -9,9 +9,9 @@ from benchmarks.simulator.scheduler import MS, SECOND
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import (
-    DIRECT_LAZY_PUSH_DELAY_MS,
     FAST_REPAIR_MS,
     HANDSHAKE_TIMEOUT_MS,
+    LAZY_PUSH_DELAY_MS,
     MAX_GRAFTS,
     MAX_ITEMS,
     MAX_MESSAGE_BYTES,
@@ -255,7 +255,7 @@ def check_lazy_push(harness: ViolationHarness) -> None:
     start_index = len(adversary.received)
     publisher = harness.other_nodes[0]
     head = harness.cluster.coop.cache.decode_head(publisher.publish(b"announced by ID"))
-    harness.run_for(DIRECT_LAZY_PUSH_DELAY_MS / 1_000 + 0.8)  # before any other traffic on this connection
+    harness.run_for(LAZY_PUSH_DELAY_MS / 1_000 + 0.8)  # before any other traffic on this connection
     puts = [
         data
         for _, message in adversary.received[start_index:]
@@ -267,7 +267,7 @@ def check_lazy_push(harness: ViolationHarness) -> None:
     )
     short_id = head.head_id[:SHORT_ID_BYTES]
     harness.expect(head.signed.to_bytes() not in puts, "After Prune, other members' items must not be pushed.")
-    harness.expect(short_id in announced_ids, "After Prune, a neighbor's heads must be announced.")
+    harness.expect(short_id in announced_ids, "After Prune, other members' items must be announced promptly.")
     own_head = harness.target.publish(b"own item")
     harness.run_for(1)
     harness.expect(
@@ -284,30 +284,6 @@ def check_lazy_push(harness: ViolationHarness) -> None:
     harness.run_for(2)
     harness.expect(adversary.was_pushed(after_graft, start_index), "After Graft, all new items must be pushed.")
     harness.disconnect(adversary)
-
-
-def check_prompt_announcement(harness: ViolationHarness) -> None:
-    """Only a neighbor's heads may be announced late."""
-    adversary = harness.connect_as_member()
-    adversary.send_messages(PruneMessage())
-    author = harness.next_member()
-    publisher = harness.connect_as_member(author)
-    invitation = statements.sign_statement(
-        statements.INVITATION,
-        member_id=author.member_id,
-        epoch=1,
-        revision=1,
-        coop_id=harness.cluster.coop.coop_id,
-        seed=author.seed,
-        fields={"nonce": b"announced by ID.", "until_ms": 2**53, "uses": 1},
-    )
-    harness.run_for(FAST_REPAIR_MS / 1_000)
-    publisher.send_messages(PushMessage([], [invitation.signed.to_bytes()], []))
-    harness.run_for(1)
-    announced_ids = b"".join(message.ids for message in adversary.get_received(HaveMessage))
-    harness.expect(invitation.statement_id[:SHORT_ID_BYTES] in announced_ids, "Statements must be announced promptly.")
-    harness.disconnect(adversary)
-    harness.disconnect(publisher)
 
 
 def check_pruning(harness: ViolationHarness) -> None:
@@ -568,7 +544,6 @@ SESSION_CHECKS = (
     check_ping_pong,
     check_idle_ping_rate,
     check_lazy_push,
-    check_prompt_announcement,
     check_pruning,
     check_eager_promotion,
     check_out_of_band_item,
