@@ -7,7 +7,7 @@ so a transaction that has nothing else neither runs the consensus engine nor wai
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -28,6 +28,8 @@ from coopnode.protocol.p2p.items import ItemKind
 
 COMMITS_PER_MINUTE = 600
 """Beyond this rate, pushed heads wait for each other. That adds at most a tenth of a second to each hop."""
+UNHURRIED_COMMITS_PER_MINUTE = 36
+"""The same for heads that no peer and no search waits for. They are at most 1.7 seconds late."""
 COMMIT_BURST = 10
 
 
@@ -48,6 +50,20 @@ class _StoredBatch(Struct, frozen=True):
     synced: list[StreamSyncResult]
 
 
+class _CommitRate:
+    """Limits how often the queue commits, unless a batch is exempt."""
+
+    def __init__(self, per_minute: int, monotonic_ms: Callable[[], int]) -> None:
+        self.has_exempt_batch = asyncio.Event()
+        self._monotonic_ms = monotonic_ms
+        self._bucket = TokenBucket(per_minute, COMMIT_BURST, monotonic_ms())
+
+    async def wait(self) -> None:
+        if wait_ms := self._bucket.get_wait_ms(self._monotonic_ms(), 1):
+            await idle(wait_ms / 1000, self.has_exempt_batch)
+        self._bucket.try_consume(self._monotonic_ms(), 1)
+
+
 def has_only_remote_heads(items: Sequence[IncomingItem], own_id: bytes) -> bool:
     """Return whether all items claim to be heads of other members' catalogs."""
     try:
@@ -63,31 +79,40 @@ class IngestQueue:
         self._host = host
         self._batches: list[_IngestBatch] = []
         self._has_batch = asyncio.Event()
-        self._has_urgent_batch = asyncio.Event()
-        self._commits = TokenBucket(COMMITS_PER_MINUTE, COMMIT_BURST, host.context.env.monotonic_ms())
+        self._head_rate = _CommitRate(COMMITS_PER_MINUTE, host.context.env.monotonic_ms)
+        self._unhurried_rate = _CommitRate(UNHURRIED_COMMITS_PER_MINUTE, host.context.env.monotonic_ms)
 
     async def submit(
-        self, items: Sequence[IncomingItem], deltas: PushedDeltas, source: PeerConnection | None, *, pushed: bool
+        self,
+        items: Sequence[IncomingItem],
+        deltas: PushedDeltas,
+        source: PeerConnection | None,
+        *,
+        pushed: bool,
+        can_wait: bool,
     ) -> list[IngestResult]:
-        """Return a result for each item once they are committed. Raises StorageError."""
+        """Return a result for each item once they are committed. Raises StorageError.
+
+        Pass *can_wait* for heads that need not be forwarded and change no search result.
+        """
         future: asyncio.Future[list[IngestResult]] = asyncio.get_running_loop().create_future()
         is_remote = has_only_remote_heads(items, self._host.context.member_id)
         self._batches.append(_IngestBatch(items, deltas, source, pushed, is_remote, future))
         self._has_batch.set()
         if not (pushed and is_remote):
-            self._has_urgent_batch.set()
+            self._head_rate.has_exempt_batch.set()
+        if not (pushed and is_remote and can_wait):
+            self._unhurried_rate.has_exempt_batch.set()
         return await future
 
     async def run(self) -> None:
         """Commit until canceled. Raises StorageError."""
-        monotonic_ms = self._host.context.env.monotonic_ms
         while True:
             await idle(None, self._has_batch)
-            if wait_ms := self._commits.get_wait_ms(monotonic_ms(), 1):
-                await idle(wait_ms / 1000, self._has_urgent_batch)
-            self._commits.try_consume(monotonic_ms(), 1)
-            self._has_batch.clear()
-            self._has_urgent_batch.clear()
+            await self._unhurried_rate.wait()
+            await self._head_rate.wait()
+            for event in (self._has_batch, self._head_rate.has_exempt_batch, self._unhurried_rate.has_exempt_batch):
+                event.clear()
             batches = self._batches
             self._batches = []
             await self._commit(batches)

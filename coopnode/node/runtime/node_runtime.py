@@ -24,6 +24,7 @@ from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.node.catalog.change_feed import ChangeFeed
 from coopnode.node.catalog.queries import CatalogCache, CatalogReader
 from coopnode.node.catalog.search.indexer import SearchIndexer
+from coopnode.node.catalog.search.stock_indexer import changes_only_quantities
 from coopnode.node.inventory import image_gc
 from coopnode.node.inventory.periodic_tasks import run_inventory_tasks
 from coopnode.node.p2p import peer_clocks
@@ -379,7 +380,10 @@ class NodeRuntime:
         deltas: PushedDeltas | None = None,
     ) -> list[IngestResult]:
         """Validate and store signed gossip items, sharing one commit with other concurrent arrivals."""
-        results = await self.ingest_queue.submit(items, deltas or {}, source, pushed=pushed)
+        can_wait = False
+        if deltas and source is not None and source.peer and self.gossiper.broadcaster.is_in_clique:
+            can_wait = all(changes_only_quantities(self.indexer.stock, source.peer, delta) for delta in deltas.values())
+        results = await self.ingest_queue.submit(items, deltas or {}, source, pushed=pushed, can_wait=can_wait)
         if source is not None:
             self.peer_bans.check_results(source, items, results)
         return results

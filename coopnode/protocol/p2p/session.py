@@ -44,6 +44,7 @@ from coopnode.protocol.limits import (
     SUSPECT_AFTER_MS,
 )
 from coopnode.protocol.p2p import messages
+from coopnode.protocol.p2p.backup_messages import BackupRequest, BackupResponse
 from coopnode.protocol.p2p.dial_back import DialBackRequest, DialBackResponse
 
 HANDSHAKE_DOMAIN = "handshake"
@@ -62,6 +63,8 @@ _ROUTINE_MESSAGES = (
     messages.DeltaPushMessage,
     messages.HaveMessage,
     messages.NeighborsMessage,
+    BackupRequest,
+    BackupResponse,
 )
 """Sent on a timer or for every sale, so they do not make a connection active. Its pings would outnumber the sales."""
 

@@ -97,7 +97,7 @@ async def test_change_takes_one_message_and_one_transaction_without_a_sync(
     watch_transactions(cluster["bert"].context.database, monkeypatch, transactions.append)
     sent = count_messages(monkeypatch)
     for quantity in range(CHANGES):
-        await cluster["anna"].node.execute(SetStock(sku="eggs", quantity_milli=1_000 * quantity))
+        await cluster["anna"].node.execute(SetStock(sku="eggs", quantity_milli=1_000 * (quantity % 2)))
         await converge(cluster)
     assert sent[DeltaPushMessage] == CHANGES
     assert sent.total() <= CHANGES + 2 * BACKGROUND, sent
@@ -243,3 +243,25 @@ async def test_head_is_forwarded_only_while_two_members_are_not_connected(
         cora.node.peer_bans.ban_peer(cora.node.get_connections()[anna.context.member_id], "a broken link")
         await wait_until(lambda: not any(list_cliques()), "for the clique to end")
         await sell(7)
+
+
+@pytest.mark.parametrize("change", ["sold out", "new product"])
+async def test_frequent_quantities_wait_only_until_a_search_result_changes(
+    cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch, change: str
+) -> None:
+    anna = cluster["anna"]
+    bert = cluster["bert"]
+    for node in (anna, bert):
+        monkeypatch.setattr(node.node.gossiper, "sync_with_peer", AsyncMock())  # no anti-entropy
+    await anna.node.execute(SetStock(sku="eggs", quantity_milli=9_000))
+    await converge(cluster)
+    await wait_until(lambda: len(bert.node.indexer.stock), "for the stock")
+    bert.node.ingest_queue._unhurried_rate._bucket.force_consume(bert.context.env.monotonic_ms(), 10_000)
+    for quantity in (8, 7, 6):
+        get_connection(anna).send(DeltaPushMessage([sign_change(anna, quantity)]))
+    await wait_until(lambda: len(bert.node.ingest_queue._batches) == 3, "for the quantities to queue up")
+    if change == "sold out":
+        await anna.node.execute(SetStock(sku="eggs", quantity_milli=0))
+    else:
+        await anna.add_listing("milk", "Milk")
+    await converge(cluster)

@@ -109,16 +109,16 @@ class StockBitmap:
 
         An invalid record means that the stock is unknown.
         """
-        split_records = ((key.partition(b"\0"), value) for key, value in records)
         stock_set = self.get_member_stock(member_id)
-        changes = [
-            (hash_listing(member_id, sku), _is_available(value))
-            for (sku, separator, location), value in split_records
-            if separator and not location
-        ]
+        changes = _list_availability(member_id, records)
         if any(stock_set.get(listing_hash) != in_stock for listing_hash, in_stock in changes):
             stock_set.update(changes)
             self.revision += 1
+
+    def agrees_with(self, member_id: bytes, records: Iterable[tuple[bytes, Any]]) -> bool:
+        """Return whether `update` would change nothing. Thread-safe."""
+        availability = dict(_list_availability(member_id, records))
+        return self.look_up(availability) == list(availability.values())
 
     def remove(self, member_id: bytes, keys: Iterable[bytes]) -> None:
         """Mark the stock of deleted records as unknown."""
@@ -155,6 +155,15 @@ def _merge_changes(old: array[int], changes: Mapping[int, bool | None]) -> array
             new.append(listing_hash if in_stock else listing_hash ^ 1)
         copied = position + (position < len(old) and old[position] ^ listing_hash < 2)
     return new + old[copied:]
+
+
+def _list_availability(member_id: bytes, records: Iterable[tuple[bytes, Any]]) -> list[tuple[int, bool | None]]:
+    split_records = ((key.partition(b"\0"), value) for key, value in records)
+    return [
+        (hash_listing(member_id, sku), _is_available(value))
+        for (sku, separator, location), value in split_records
+        if separator and not location
+    ]
 
 
 def _is_available(value: Any) -> bool | None:

@@ -25,9 +25,13 @@ from coopnode.node.storage import Database, StorageError, Transaction
 from coopnode.node.storage.trie.collections import CollectionChanges
 from coopnode.node.storage.trie.scan import ScanBatch
 from coopnode.protocol.catalog import head, records
+from coopnode.protocol.catalog.chunks import decode_delta
 from coopnode.protocol.catalog.head import StreamId, StreamVersion
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, STOCK
-from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.protocol.encoding import inflate
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import MAX_PUSHED_DELTA_BYTES, STREAM_PUBLIC
+from coopnode.protocol.p2p.items import DeflatedDelta
 
 log = logging.getLogger(__name__)
 
@@ -199,6 +203,17 @@ class StockIndexer:
                 ),
             )
         self._dirty_streams.remove(stream)
+
+
+def changes_only_quantities(stock: StockBitmap, member_id: bytes, delta: DeflatedDelta) -> bool:
+    """Return whether a member's unverified delta would leave all search results as they are. Thread-safe."""
+    if [name for name, _ in delta] != [STOCK]:
+        return False
+    try:
+        rows = decode_delta({STOCK: inflate(delta[0][1], MAX_PUSHED_DELTA_BYTES)})[STOCK]
+        return stock.agrees_with(member_id, ((key, value and _decode_stock(value)) for key, value in rows.items()))
+    except ProtocolError:
+        return False
 
 
 def run_steps(steps: WorkSteps) -> None:
