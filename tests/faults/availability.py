@@ -356,7 +356,7 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
     results = []
     order_count = 0
     lost = []
-    activated_kinds = {"the node": "kill_node", "a worker": "kill_worker", "PostgreSQL": "kill_database"}
+    activated_kinds = {"a worker": "kill_worker", "the node": "kill_node", "PostgreSQL": "kill_database"}
     standalone_kinds = {"the node without socket activation": "kill_node"}
     try:
         for name, kinds, share in (("activated", activated_kinds, 2 / 3), ("standalone", standalone_kinds, 1 / 3)):

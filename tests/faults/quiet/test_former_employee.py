@@ -294,7 +294,7 @@ async def test_link_and_sheet_that_he_made_end_with_him(scene: Scene, dismissal:
     await scene.execute(ReplaceRecoverySheet())
     await scene.execute(RemoveUser("intern"))
     assert await scene.anna.node.read(count_links) == 1
-    assert scene.anna.context.keys.is_sheet_pending
+    assert len(scene.anna.context.keys.backup_recipients) == 2
     await scene.execute(dismissal)
     assert not scene.anna.context.keys.is_sheet_pending
     assert await scene.anna.node.read(count_links) == 0

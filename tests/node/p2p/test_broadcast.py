@@ -33,6 +33,12 @@ from tests.support.network import LiveCluster, LiveNode, connect_peer, honest_re
 NAMES = ("anna", "bert", "cora", "dora", "emil", "fred", "gina", "hugo")
 
 
+@pytest.fixture(autouse=True)
+def use_tree(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Forward heads as a large co-op does, although these few nodes are all connected."""
+    monkeypatch.setattr("coopnode.node.p2p.broadcast.GossipBroadcaster.is_in_clique", False)
+
+
 @pytest_asyncio.fixture
 async def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[LiveCluster]:
     """Yield a cluster in which four nodes exceed the full mesh limit and random visits are disabled."""

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from contextlib import closing
 from functools import partial
-from itertools import pairwise
+from itertools import count, pairwise
 from pathlib import Path
 from statistics import median
 from typing import Any
@@ -257,9 +257,13 @@ async def test_frequent_quantities_wait_only_until_a_search_result_changes(
     await converge(cluster)
     await wait_until(lambda: len(bert.node.indexer.stock), "for the stock")
     bert.node.ingest_queue._unhurried_rate._bucket.force_consume(bert.context.env.monotonic_ms(), 10_000)
-    for quantity in (8, 7, 6):
-        get_connection(anna).send(DeltaPushMessage([sign_change(anna, quantity)]))
-    await wait_until(lambda: len(bert.node.ingest_queue._batches) == 3, "for the quantities to queue up")
+    quantities = count(10)
+
+    def sell_and_count_waiting() -> int:  # Any vote in between takes along what has queued up.
+        get_connection(anna).send(DeltaPushMessage([sign_change(anna, next(quantities))]))
+        return len(bert.node.ingest_queue._batches)
+
+    await wait_until(lambda: sell_and_count_waiting() >= 30, "for more quantities than the usual rate lets queue up")
     if change == "sold out":
         await anna.node.execute(SetStock(sku="eggs", quantity_milli=0))
     else:

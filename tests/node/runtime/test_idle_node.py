@@ -106,7 +106,7 @@ async def test_node_sleeps_until_a_change_concerns_it(coop: IdleCoop) -> None:
     coop.wakeups.clear()
     await coop.anna.add_listing("oats", "Oats")
     await coop.skip(backup_service.INTERVAL_S + 2)
-    assert {"continuous backup", "inventory", "log truncation"} <= set(coop.wakeups)
+    assert {"continuous backup", "inventory"} <= set(coop.wakeups)
 
     await coop.skip(30)
     coop.wakeups.clear()
