@@ -208,7 +208,10 @@ def _create_channel_handler(node: NodeRuntime) -> Handler:
     async def handle_channel(request: web.Request) -> web.StreamResponse:
         """Accept an encrypted connection from another node."""
         node.context.require_coop()
-        websocket = await accept_websocket(request)
+        try:
+            websocket = await accept_websocket(request)
+        except ConnectionError:  # The peer gave up while this machine was asleep or busy.
+            return web.Response(status=400)
         origin = ConnectionOrigin(get_client_address(request), on_admitted=partial(fair_queue.release_slot, request))
         await node.channel_listener.serve(websocket, origin)
         return websocket
