@@ -325,7 +325,10 @@ def get_sheet_alert(tx: Transaction, context: NodeContext) -> OperatorAlert | No
 
 
 def _build_refusal_alert() -> OperatorAlert:
-    progress = _("Your new recovery sheet has not passed, so ask again with `coopnode recover --lost-sheet`")
+    progress = _(
+        "Your new recovery sheet was refused or canceled and opens no new backup, "
+        "so ask again with `coopnode recover --lost-sheet`"
+    )
     return OperatorAlert(_add_theft_advice(progress), code="sheet_refused")
 
 
