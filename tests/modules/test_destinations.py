@@ -67,7 +67,7 @@ EXEMPT_PATHS = {
         "node/p2p/",
         "node/runtime/backups/rendezvous.py",
     ),
-    "stays on this machine or its router": ("modules/hosting/", "modules/hub/workers/"),
+    "stays on this machine or its router": ("modules/hosting/", "modules/hub/workers/", "shop/site/warm_up.py"),
     "is no part of a running shop": (
         "client/",
         "demo/",

@@ -43,5 +43,6 @@ def test_sigint_prints_no_traceback(member: NodeCli) -> None:
     with fifo.open("w"):  # Blocks until the command opens the FIFO.
         process.send_signal(signal.SIGINT)
         code, _, err = wait_for_exit(process)
-    assert code == 1
+    # CPython ends with the signal if it has interrupted generated code, as in a lazy import, even if it was handled.
+    assert code in (1, -signal.SIGINT)
     assert "Traceback" not in err
