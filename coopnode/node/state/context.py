@@ -427,7 +427,7 @@ class NodeContext:
             self.keys = self.publisher.keys = keys
 
     def _pursue_sheet_request(self, tx: Transaction) -> None:
-        has_asked = self.keys.is_sheet_pending or sheet_replacement.get_own_statement(tx) is not None
+        has_asked = self.keys.is_sheet_pending or bool(self.keys.previous_backup_key)  # That outlasts the request.
         if not has_asked or not self.is_member or self.publisher.halt_reason is not None:
             return
         coop = self.require_coop()
