@@ -418,13 +418,13 @@ class NodeContext:
     def _follow_identity(self, tx: Transaction) -> None:
         """Adopt a change of our identity that keeps the signing key, such as a new recovery sheet."""
         known = None if self.coop is None else self.coop.get_identity(self.member_id)
-        if known is not None:
-            # First, because a canceled sheet must open no backup even if the members have passed it.
-            keys = sheet_replacement.drop_refused_request(tx, self.keys)
-            self.keys = self.publisher.keys = keystore.follow_identity(keys, known)
-        if known is not None and self.keys.is_sheet_pending:
-            keys = sheet_replacement.drop_failed_request(tx, self.require_state(), self.keys)
-            self.keys = self.publisher.keys = keys
+        if known is None:
+            return
+        if self.keys.is_sheet_pending:
+            keys = sheet_replacement.follow_request(tx, self.require_state(), self.keys, known)
+        else:
+            keys = keystore.follow_identity(self.keys, known)
+        self.keys = self.publisher.keys = keys
 
     def _pursue_sheet_request(self, tx: Transaction) -> None:
         has_asked = self.keys.is_sheet_pending or bool(self.keys.previous_backup_key)  # That outlasts the request.

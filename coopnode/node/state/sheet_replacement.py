@@ -19,6 +19,7 @@ from coopnode.node.state.consensus.tally import PublishStatement
 from coopnode.node.state.ingest.statement_rules import ValidationContext, list_withdrawals
 from coopnode.node.state.keystore import MemberKeys
 from coopnode.node.storage import Transaction
+from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import ADMISSION
@@ -65,23 +66,21 @@ def can_propose(state: CoopState, member_id: bytes) -> bool:
     return state.rules_version >= 2 or state.is_active(member_id)
 
 
-def drop_failed_request(tx: Transaction, state: CoopState, keys: MemberKeys) -> MemberKeys:
-    """Return *keys* without their pending request if its proposal has failed. It may have been an intruder's."""
+def follow_request(tx: Transaction, state: CoopState, keys: MemberKeys, known: MemberIdentity) -> MemberKeys:
+    """Like `keystore.follow_identity`, but end a pending request that has failed. It may have been an intruder's."""
+    # A canceled sheet must open no backup even if the members have passed it.
+    if tx.meta.get(_REFUSED_KEY) == keys.sheet_hash:
+        return keystore.follow_identity(keystore.cancel_sheet_request(keys), known)
+    keys = keystore.follow_identity(keys, known)
     is_proposed = tx.meta.get(_PROPOSED_KEY) == state.coop_id + keystore.sign_sheet_change(keys)
-    if is_proposed and find_proposal(tx, state) is None:
+    if keys.is_sheet_pending and is_proposed and find_proposal(tx, state) is None:
         record_refusal(tx, keys)
-    return drop_refused_request(tx, keys)
-
-
-def drop_refused_request(tx: Transaction, keys: MemberKeys) -> MemberKeys:
-    """Return *keys* without their pending request if its refusal is recorded."""
-    if keys.is_sheet_pending and tx.meta.get(_REFUSED_KEY) == keys.sheet_hash:
         return keystore.cancel_sheet_request(keys)
     return keys
 
 
 def record_refusal(tx: Transaction, keys: MemberKeys) -> None:
-    """Make `drop_refused_request` end the pending request, and tell the operator."""
+    """Make `follow_request` end the pending request, and tell the operator."""
     tx.meta.set(_REFUSED_KEY, keys.sheet_hash)
     tx.meta.set_int(_NOTICE_KEY, 1)
 
