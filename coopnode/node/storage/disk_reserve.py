@@ -19,8 +19,8 @@ RESERVED_STARTS = 4
 
 
 def is_disk_full(data_dir: DataDirectory) -> bool:
-    """Return whether the disk has less free space than the node needs to start."""
-    return data_dir.get_free_bytes() < STARTUP_BYTES
+    """Return whether to warn of a full disk. What a start has taken from the reserve must not end the warning."""
+    return data_dir.get_free_bytes() < STARTUP_BYTES * RESERVED_STARTS
 
 
 def release_reserve(data_dir: DataDirectory) -> None:
@@ -28,7 +28,7 @@ def release_reserve(data_dir: DataDirectory) -> None:
 
     The caller must hold the data directory lock.
     """
-    if not is_disk_full(data_dir):
+    if data_dir.get_free_bytes() >= STARTUP_BYTES:
         return
     with suppress(OSError):  # No reserve, or a read-only disk. Opening the node then reports the problem.
         remaining_bytes = data_dir.disk_reserve.stat().st_size - STARTUP_BYTES
