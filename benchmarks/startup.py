@@ -6,7 +6,6 @@ The baseline is a process that only imports the libraries that every node uses. 
 from __future__ import annotations
 
 import os
-import shutil
 import socket
 import statistics
 import subprocess
@@ -18,7 +17,6 @@ from pathlib import Path
 from urllib.request import urlopen
 
 from benchmarks.results import BenchmarkResult
-from coopnode.common.data_dir import DataDirectory
 
 RUNS = 5
 PRODUCTS = 30
@@ -47,11 +45,7 @@ def benchmark_startup() -> Iterator[BenchmarkResult]:
             ("stock", "import", str(stock)),
         ):
             subprocess.run([*command, *arguments], check=True, capture_output=True)
-        runs = []
-        for _ in range(RUNS):
-            runs.append((*_measure_node(command, f"http://127.0.0.1:{port}"), *_measure_baseline()))
-            # A node that has shown pages loads them at its next start, and then needs their memory while idle too.
-            shutil.rmtree(DataDirectory(Path(directory, "node")).templates)
+        runs = [(*_measure_node(command, f"http://127.0.0.1:{port}"), *_measure_baseline()) for _ in range(RUNS)]
     seconds, idle_mb, pages_mb, baseline_s, baseline_mb = map(statistics.median, zip(*runs, strict=True))
     params = {"products": PRODUCTS, "load": round(os.getloadavg()[0], 1)}
     yield BenchmarkResult("time to the first answer", seconds, "s", baseline_s, "to import libraries", params)
