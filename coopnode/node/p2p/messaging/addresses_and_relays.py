@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import hashlib
 from collections import defaultdict
-from functools import lru_cache, partial
+from functools import partial
 from typing import Any
 
 from coopnode.node.p2p.address_policy import (
@@ -38,10 +38,7 @@ MAX_MDNS_ATTEMPTS = 3
 def get_contact(tx: Transaction, member_id: bytes) -> SignedStatement | None:
     """Return a current or former member's latest signed contact details, or None."""
     data = last_contacts.load_contact(tx, member_id)
-    return None if data is None else _decode_contact(data)
-
-
-_decode_contact = lru_cache(maxsize=16)(statements.decode_statement)  # needed several times for each delivery
+    return None if data is None else statements.decode_statement(data)
 
 
 def list_relays(contact: SignedStatement | None) -> list[bytes]:
@@ -64,7 +61,7 @@ def _get_direct_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddress
 def _load_current_contacts(tx: Transaction, context: NodeContext) -> dict[bytes, SignedStatement]:
     slots = [statements.compute_slot(statements.CONTACT, member_id) for member_id in context.require_state().current]
     items = tx.gossip_items.get_by_slots(ItemKind.STATEMENT, slots)
-    return {member_id: _decode_contact(data) for member_id, data in items.items()}
+    return {member_id: statements.decode_statement(data) for member_id, data in items.items()}
 
 
 def _merge_addresses(
