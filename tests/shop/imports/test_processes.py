@@ -45,4 +45,5 @@ def test_sigint_prints_no_traceback(member: NodeCli) -> None:
         code, _, err = wait_for_exit(process)
     # CPython ends with the signal if it has interrupted generated code, as in a lazy import, even if it was handled.
     assert code in (1, -signal.SIGINT)
+    assert "Aborted" in err
     assert "Traceback" not in err
