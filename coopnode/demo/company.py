@@ -66,7 +66,7 @@ def sign_in(buyers: Iterable[DemoBuyer], mail_server: DemoMailServer) -> None:
             email = mail_server.inbox.get(timeout=_TIMEOUT_S)
         except queue.Empty:
             raise DemoFailedError(f"No sign-in link was sent to {min(waiting)}.") from None
-        body = email.get_body()
+        body = email.get_body(("plain",))
         if body is not None and (link := re.search(r"/account/sign-in/\S+", body.get_content())):
             waiting.pop(email["To"]).open(link[0], {})
 

@@ -117,7 +117,7 @@ class DemoScenario:
         """Print the emails that the shops have sent to buyers since the last call."""
         while not self.mail_server.inbox.empty():
             email = self.mail_server.inbox.get()
-            body = email.get_body()
+            body = email.get_body(("plain",))
             lines = [] if body is None else body.get_content().splitlines()
             attachments = [f"Attached: {part.get_filename()}" for part in email.iter_attachments()]
             output.print_line(f"Email to {email['To']}: {email['Subject']}")

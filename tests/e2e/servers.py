@@ -10,6 +10,7 @@ import pytest
 from aiosmtpd.controller import Controller
 from aiosmtpd.smtp import Envelope
 
+from tests.support.buyer_browser import get_text
 from tests.support.pebble import LOCALHOST, PebbleAuthority, find_unused_ports, running_pebble
 
 
@@ -21,7 +22,7 @@ class MailServer:
         self.texts: list[str] = []
 
     async def handle_DATA(self, _server: object, _session: object, envelope: Envelope) -> str:  # noqa: N802
-        self.texts.append(message_from_bytes(envelope.original_content or b"", policy=policy.default).get_content())
+        self.texts.append(get_text(message_from_bytes(envelope.original_content or b"", policy=policy.default)))
         return "250 OK"
 
 

@@ -32,7 +32,7 @@ async def take_emails(shop: RunningNode) -> list[EmailMessage]:
 
 def get_text(email: EmailMessage) -> str:
     """Return an email's text without its attachments."""
-    body = email.get_body()
+    body = email.get_body(("plain",))
     assert body is not None
     return str(body.get_content())
 

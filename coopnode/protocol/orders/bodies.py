@@ -177,6 +177,7 @@ class RequestBody(TypedDict, total=False):
     country: str
     delivery_date: str
     discount_key: bytes
+    emails_buyer: bool
     entered_by_seller: bool
     exemption: list[str]
     for_group_buy: str

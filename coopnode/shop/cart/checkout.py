@@ -191,21 +191,15 @@ def check_out(
             # This node decides on its own sale at once. Email about it starts below, with the confirmation.
             subscription = email_consent.identify_subscription(context, checkout_id, verified_email)
             tx.table(EmailSubscriptionTable).add(*subscription, EmailConsent.WITHDRAWN)
+    is_guest = seat == buyer_automation.GUEST_SEAT
+    is_emailed = is_guest and order_notifications.can_email(tx, context, customer.get("email", ""), verified_email)
     counts = Counter[bytes]()
     for draft in drafts:
         counts[draft.seller] += 1
         require_orderable(tx, context, draft.seller, (sku for sku, _quantity in draft.items))
-        request_fields = (
-            {**destination, "stops": [list(stop) for stop in draft.stops]} if draft.stops else dict(destination)
-        )
-        if draft.offer_id is not None:
-            request_fields["offer"] = draft.offer_id
-        if draft.delivery_date:
-            request_fields["delivery_date"] = draft.delivery_date
-        if draft.discount_key:
-            request_fields["discount_key"] = draft.discount_key
-        if draft.referral is not None:
-            request_fields["referrer"] = draft.referral.to_body()
+        request_fields = {**destination, **_build_request_fields(draft)}
+        if is_guest and draft.seller != context.member_id:
+            request_fields["emails_buyer"] = is_emailed
         buyer_automation.request_quote(
             mailbox,
             draft.seller,
@@ -221,13 +215,24 @@ def check_out(
             or _derive_thread_subject(access_token, draft.seller, counts[draft.seller]),
             company_seed=company_seed,
         )
-    if seat == buyer_automation.GUEST_SEAT and customer.get("email") and context.config.smtp_server:
+    if is_emailed:
         order_notifications.save_access_token(tx, context, checkout_id, access_token)
         email = parse_email(customer["email"])
         order_notifications.queue_first_email(
             tx, context, checkout_id, email, is_verified=email.lower() == verified_email
         )
     return True
+
+
+def _build_request_fields(draft: SellerOrderDraft) -> dict[str, object]:
+    fields = {
+        "stops": [list(stop) for stop in draft.stops],
+        "offer": draft.offer_id,
+        "delivery_date": draft.delivery_date,
+        "discount_key": draft.discount_key,
+        "referrer": draft.referral and draft.referral.to_body(),
+    }
+    return {name: value for name, value in fields.items() if value}
 
 
 def list_checkout_orders(tx: Transaction, access_token: str, *, guests_only: bool = False) -> list[OrderRow]:

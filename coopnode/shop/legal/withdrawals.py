@@ -67,7 +67,7 @@ def queue_link_email(tx: Transaction, context: NodeContext, row: OrderRow, email
     """Queue the link to a guest order's withdrawal form, unless *email*, the order's address, is blocked or limited."""
     if (
         context.config.smtp_server
-        and not tx.table(NotificationTable).has_unsent_email(row.thread_id, GUEST_SIDE, LINK_EVENT)
+        and not tx.table(NotificationTable).list_unsent_emails(row.thread_id, GUEST_SIDE, LINK_EVENT)
         and email_quotas.try_reserve(tx, context, EmailPurpose.WITHDRAWAL_LINK, normalize_email(email))
     ):
         channels = frozenset({DeliveryChannel.EMAIL})

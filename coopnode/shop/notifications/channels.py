@@ -15,7 +15,7 @@ from email.message import EmailMessage
 from email.policy import Policy
 from email.utils import formataddr, formatdate
 
-from msgspec import Struct
+from msgspec import Struct, field
 from yarl import URL
 
 from coopnode.common import i18n
@@ -32,6 +32,15 @@ from coopnode.node.state.host import NodeHost
 from coopnode.node.state.jobs import JobKind
 from coopnode.node.storage import Transaction
 from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
+from coopnode.shop.notifications.content import (
+    EmailBrand,
+    EmailContent,
+    EmailLink,
+    format_row,
+    parse_text,
+    render_html,
+    render_text,
+)
 from coopnode.shop.notifications.rpc_schemas import ChannelTestResult
 from coopnode.shop.webhooks.tables.webhooks import NOTIFICATION_EVENT, WebhookEvent, WebhookTable
 
@@ -77,6 +86,11 @@ class OutgoingNotification(Struct, frozen=True):
     """Why it could not be built. It is then reported instead of sent."""
     files: tuple[tuple[str, bytes], ...] = ()
     """Further attachments, as name and content."""
+    content: EmailContent | None = None
+    """What the email says instead of the webhook's `text`."""
+    brand: EmailBrand | None = None
+    """None for this node's shop."""
+    language: str = field(default_factory=i18n.get_locale)
 
 
 def isolate(key: str, notifications: Iterable[OutgoingNotification]) -> Iterator[OutgoingNotification]:
@@ -160,7 +174,6 @@ class EmailChannel:
     def build_email(self, notification: OutgoingNotification) -> EmailMessage:
         """Build the email for a notification. Raises NotificationDeliveryError."""
         context = self._context
-        text: str = notification.body["text"]
         sender = normalize_email(context.config.email, prefer_ascii=True)
         guest = notification.recipient
         to = sender if guest is None else normalize_email(guest.address, prefer_ascii=True)
@@ -175,7 +188,11 @@ class EmailChannel:
         digest = _hash_notification_id(context, notification)
         message["Message-ID"] = f"<{digest}@{sender.rpartition('@')[2]}>"
         message["Auto-Submitted"] = "auto-generated"
-        message.set_content(f"{text}\n", cte="quoted-printable")  # accepted by every server
+        brand = notification.brand or EmailBrand(context.config.name)
+        if guest is not None and (reply_to := normalize_email(brand.reply_to, prefer_ascii=True)):
+            message["Reply-To"] = reply_to
+        with i18n.use_locale(notification.language):
+            _set_body(message, notification, brand)
         for name, content in notification.files:
             if name.endswith(".csv"):
                 message.add_attachment(content, "text", "csv", filename=name, params={"charset": "utf-8"})
@@ -187,6 +204,19 @@ class EmailChannel:
             message[_UnsubscribeHeader.name] = _UnsubscribeHeader(f"<{URL(guest.unsubscribe_url)}>")
             message["List-Unsubscribe-Post"] = "List-Unsubscribe=One-Click"
         return message
+
+
+def _set_body(message: EmailMessage, notification: OutgoingNotification, brand: EmailBrand) -> None:
+    text = render_text(notification.content) if notification.content else notification.body["text"]
+    content = notification.content or parse_text(notification.subject, text, brand.site_url)
+    footer = None
+    text += f"\n\n-- \n{brand.name}\n"
+    if notification.recipient and notification.recipient.unsubscribe_url:
+        footer = EmailLink(_("Stop these emails"), notification.recipient.unsubscribe_url)
+        text += f"{format_row(footer.label, footer.url)}\n"
+    html = render_html(content, brand, footer, notification.language)
+    message.set_content(text, cte="quoted-printable")  # accepted by every server
+    message.add_alternative(html, subtype="html", cte="quoted-printable")
 
 
 def _to_header_text(text: str) -> str:

@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
-from coopnode.common import i18n
+from contextlib import suppress
+
+from msgspec.structs import replace
+
 from coopnode.common.i18n import Message
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.host import NodeHost
 from coopnode.node.state.jobs import JobKind, JobResult
 from coopnode.node.state.shop_country import use_shop_locale
-from coopnode.node.storage import Transaction
-from coopnode.node.storage.tables.jobs import JobRow
+from coopnode.node.storage import StorageUnavailableError, Transaction
+from coopnode.node.storage.tables.jobs import MIN_ATTEMPTS_TO_WARN, JobRow
 from coopnode.shop.buyers.guests import email_quotas, emails
 from coopnode.shop.buyers.guests.emails import EMAIL_JOB, SIGN_IN_EMAIL_JOB
 from coopnode.shop.notifications import guest_email
+from coopnode.shop.notifications.builders import load_brand
 from coopnode.shop.notifications.channels import (
     ALERT_JOB,
     EmailChannel,
@@ -24,12 +28,14 @@ from coopnode.shop.notifications.channels import (
 )
 from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, decode_notification
+from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
 
 RETRY_DELAYS_S = (60, 120, 240, 480, 960, 1_920, *72 * [3_600])
-"""About three days."""
+"""About three days. An email that the mail server refuses is retried hourly even after that."""
 SELLER_POLL_MS = 500
 MAX_SMTP_CONNECTIONS = 8
 """Per destination, and reached only while the server stalls."""
+_OVER_QUOTA = Message("The limit on email to unconfirmed addresses has been reached.")
 
 
 def build_notification(tx: Transaction, context: NodeContext, job: JobRow, url: str) -> OutgoingNotification | None:
@@ -45,13 +51,12 @@ def build_notification(tx: Transaction, context: NodeContext, job: JobRow, url: 
     email = emails.decode_email(job)
     text = f"{email.text}\n\n{url}{email.path}" if email.path else email.text
     files = tuple(iter_attachments(MessageBox(tx, context), job.subject_id, email.event_id))
-    notification = OutgoingNotification(job.key, {"text": text}, email.subject, files=files)
+    notification = OutgoingNotification(job.key, {"text": text}, email.subject, files=files, language=email.language)
     if email.address is None:
         return notification
-    with i18n.use_locale(email.language):
-        if email.purpose is None:
-            return guest_email.address_to_user(tx, context, notification, email.address, url)
-        return guest_email.address_unconfirmed(context, notification, email.address, url, email.purpose, email.sender)
+    if email.purpose is None:
+        return guest_email.address_to_user(tx, context, notification, email.address, url)
+    return guest_email.address_with_stop_link(context, notification, email.address, url, email.purpose, email.sender)
 
 
 def prepare_email(tx: Transaction, context: NodeContext, job: JobRow, url: str) -> OutgoingNotification | JobResult:
@@ -60,7 +65,9 @@ def prepare_email(tx: Transaction, context: NodeContext, job: JobRow, url: str) 
 
     if job.kind == DeliveryChannel.EMAIL and orders.is_waiting_for_sellers(tx, context, decode_notification(job)):
         return JobResult(next_ms=context.env.now_ms() + SELLER_POLL_MS, is_skipped=True)
-    return build_notification(tx, context, job, url) or JobResult()
+    if (email := build_notification(tx, context, job, url)) is None:
+        return JobResult()
+    return replace(email, brand=email.brand or load_brand(tx, context, context.member_id, url))
 
 
 def apply_quotas(tx: Transaction, context: NodeContext, job: JobRow, email: OutgoingNotification) -> JobResult | None:
@@ -71,22 +78,59 @@ def apply_quotas(tx: Transaction, context: NodeContext, job: JobRow, email: Outg
         return None
     if tx.table(EmailSubscriptionTable).is_blocked(email_quotas.hash_address(context, recipient.address), now_ms):
         return JobResult()
-    if email_quotas.claim(tx, context, recipient.purpose, recipient.address, recipient.sender, job.job_id):
+    if _is_confirmation_over_quota(tx, job) or not email_quotas.claim(
+        tx, context, recipient.purpose, recipient.address, recipient.sender, job.job_id
+    ):
+        return JobResult(_OVER_QUOTA, is_final=job.attempts >= len(RETRY_DELAYS_S))
+    return None
+
+
+def _find_checkout(tx: Transaction, job: JobRow) -> bytes | None:
+    """Return the ID of the checkout whose guest a job emails, or None."""
+    if job.kind != DeliveryChannel.EMAIL or decode_notification(job).side != GUEST_SIDE:
         return None
-    return JobResult(Message("The limit on email to unconfirmed addresses has been reached."))
+    row = tx.table(OrderTable).get(job.subject_id, GUEST_SIDE)
+    return None if row is None else row.cart_id
+
+
+def _is_confirmation_over_quota(tx: Transaction, job: JobRow) -> bool:
+    """Return whether a job is an update that must not get around the quota on its order's confirmation."""
+    from coopnode.shop.orders.notifications import find_first_email
+
+    if (checkout_id := _find_checkout(tx, job)) is None or not decode_notification(job).event_id:
+        return False
+    first = find_first_email(tx, checkout_id)
+    return first is not None and first.cause == _OVER_QUOTA
+
+
+def _report_outcome(tx: Transaction, context: NodeContext, job: JobRow, result: JobResult) -> None:
+    """Let the sellers know whether their guest was reached, but not of a failure that may pass in minutes."""
+    from coopnode.shop.orders.email_status import report_to_sellers
+
+    is_sent = result.cause is None
+    is_certain = is_sent or result.is_final or job.attempts + 1 >= MIN_ATTEMPTS_TO_WARN
+    if is_certain and (checkout_id := _find_checkout(tx, job)):
+        is_emailed = is_sent and tx.table(EmailSubscriptionTable).is_active(checkout_id)
+        report_to_sellers(tx, context, checkout_id, is_emailed=is_emailed)
 
 
 async def _send_email(host: NodeHost, job: JobRow) -> JobResult | None:
     email = await host.read(prepare_email, host.context, job, _get_site_url(host))
     if isinstance(email, JobResult):
         return email
-    if refusal := await host.write(apply_quotas, host.context, job, email):
-        return refusal
+    result = await host.write(apply_quotas, host.context, job, email) or await _transmit(host.context, email)
+    if email.recipient is not None:
+        with suppress(StorageUnavailableError):  # A full disk must not have the email sent again.
+            await host.run_action(lambda tx: _report_outcome(tx, host.context, job, result))
+    return result
+
+
+async def _transmit(context: NodeContext, email: OutgoingNotification) -> JobResult:
     try:
-        await EmailChannel(host.context).send(email)
+        await EmailChannel(context).send(email)
     except NotificationDeliveryError as error:
         return JobResult(error.message, is_final=error.is_permanent)
-    return None
+    return JobResult()
 
 
 async def _send_webhook(host: NodeHost, job: JobRow) -> None:
@@ -99,7 +143,9 @@ def _get_site_url(host: NodeHost) -> str:
 
 
 def _define_email_job(name: str, title: Message) -> JobKind:
-    return JobKind(name, title, _send_email, RETRY_DELAYS_S, MAX_SMTP_CONNECTIONS, is_paused=is_email_paused)
+    return JobKind(
+        name, title, _send_email, RETRY_DELAYS_S, MAX_SMTP_CONNECTIONS, never_gives_up=True, is_paused=is_email_paused
+    )
 
 
 JOB_KINDS = (

@@ -27,56 +27,44 @@ def address_to_guest(
     subscription_id: bytes,
     address: str,
     url: str,
-    *,
-    is_confirmation: bool = False,
-    sender: str = "",
 ) -> OutgoingNotification | None:
-    """Return the email for a guest in the current locale, or None if their consent does not cover it.
+    """Return an email about a room or report in the current locale, or None if the guest has not consented.
 
-    For the event `CONSENT_REQUEST_EVENT`, the notification's text is replaced by the request for consent, unless it
-    *is_confirmation* of an order and contains nothing that the guest wrote. The request then follows the text.
+    For the event `CONSENT_REQUEST_EVENT`, the notification's text is replaced by the request for consent.
     """
     is_request = notification.body["event"] == CONSENT_REQUEST_EVENT
     required = EmailConsent.PENDING if is_request else EmailConsent.CONFIRMED
     if tx.table(EmailSubscriptionTable).get_consent(subscription_id) is not required or not address:
         return None
+    if not is_request:
+        return address_with_stop_link(context, notification, address, url, None, subscription_id=subscription_id)
     subscription = email_consent.identify_subscription(context, subscription_id, address)
-    unsubscribe_url = url + email_consent.make_link_path(context, EmailLinkPurpose.UNSUBSCRIBE, subscription)
-    subject = notification.subject
-    paragraphs = [notification.body["text"], _("Unsubscribe:")]
-    if is_request:
-        if is_confirmation:
-            introduction = [notification.body["text"], _("To view your order and get updates, confirm your address:")]
-        else:
-            subject = _("Confirm your email address for {name}", name=context.require_state().name)
-            introduction = [
-                _("This address was entered for an order, project or report. To get updates, confirm here:")
-            ]
-        paragraphs = [
-            *introduction,
-            url + email_consent.make_link_path(context, EmailLinkPurpose.CONFIRM, subscription),
-            _("If you did not expect this, ignore this email. You can also block your address on this site:"),
-        ]
-    body = {"text": "\n\n".join(paragraphs) + f" {unsubscribe_url}", "event": notification.body["event"]}
-    purpose = EmailPurpose.ORDER if is_confirmation else EmailPurpose.UPDATES
-    recipient = GuestRecipient(address, unsubscribe_url, purpose if is_request else None, sender)
-    return replace(notification, body=body, subject=subject, recipient=recipient)
+    paragraphs = [
+        _("This address was entered for a project or report. To get updates, confirm here:"),
+        url + email_consent.make_link_path(context, EmailLinkPurpose.CONFIRM, subscription),
+    ]
+    request = OutgoingNotification(
+        notification.notification_id,
+        {"text": "\n\n".join(paragraphs), "event": CONSENT_REQUEST_EVENT},
+        _("Confirm your email address for {name}", name=context.require_state().name),
+    )
+    return address_with_stop_link(context, request, address, url, EmailPurpose.UPDATES, subscription_id=subscription_id)
 
 
-def address_unconfirmed(
+def address_with_stop_link(
     context: NodeContext,
     notification: OutgoingNotification,
     address: str,
     url: str,
     purpose: EmailPurpose | None,
     sender: str = "",
+    *,
+    subscription_id: bytes = b"",
 ) -> OutgoingNotification:
-    """Return a single email that needs no consent, with a link to block the address. See `GuestRecipient`."""
-    subscription = email_consent.identify_subscription(context, b"", address)
-    block_url = url + email_consent.make_link_path(context, EmailLinkPurpose.UNSUBSCRIBE, subscription)
-    notice = _("If you did not expect this, ignore this email. You can also block your address on this site:")
-    body = notification.body | {"text": f"{notification.body['text']}\n\n{notice} {block_url}"}
-    return replace(notification, body=body, recipient=GuestRecipient(address, block_url, purpose, sender))
+    """Return an email whose link ends the subscription or, without one, blocks the address. See `GuestRecipient`."""
+    subscription = email_consent.identify_subscription(context, subscription_id, address)
+    stop_url = url + email_consent.make_link_path(context, EmailLinkPurpose.UNSUBSCRIBE, subscription)
+    return replace(notification, recipient=GuestRecipient(address, stop_url, purpose, sender))
 
 
 def address_to_user(
@@ -84,7 +72,7 @@ def address_to_user(
 ) -> OutgoingNotification:
     """Return an email about an account. Someone without an account can block their address from it."""
     if tx.table(BuyerUserTable).find(address) is None:
-        return address_unconfirmed(context, notification, address, url, EmailPurpose.SIGN_IN)
+        return address_with_stop_link(context, notification, address, url, EmailPurpose.SIGN_IN)
     return replace(notification, recipient=GuestRecipient(address, "", None))
 
 

@@ -1,12 +1,13 @@
 """Order notifications for the node's operator and for guest buyers.
 
-Notifications pass through third-party servers, so they name neither the products nor the buyer and only link to the
-order. The exceptions are a guest's order confirmation and attached invoices.
+A webhook may end in a chat room, so it names neither the products nor the buyer. See `order_emails` for email.
 """
 
 from __future__ import annotations
 
 from string import digits
+
+from msgspec.structs import replace
 
 from coopnode.common import i18n
 from coopnode.common.i18n import _
@@ -19,20 +20,28 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.buyers.guests import email_limits
 from coopnode.shop.buyers.guests.email_consent import CONSENT_REQUEST_EVENT
 from coopnode.shop.buyers.guests.email_limits import EmailTopic
-from coopnode.shop.invoices.emails import iter_attachments
+from coopnode.shop.buyers.guests.email_quotas import EmailPurpose
+from coopnode.shop.invoices.emails import BILLING_EVENTS, iter_attachments
 from coopnode.shop.legal.withdrawals import LINK_EVENT, RECEIPT_EVENT_PREFIX
 from coopnode.shop.moderation import notifications as moderation
-from coopnode.shop.notifications import guest_email, order_confirmation, withdrawals
-from coopnode.shop.notifications.builders import NOTIFICATION_BUILDERS, build_link_notification, get_notification_id
+from coopnode.shop.notifications import guest_email, order_emails, withdrawals
+from coopnode.shop.notifications.builders import (
+    NOTIFICATION_BUILDERS,
+    build_link_notification,
+    get_notification_id,
+    load_brand,
+)
 from coopnode.shop.notifications.channels import OutgoingNotification
+from coopnode.shop.notifications.content import render_text
+from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import NotificationRow
 from coopnode.shop.orders import descriptions as order_descriptions
 from coopnode.shop.orders import loading as order_loading
 from coopnode.shop.orders import notifications as order_notifications
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderRow, OrderTable
-from coopnode.shop.payments.status import mark_overdue
 
 _FIRST_EMAIL_EVENTS = (CONSENT_REQUEST_EVENT, order_notifications.CHECKOUT_EVENT)
+"""Release 0.3 queued a confirmation as a request for consent."""
 _OPEN_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED)
 
 
@@ -55,20 +64,26 @@ def build_notification(
     elif notice.side == GUEST_SIDE:
         notification = _build_guest_email(tx, context, notice, order_row, url)
     else:
-        summary = _summarize(notice, order_row, CatalogReader(tx, context))
         order_id = notice.thread_id.hex()
         details = {"kind": "order", "order": order_id, "number": order_row.number, "side": notice.side}
         page_url = f"{url}/admin/orders/{order_id}?side={notice.side}"
+        summary = _summarize(notice, order_row, CatalogReader(tx, context))
+        email = order_emails.build_update(tx, context, order_row, notice, summary, page_url)
         notification = build_link_notification(context, notice, summary, page_url, details)
+        notification = replace(notification, subject=email.subject, content=email.content)
     return notification
 
 
 def is_waiting_for_sellers(tx: Transaction, context: NodeContext, notice: NotificationRow) -> bool:
-    """Return whether a checkout's first email should wait for an answer that is about to arrive."""
+    """Return whether a checkout's first email waits for an answer that is about to arrive, or an update for it."""
+    if notice.side != GUEST_SIDE or (order_row := tx.table(OrderTable).get(notice.thread_id, notice.side)) is None:
+        return False
+    if notice.event_id:
+        first = order_notifications.find_first_email(tx, order_row.cart_id)
+        return first is not None and first.cause is None
     return (
         notice.event_kind in _FIRST_EMAIL_EVENTS
         and context.env.now_ms() < notice.at_ms + order_notifications.FIRST_EMAIL_WAIT_MS
-        and (order_row := tx.table(OrderTable).get(notice.thread_id, notice.side)) is not None
         and any(row.status in _OPEN_STATUSES for row in tx.table(OrderTable).list_by_cart(order_row.cart_id or b""))
     )
 
@@ -79,32 +94,40 @@ def _build_guest_email(
     """Build an order confirmation or update. Returns None for a guest who may not be emailed."""
     customer, language = order_loading.load_guest_contact(tx, context, notice.thread_id)
     checkout_id = order_row.cart_id or b""
-    is_verified = notice.event_kind != CONSENT_REQUEST_EVENT
-    rows = tx.table(OrderTable).list_by_cart(checkout_id) if notice.event_kind in _FIRST_EMAIL_EVENTS else [order_row]
-    is_confirmation = bool(rows) and notice.event_kind in (*_FIRST_EMAIL_EVENTS, OrderEventKind.ACCEPT)
+    if not customer.email or not tx.table(EmailSubscriptionTable).is_active(checkout_id):
+        return None
+    is_verified = tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.CONFIRMED
+    kind, _space, legacy_event_id = notice.event_kind.partition(" ")  # as queued by 0.3
+    if kind in _FIRST_EMAIL_EVENTS:
+        rows = tx.table(OrderTable).list_by_cart(checkout_id)
+        purpose = EmailPurpose.ORDER
+        sender = notice.sender
+    else:
+        rows = [order_row]
+        purpose = EmailPurpose.ORDER_UPDATE
+        sender = order_row.member_id.hex()
+    access_token = order_notifications.get_access_token(tx, context, checkout_id)
+    page_url = access_token and f"{url}/order/{access_token}"
+    billing_event_id = (notice.event_id or legacy_event_id) if kind in BILLING_EVENTS else ""
     with i18n.use_locale(i18n.parse_locale(language)):
-        if is_confirmation:
-            content = order_confirmation.build_confirmation(tx, context, rows, is_verified=is_verified)
-        elif rows:
-            summary = _summarize(notice, order_row, CatalogReader(tx, context))
-            payment = mark_overdue(order_row.payment_status, order_row.payment_due_ms, context.env.now_ms())
-            status = order_confirmation.describe_status(order_row.display_status, payment)
-            content = order_confirmation.OrderEmail(summary, f"{summary}\n\n{status}")
+        if kind in (*_FIRST_EMAIL_EVENTS, OrderEventKind.ACCEPT):
+            email = order_emails.build_confirmation(tx, context, rows, page_url, is_verified=is_verified)
         else:
-            return None
-        text = content.text
-        access_token = order_notifications.get_access_token(tx, context, checkout_id)
-        if is_verified and access_token:
-            text += f"\n\n{_('Track your order here (do not share this link):')} {url}/order/{access_token}"
-        kind, _space, event_id = notice.event_kind.partition(" ")
-        files = tuple(iter_attachments(MessageBox(tx, context), notice.thread_id, event_id))
-        body = {"text": text, "event": kind}
-        email = OutgoingNotification(
-            get_notification_id(notice), body, content.subject, attachments=content.attachments, files=files
+            summary = _summarize(notice, order_row, CatalogReader(tx, context))
+            email = order_emails.build_update(tx, context, order_row, notice, summary, page_url)
+        notification = OutgoingNotification(
+            get_notification_id(notice),
+            {"text": render_text(email.content), "event": kind},
+            email.subject,
+            attachments=email.attachments,
+            files=tuple(iter_attachments(MessageBox(tx, context), notice.thread_id, billing_event_id)),
+            content=email.content,
+            brand=load_brand(tx, context, order_row.member_id, url) if len(rows) == 1 else None,
         )
-        return guest_email.address_to_guest(
-            tx, context, email, checkout_id, customer.email, url, is_confirmation=is_confirmation, sender=notice.sender
-        )
+    quota = None if is_verified else purpose
+    return guest_email.address_with_stop_link(
+        context, notification, customer.email, url, quota, sender, subscription_id=checkout_id
+    )
 
 
 def _summarize(notice: NotificationRow, order_row: OrderRow, catalog: CatalogReader) -> str:

@@ -19,8 +19,10 @@ from coopnode.shop.buyers.guests import email_consent
 from coopnode.shop.buyers.guests.email_consent import EmailLinkPurpose, EmailSubscription
 from coopnode.shop.moderation import reports
 from coopnode.shop.moderation.tables import ListingReportTable
-from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
+from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.orders import notifications as order_notifications
+from coopnode.shop.orders.email_status import report_to_sellers
+from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.site.hooks import find_subscription_page
 from coopnode.shop.site.redirects import see_other
 from coopnode.shop.site.rendering import render_page
@@ -42,8 +44,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Ask whether to confirm or unsubscribe."""
         purpose, subscription = read_link(request)
         if purpose is EmailLinkPurpose.CONFIRM:
-            path = await node.read(_get_private_path, node.context, subscription)
-            return await render(request, "confirm_order" if path.startswith("/order/") else purpose)
+            await node.read(_get_private_path, node.context, subscription)
+        elif await node.read(_is_unconfirmed_checkout, subscription):
+            return await render(request, "stop_order")
         return await render(request, purpose)
 
     async def follow_link(request: web.Request) -> web.Response:
@@ -51,19 +54,40 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         purpose, subscription = read_link(request)
         if purpose is EmailLinkPurpose.CONFIRM:
             return mark_no_store(see_other(await node.write(_confirm, node.context, subscription)))
-        await node.write(email_consent.unsubscribe, node.context, subscription, request.match_info["code"])
+        if "only" in request.query:
+            await node.run_action(lambda tx: _stop_checkout(tx, node.context, subscription))
+        else:
+            await node.run_action(lambda tx: _unsubscribe(tx, node.context, subscription, request.match_info["code"]))
         return await render(request, "unsubscribed")
 
     yield web.get("/email/{purpose:confirm|unsubscribe}/{code}", show_link)
     yield web.post("/email/{purpose:confirm|unsubscribe}/{code}", follow_link)
 
 
+def _is_unconfirmed_checkout(tx: Transaction, subscription: EmailSubscription) -> bool:
+    unconfirmed = tx.table(EmailSubscriptionTable).list_unconfirmed(subscription.address_key)
+    checkout_id = subscription.subscription_id
+    return checkout_id in unconfirmed and bool(tx.table(OrderTable).list_by_cart(checkout_id))
+
+
+def _stop_checkout(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> None:
+    if tx.table(EmailSubscriptionTable).has_address(*subscription):
+        tx.table(EmailSubscriptionTable).delete(subscription.subscription_id)
+        report_to_sellers(tx, context, subscription.subscription_id, is_emailed=False)
+
+
+def _unsubscribe(tx: Transaction, context: NodeContext, subscription: EmailSubscription, code: str) -> None:
+    table = tx.table(EmailSubscriptionTable)
+    affected = [subscription.subscription_id, *table.list_unconfirmed(subscription.address_key)]
+    email_consent.unsubscribe(tx, context, subscription, code)
+    for checkout_id in affected:
+        if checkout_id and not table.is_active(checkout_id):
+            report_to_sellers(tx, context, checkout_id, is_emailed=False)
+
+
 def _confirm(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> str:
     path = _get_private_path(tx, context, subscription)
-    if tx.table(EmailSubscriptionTable).get_consent(subscription.subscription_id) is EmailConsent.PENDING:
-        order_notifications.queue_missed_confirmations(tx, context, subscription.subscription_id)
     email_consent.confirm_subscription(tx, subscription)
-    order_notifications.review_confirmed_checkout(tx, subscription.subscription_id)
     return path
 
 
@@ -71,7 +95,7 @@ def _get_private_path(tx: Transaction, context: NodeContext, subscription: Email
     """Return the path of the order, room or report that a subscription is about. Raises NotFoundError."""
     subscription_id = subscription.subscription_id
     if tx.table(EmailSubscriptionTable).has_address(*subscription):  # The shop may have corrected a mistyped one.
-        if token := order_notifications.get_access_token(tx, context, subscription_id):
+        if token := order_notifications.get_access_token(tx, context, subscription_id):  # a link sent by 0.3
             return f"/order/{token}"
         if path := next(filter(None, find_subscription_page.run_with_disabled(tx, context, subscription_id)), None):
             return path

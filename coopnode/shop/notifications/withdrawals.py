@@ -50,7 +50,9 @@ def build_link_email(
             {"text": "\n\n".join(paragraphs), "event": notice.event_kind},
             _("Your link to withdraw from an order with {name}", name=seller),
         )
-        return guest_email.address_unconfirmed(context, notification, customer.email, url, EmailPurpose.WITHDRAWAL_LINK)
+        return guest_email.address_with_stop_link(
+            context, notification, customer.email, url, EmailPurpose.WITHDRAWAL_LINK
+        )
 
 
 def build_receipt(
@@ -91,4 +93,4 @@ def build_receipt(
             if row and withdrawals.is_confirmed_address(tx, context, row, statement.email)
             else EmailPurpose.WITHDRAWAL
         )
-        return guest_email.address_unconfirmed(context, notification, statement.email, url, purpose)
+        return guest_email.address_with_stop_link(context, notification, statement.email, url, purpose)

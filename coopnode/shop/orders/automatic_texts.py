@@ -1,4 +1,4 @@
-"""Texts that the seller's node sends by itself. They are signed in English and translated by exact match."""
+"""Texts that a node sends by itself. They are signed in English and translated by exact match."""
 
 from __future__ import annotations
 
@@ -48,10 +48,13 @@ MISSING_TAX = Message(
 SITE_TOO_OLD = Message(
     "The site on which you ordered must upgrade to coopnode 0.4 to compute this shop's taxes. Order on the shop's site."
 ).id
+EMAIL_STOPPED = Message("Automatic notice: email about this order does not reach the customer.").id
+EMAIL_RESUMED = Message("Automatic notice: email about this order reaches the customer again.").id
 EXPIRY_MESSAGES = frozenset({NOT_ACCEPTED, NOT_PAID, NOT_COLLECTED})
 AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {CREDIT_HOLD, REFUSED, NOT_RESERVED, TOO_MANY_QUOTES, MISSING_TAX, SITE_TOO_OLD}
 AUTOMATIC_MESSAGES |= {UNAVAILABLE, RESERVED, UNDELIVERABLE, OFFER_UNAVAILABLE, REPRICED, NO_DELIVERY, CODE_NOT_APPLIED}
 AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA, PAYMENT_DETAILS_REVOKED, PAYMENT_DETAILS_WITHHELD, TEST_PAYMENT}
+AUTOMATIC_MESSAGES |= {EMAIL_STOPPED, EMAIL_RESUMED}
 AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in module.order_texts}
 
 

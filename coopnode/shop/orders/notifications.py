@@ -6,21 +6,21 @@ handled.
 
 from __future__ import annotations
 
-from coopnode.node.p2p.messaging.send_receive import load_thread
+from coopnode.common.email_addresses import normalize_email
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.jobs import JobRow
 from coopnode.protocol.messaging.messages import is_guest_party
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.shop.buyers.guests import email_consent, expiry
+from coopnode.shop.buyers.guests import email_consent, email_quotas, expiry
 from coopnode.shop.buyers.guests.email_limits import EmailTopic, limit_email
 from coopnode.shop.invoices import emails as invoice_emails
 from coopnode.shop.invoices.settings import load_confirmed_settings
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
-from coopnode.shop.orders import loading
 from coopnode.shop.orders.descriptions import EXPIRY_EVENT, NOTIFIABLE_EVENTS, PROPOSAL_EVENT
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
 from coopnode.shop.payments.status import is_entered_by_seller, iter_events
@@ -28,9 +28,10 @@ from coopnode.shop.webhooks.tables.webhooks import NOTIFICATION_EVENT, WebhookTa
 
 NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
 CHECKOUT_EVENT = "checkout"
-"""Pseudo event for the first email about a checkout whose address is already verified."""
+"""Pseudo event for the first email about a checkout."""
 FIRST_EMAIL_WAIT_MS = 30_000
 """How long a checkout's first email waits for the sellers' answers, so that it can confirm all orders at once."""
+_ANSWERS = (OrderEventKind.QUOTE, OrderEventKind.ACCEPT, OrderEventKind.REJECT)
 _EMAIL_ONLY = frozenset({DeliveryChannel.EMAIL})
 
 
@@ -46,19 +47,17 @@ def queue_order_notifications(
 ) -> int:
     """Queue notifications for the other party's order events after the first *processed_count*.
 
-    Return the new count. *recipient* is "seller", "buyer" or "guest". Guests are notified only if they opted in.
+    Return the new count. *recipient* is "seller", "buyer" or "guest".
     """
     side = get_order_side(recipient)
     notices = tx.table(NotificationTable)
     now_ms = context.env.now_ms()
     counterparty_events = [event for event in order.history if event.side is not side]
-    is_opted_in = (
-        recipient == GUEST_SIDE and tx.table(EmailSubscriptionTable).get_consent(checkout_id) is EmailConsent.CONFIRMED
-    )
+    has_email = recipient == GUEST_SIDE and tx.table(EmailSubscriptionTable).is_active(checkout_id)
     for event in counterparty_events[processed_count:]:
         if event.reason is not None or event.kind is None:
             continue
-        if is_opted_in and event.kind is OrderEventKind.ACCEPT and _is_first_email_queued(tx, checkout_id):
+        if has_email and event.kind in _ANSWERS and _is_first_email_waiting(tx, checkout_id, now_ms):
             continue  # that email will report it
         if event.kind is OrderEventKind.UPDATE_PICKUPS and event is next(iter_events(order, event.kind), None):
             continue  # the first list belongs to the new order
@@ -69,7 +68,7 @@ def queue_order_notifications(
         if event.kind is OrderEventKind.REQUEST_QUOTE and "rfq" not in event.body:
             continue  # the node quotes a checkout by itself
         if event.kind in NOTIFIABLE_EVENTS[side]:
-            channels = get_notification_channels(tx, context, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in)
+            channels = get_notification_channels(tx, context, is_guest=recipient == GUEST_SIDE, has_email=has_email)
             if (
                 side is OrderSide.SELLER
                 and is_guest_party(order.buyer)
@@ -80,16 +79,15 @@ def queue_order_notifications(
             elif side is OrderSide.SELLER and event.kind is not OrderEventKind.PLACE_ORDER:
                 channels = limit_email(tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, event.message.member_id)
             kind = EXPIRY_EVENT if side is OrderSide.BUYER and expiry.is_expiry_event(event) else event.kind.value
-            if event.kind in invoice_emails.BILLING_EVENTS and recipient == GUEST_SIDE:
-                kind += f" {event.message.message_id.hex()}"  # says which documents to attach
-            elif event.kind in invoice_emails.BILLING_EVENTS and DeliveryChannel.EMAIL in channels:
+            if event.kind in invoice_emails.BILLING_EVENTS and recipient != GUEST_SIDE and channels >= _EMAIL_ONLY:
                 address = load_confirmed_settings(tx).email or None
                 channels = channels - _EMAIL_ONLY
                 invoice_emails.queue_billing_email(
                     tx, context, order, event, address, f"/admin/orders/{thread_id.hex()}?side=buyer"
                 )
-            is_proposal = event.is_proposal and not is_entered_by_seller(order)
-            notices.add(thread_id, recipient, PROPOSAL_EVENT if is_proposal else kind, now_ms, channels)
+            if event.is_proposal and not is_entered_by_seller(order):
+                kind = PROPOSAL_EVENT
+            notices.add(thread_id, recipient, kind, now_ms, channels, event_id=event.message.message_id.hex())
     if side is OrderSide.BUYER and order.status is OrderStatus.ORDERED:  # the node may have ordered automatically
         notices.withdraw(thread_id, recipient, OrderEventKind.QUOTE.value)
     return max(processed_count, len(counterparty_events))
@@ -106,7 +104,7 @@ def queue_expiry_notification(tx: Transaction, context: NodeContext, thread_id: 
 def get_notification_channels(
     tx: Transaction, context: NodeContext, *, is_guest: bool, has_email: bool
 ) -> frozenset[DeliveryChannel]:
-    """Return a member's configured channels, or email for a guest who opted in."""
+    """Return a member's configured channels, or email for a guest who *has_email*."""
     config = context.config
     can_mail = bool(config.smtp_server)
     if is_guest:
@@ -125,7 +123,7 @@ def get_order_side(name: str) -> OrderSide:
 
 
 def purge_notifications(tx: Transaction, context: NodeContext) -> None:
-    """Delete old notifications and expired opt-in rate limit entries."""
+    """Delete old notifications and expired email quota entries."""
     now_ms = context.env.now_ms()
     tx.table(NotificationTable).delete_before(now_ms - NOTIFICATION_RETENTION_MS)
     email_consent.purge_expired(tx, now_ms)
@@ -142,34 +140,48 @@ def save_access_token(tx: Transaction, context: NodeContext, checkout_id: bytes,
     tx.table(NotificationTable).save_guest_token(checkout_id, encrypted)
 
 
+def can_email(tx: Transaction, context: NodeContext, email: str, verified_email: str = "") -> bool:
+    """Return whether this site will email a guest about an order. Signing in overrides a block of the address."""
+    if not context.config.smtp_server or not (address := normalize_email(email)):
+        return False
+    if address.lower() == verified_email:
+        return True
+    address_key = email_quotas.hash_address(context, address)
+    return not tx.table(EmailSubscriptionTable).is_blocked(address_key, context.env.now_ms())
+
+
 def queue_first_email(
     tx: Transaction, context: NodeContext, checkout_id: bytes, email: str, *, is_verified: bool
 ) -> None:
-    """Queue a checkout's confirmation. Unless the address is verified, it is also the request for consent."""
+    """Queue a checkout's confirmation, and have its updates emailed from now on."""
     thread_id = tx.table(OrderTable).list_by_cart(checkout_id)[0].thread_id
-    if not is_verified:
-        email_consent.request_consent(tx, context, checkout_id, email, thread_id, GUEST_SIDE)
-        return
-    address_key = email_consent.identify_subscription(context, checkout_id, email).address_key
-    tx.table(EmailSubscriptionTable).add(checkout_id, address_key, EmailConsent.CONFIRMED)
-    tx.table(NotificationTable).add(thread_id, GUEST_SIDE, CHECKOUT_EVENT, context.env.now_ms(), _EMAIL_ONLY)
+    consent = EmailConsent.CONFIRMED if is_verified else EmailConsent.PENDING
+    tx.table(EmailSubscriptionTable).add(checkout_id, email_quotas.hash_address(context, email), consent)
+    sender = email_quotas.identify_client(context)
+    tx.table(NotificationTable).add(thread_id, GUEST_SIDE, CHECKOUT_EVENT, context.env.now_ms(), _EMAIL_ONLY, sender)
 
 
-def queue_missed_confirmations(tx: Transaction, context: NodeContext, checkout_id: bytes) -> None:
-    """Queue the confirmations of the orders that were accepted after the first email and before the opt-in."""
+def redirect_emails(tx: Transaction, context: NodeContext, checkout_id: bytes, email: str) -> None:
+    """Send a checkout's confirmation, and the updates that are still unsent, to a corrected address."""
+    tx.table(EmailSubscriptionTable).delete(checkout_id)
     for row in tx.table(OrderTable).list_by_cart(checkout_id):
-        order = loading.reduce_thread(load_thread(tx, row.thread_id))
-        for event in () if order is None else order.history:
-            is_late = event.message.sent_at_ms >= row.created_at_ms + FIRST_EMAIL_WAIT_MS
-            if event.kind is OrderEventKind.ACCEPT and event.reason is None and is_late:
-                tx.table(NotificationTable).add(
-                    row.thread_id, GUEST_SIDE, event.kind.value, context.env.now_ms(), _EMAIL_ONLY
-                )
+        tx.table(NotificationTable).withdraw(row.thread_id, GUEST_SIDE, CHECKOUT_EVENT)
+        tx.jobs.restart(kind=DeliveryChannel.EMAIL, subject_id=row.thread_id)
+    if can_email(tx, context, email):
+        queue_first_email(tx, context, checkout_id, email, is_verified=False)
 
 
-def _is_first_email_queued(tx: Transaction, checkout_id: bytes | None) -> bool:
-    rows = tx.table(OrderTable).list_by_cart(checkout_id or b"")
-    return any(tx.table(NotificationTable).has_unsent_email(row.thread_id, GUEST_SIDE, CHECKOUT_EVENT) for row in rows)
+def find_first_email(tx: Transaction, checkout_id: bytes | None) -> JobRow | None:
+    """Return the job of a checkout's confirmation, or None once it has been sent."""
+    for row in tx.table(OrderTable).list_by_cart(checkout_id or b""):
+        if jobs := tx.table(NotificationTable).list_unsent_emails(row.thread_id, GUEST_SIDE, CHECKOUT_EVENT):
+            return jobs[0]
+    return None
+
+
+def _is_first_email_waiting(tx: Transaction, checkout_id: bytes | None, now_ms: int) -> bool:
+    job = find_first_email(tx, checkout_id)
+    return job is not None and now_ms < job.created_ms + FIRST_EMAIL_WAIT_MS
 
 
 def review_confirmed_checkout(tx: Transaction, checkout_id: bytes) -> None:

@@ -34,7 +34,6 @@ from coopnode.shop.cart.checkout import CheckoutOrderView
 from coopnode.shop.cart.checkout_service import AWAITING_SELLER
 from coopnode.shop.cart.pages.cart import prepare_payment
 from coopnode.shop.invoices.pages import render_document
-from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.orders import descriptions as order_descriptions
 from coopnode.shop.orders import order_file
 from coopnode.shop.orders.tables.orders import GUEST_SIDE
@@ -102,8 +101,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "remaining": int(left_in_cart) if re.fullmatch("[0-9]{1,3}", left_in_cart) else None,
                 "is_in_account": tx.table(BuyerAccountTable).has_checkout(checkout_id),
                 "retention_days": node.context.config.guest_retention_days,
-                "is_email_unconfirmed": tx.table(EmailSubscriptionTable).get_consent(checkout_id)
-                is EmailConsent.PENDING,
                 "errors": FormErrors.of(error_message),
             }
 

@@ -197,6 +197,15 @@ class PendingMessageView(schemas.PendingMessageSchema, frozen=True, kw_only=True
     """Whether the recipient has left the co-op, so that their node may never return."""
 
 
+class BuyerEmailStatus(Struct):
+    """Whether a guest hears by email of changes to their order."""
+
+    code: str
+    """One of sent, queued, waiting, failed, stopped, no_address, no_server and unknown."""
+    is_told: bool
+    description: Message
+
+
 class OrderView(Struct, kw_only=True):
     """An order in full, as its buyer or seller sees it. `member` is the other party."""
 
@@ -272,6 +281,8 @@ class OrderView(Struct, kw_only=True):
     withdrawals: list[WithdrawalView]
     dispute: str
     customer: CustomerDetails
+    email_status: BuyerEmailStatus | None = None
+    """Shown only to the seller."""
     history: list[OrderEventView]
     version: int
     """Increases with each change; see `SubmitOrderAction.expected_version`."""

@@ -26,13 +26,12 @@ from coopnode.protocol.orders.bodies import select_fields
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus, get_next_status
-from coopnode.shop.buyers.guests import email_consent, expiry
+from coopnode.shop.buyers.guests import expiry
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.models import validate_item_quantity
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
 from coopnode.shop.invoices.settings import load_taxing_terms
-from coopnode.shop.notifications.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.shop.orders import (
     automatic_texts,
     buyer_automation,
@@ -54,7 +53,7 @@ from coopnode.shop.orders.rpc_schemas import (
     ListCustomers,
     OrderView,
 )
-from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
+from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.payments.methods import choose_payment_method
 from coopnode.shop.taxes.decision import get_vat_territory
 from coopnode.shop.taxes.editing import parse_exemption
@@ -193,8 +192,7 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
                 mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.CORRECT_CUSTOMER.value}, private
             )
     if "email" in changed and (checkout_id := loading.find_own_checkout(tx, context, order)):
-        tx.table(EmailSubscriptionTable).delete(checkout_id)  # The consent was that of the old address.
-        email_consent.request_consent(tx, context, checkout_id, after.email, thread_id, GUEST_SIDE)
+        notifications.redirect_emails(tx, context, checkout_id, after.email)
     return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 

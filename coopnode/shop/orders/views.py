@@ -46,6 +46,7 @@ from coopnode.shop.orders import buyer_automation, descriptions, handlers, loadi
 from coopnode.shop.orders import rpc_schemas as schemas
 from coopnode.shop.orders.amendments import repricing
 from coopnode.shop.orders.amendments import views as amendment_views
+from coopnode.shop.orders.email_status import get_email_status
 from coopnode.shop.orders.schemas import QuoteSchema, ShipmentSchema, TaxSchema
 from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
 from coopnode.shop.orders.tax_exemptions import has_tax_added
@@ -97,6 +98,7 @@ def build_order_view(
     delivery_date, delivery_hours = delivery_days.get_delivery_day(order)
     provider = providers.find_order_provider(order) if side is OrderSide.SELLER else None
     deadline = expiry.get_expiry(mailbox.tx, mailbox.context, order) if side is OrderSide.SELLER else None
+    customer = loading.load_customer_details(mailbox.tx, order)
     return schemas.OrderView(
         id=thread_id.hex(),
         side=side.value,
@@ -154,7 +156,10 @@ def build_order_view(
         legal_texts=legal_texts.list_order_versions(order),
         withdrawals=withdrawals.list_withdrawals(mailbox.tx, order),
         dispute=_load_dispute(mailbox.tx, order),
-        customer=loading.load_customer_details(mailbox.tx, order),
+        customer=customer,
+        email_status=get_email_status(mailbox.tx, mailbox.context, order, customer.email)
+        if side is OrderSide.SELLER
+        else None,
         history=[build_event_view(mailbox.tx, event, order) for event in order.history],
         version=get_order_version(order),
         pending_messages=[

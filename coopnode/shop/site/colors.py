@@ -45,6 +45,12 @@ def build_theme_css(accent_color: int, banner_color: int | None = None) -> str:
     )
 
 
+def darken_for_text(color: int) -> str:
+    """Return a CSS shade of 0xRRGGBB that is readable on white, and on which white is readable."""
+    shade, _tint = _find_readable_shade(tuple(color.to_bytes(3)), _BLACK, LIGHT_BACKGROUND, 0.1)
+    return _to_hex(shade)
+
+
 def contrast_ratio(first: Rgb, second: Rgb) -> float:
     """Return the WCAG contrast ratio of two colors, from 1 to 21."""
     low, high = sorted((_relative_luminance(first), _relative_luminance(second)))

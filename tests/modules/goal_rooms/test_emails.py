@@ -23,6 +23,7 @@ from coopnode.shop.notifications import scheduler
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
 from tests.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment, create_guest_room
 from tests.shop.notifications.scheduling import let_scheduler_run
+from tests.support.buyer_browser import get_text
 from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 from tests.support.served_members import serve_member
@@ -81,13 +82,13 @@ async def test_member_is_notified_once_per_channel(
     assert [(message["kind"], message["event"], message["room"]) for message in bodies] == [
         ("room", event, room) for event in ("invited", "commented")
     ]
-    assert f"/admin/rooms/{room}" in smtp.received[0].get_content()
+    assert f"/admin/rooms/{room}" in get_text(smtp.received[0])
     for text in (*(message["text"] for message in bodies), *(message.as_string() for message in smtp.received)):
         assert not [word for word in SECRETS if word in text]
 
 
 def get_link(node: RunningNode, message: EmailMessage, purpose: str) -> str:
-    (path,) = re.findall(rf"{node.url}(/email/{purpose}/\S+)", message.get_content())
+    (path,) = re.findall(rf"{node.url}(/email/{purpose}/\S+)", get_text(message))
     return str(path)
 
 
@@ -111,7 +112,7 @@ async def test_guest_is_emailed_only_between_confirming_and_unsubscribing(
     async with running_notifier(room_coop, "bakery") as node:
         await wait_until(lambda: not due_notifications(room_coop, "bakery"))
         (request,) = list_emails_to_gil(smtp)
-        assert not [word for word in (token, "Energy", "Gil") if word in request.get_content()]
+        assert not [word for word in (token, "Energy", "Gil") if word in get_text(request)]
         code = get_link(node, request, "unsubscribe").rpartition("/")[2]
         assert (await node.request("POST", f"/email/confirm/{code}")).status == 404, "mail providers see this code"
         assert (await node.request("POST", get_link(node, request, "confirm"))).headers["Location"] == f"/room/{token}"
@@ -120,7 +121,7 @@ async def test_guest_is_emailed_only_between_confirming_and_unsubscribing(
         await wait_until(lambda: not due_notifications(room_coop, "bakery"))
         _, update = list_emails_to_gil(smtp)
         assert update["Subject"] == "There is a new message in a goal room."
-        assert f"{node.url}/room/{token}" in update.get_content()
+        assert f"{node.url}/room/{token}" in get_text(update)
         path = get_link(node, update, "unsubscribe")
         assert dict(update.raw_items())["List-Unsubscribe"] == f"<{node.url}{path}>", "neither folded nor encoded"
         assert update["List-Unsubscribe-Post"] == "List-Unsubscribe=One-Click"

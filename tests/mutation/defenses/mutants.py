@@ -1389,7 +1389,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/shop/notifications/order_confirmation.py",
+        "coopnode/shop/notifications/order_emails.py",
         (
             " if item.title != item.sku)",
             ")",

@@ -8,7 +8,7 @@ from coopnode.shop.buyers.guests.rpc_schemas import EraseGuestData
 from coopnode.shop.buyers.tables.buyer_users import BuyerUserTable
 from tests.shop.buyers.account_shop import GIL, buy_flour, coop, shop
 from tests.shop.orders.guest_orders import run_retention
-from tests.support.buyer_browser import BuyerBrowser, find_path, get_text, take_emails
+from tests.support.buyer_browser import BuyerBrowser, find_path, take_emails
 from tests.support.guest_browser import hidden_fields, input_elements
 from tests.support.html_pages import parse_page
 from tests.support.web_harness import LocalCoop, RunningNode, running_node
@@ -126,8 +126,7 @@ async def test_only_the_accounts_own_address_needs_no_confirmation(shop: Running
     assert await list_order_paths(gil) == [path]
     await buy_flour(gil, EVE)
     (email,) = await take_emails(shop)
-    assert "/order/" not in get_text(email)
-    assert find_path(email, "/email/confirm/")
+    assert "Block my address" in (await gil.page(find_path(email, "/email/unsubscribe/"))).text
 
 
 async def test_choice_for_a_list_line_is_remembered_for_one_account(shop: RunningNode) -> None:

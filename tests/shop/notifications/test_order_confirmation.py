@@ -21,7 +21,7 @@ async def test_confirmation_has_contents_payment_and_the_terms_in_force(shop: Ru
     path = await order_by_parcel(gil)
     await shop.node.execute(SetLegalText("terms", "en", "Terms of February."))
     (email,) = await take_emails(shop)
-    assert (email["To"], email["Subject"]) == (GIL, "Order confirmation from North")
+    assert (email["To"], email["Subject"]) == (GIL, "Order confirmation from The Mill")
     for expected in (
         "Your contract partner: The Mill",
         "2 kg Wheat flour, 1 kg: €3.20",
@@ -46,7 +46,7 @@ async def test_confirmation_has_contents_payment_and_the_terms_in_force(shop: Ru
     assert "Mill Lane 9" in (await gil.page("/account/addresses")).text, "the first address is saved"
 
 
-async def test_unconfirmed_address_gets_one_email_without_the_guests_text(coop: LocalCoop, shop: RunningNode) -> None:
+async def test_unconfirmed_address_gets_email_without_the_guests_text(coop: LocalCoop, shop: RunningNode) -> None:
     guest = BuyerBrowser(shop)
     members = await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2), (members[CORNER], "tin", 6))
@@ -57,13 +57,19 @@ async def test_unconfirmed_address_gets_one_email_without_the_guests_text(coop: 
     (email,) = await take_emails(shop)
     text = get_text(email)
     assert "Total: €3.20" in text
-    assert "The seller has not confirmed this order yet.\n\n6 × Peeled tomatoes" in text
+    assert "The seller has not confirmed this order yet.\n6 × Peeled tomatoes" in text
     assert "evil.example" not in text
-    assert path not in text
+    assert path in text
+    await seller_action(shop, "cancel", reason="The mill is flooded.")
+    (email,) = await take_emails(shop)
+    assert email["Subject"].endswith("was canceled.")
+    assert "> The mill is flooded." in get_text(email)
+    assert "evil.example" not in email.as_string()
+    await guest.post(find_path(email, "/email/unsubscribe/") + "?only=order", {})
     await seller_action(shop, "comment", text="Hello")
     assert await take_emails(shop) == []
-    assert (await guest.post(find_path(email, "/email/confirm/"), {})).headers["Location"] == path
-    assert await take_emails(shop) == [], "the first email was the confirmation"
+    await buy_flour(guest, GIL)
+    assert len(await take_emails(shop)) == 1, "only that order's emails have stopped"
 
 
 async def test_unknown_sku_is_not_repeated_to_an_unconfirmed_address(coop: LocalCoop, shop: RunningNode) -> None:
@@ -75,15 +81,12 @@ async def test_unknown_sku_is_not_repeated_to_an_unconfirmed_address(coop: Local
     assert "evil.example" not in get_text(email)
 
 
-async def test_order_accepted_after_the_first_email_is_confirmed_on_opt_in(coop: LocalCoop, shop: RunningNode) -> None:
+async def test_order_accepted_after_the_first_email_is_confirmed(coop: LocalCoop, shop: RunningNode) -> None:
     await shop.node.execute(SetGuestLimits(stock_percent=0))
     guest = BuyerBrowser(shop)
     await buy_flour(guest, GIL)
     coop.clock.ahead_ms += 60_000
     (first,) = await take_emails(shop)
-    assert first["Subject"] == "Your order at North"
+    assert first["Subject"] == "Your order at The Mill"
     await seller_action(shop, "accept")
-    link = find_path(first, "/email/confirm/")
-    for _ in range(2):
-        await guest.post(link, {})
-    assert [email["Subject"] for email in await take_emails(shop)] == ["Order confirmation from North"]
+    assert [email["Subject"] for email in await take_emails(shop)] == ["Order confirmation from The Mill"]

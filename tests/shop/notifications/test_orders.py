@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import re
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
@@ -17,14 +16,19 @@ from coopnode.common import config
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
 from coopnode.common.smtp_server import SmtpServer
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.cart import checkout
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.notifications import scheduler
 from coopnode.shop.notifications.channels import send_test_notification
 from coopnode.shop.notifications.rpc_schemas import ChannelTestResult
 from coopnode.shop.orders.buyer_automation import PriceLimit
+from coopnode.shop.orders.operations import load_order_view
 from tests.shop.notifications.scheduling import let_scheduler_run
 from tests.support import order_environment
+from tests.support.buyer_browser import get_text
+from tests.support.jobs import run_due_jobs
 from tests.support.order_environment import OrderEnvironment
 from tests.support.served_members import serve_member
 from tests.support.smtp import PASSWORD, FakeSmtpServer, mail_settings, smtp
@@ -72,10 +76,11 @@ async def test_seller_is_notified_once_per_channel(
     email_message = smtp.received[0]
     assert (body["kind"], body["event"], body["order"], body["number"]) == ("order", "place_order", order, "2027-00001")
     assert (email_message["Subject"], email_message["To"]) == ("You have a new order: 2027-00001.", "anna@mill.example")
-    assert f"/admin/orders/{order}" in email_message.get_content()
+    assert f"/admin/orders/{order}" in get_text(email_message)
     assert smtp.logins == [PASSWORD.encode()]
-    for text in (str(body), email_message.as_string()):
-        assert not [word for word in ("Clara", "Muster", "Flour", "Mill Lane", "bert") if word in text]
+    assert not [word for word in ("Clara", "Muster", "Flour", "Mill Lane", "bert") if word in str(body)]
+    assert not [word for word in ("Clara", "Muster", "Mill Lane") if word in email_message.as_string()]
+    assert all(word in get_text(email_message) for word in ("Flour", "Total: €", "parcel"))
 
 
 @pytest.mark.parametrize("turns", range(6))
@@ -146,33 +151,65 @@ async def test_operator_can_send_test_notifications(market: OrderEnvironment, sm
     assert subject == "anna: this is a test. You will be notified of votes and orders this way."
 
 
-async def test_guest_gets_localized_updates_after_opting_in(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
-    configure(market, "bert", **mail_settings(smtp))
+def order_at_berts(market: OrderEnvironment) -> str:
+    """Order from Anna as a guest of Bert's site, and return the order's ID."""
     share = SellerOrderDraft(market.net["anna"].member_id, (("salt", 1),), PriceLimit(10_000, "EUR"))
     customer = {"name": "Dora", "email": "dora@example.org"}
     where = {"language": "de-CH"}
     market.post.execute(
         "bert", checkout.check_out, access_token="28-signs", drafts=[share], customer=customer, destination=where
     )
+    return str(market.list_orders("anna")["orders"][0]["id"])
+
+
+def get_email_status(market: OrderEnvironment, order: str) -> str:
+    market.net.clock.tick(minutes=61)  # past every backoff
+    market.post.execute("bert", lambda *_: None)  # delivers what Bert's node has queued
+    view = market.post.execute(
+        "anna", lambda tx, context: load_order_view(MessageBox(tx, context), bytes.fromhex(order), OrderSide.SELLER)
+    )
+    return str(view.email_status.code)
+
+
+async def test_guest_of_another_site_is_told_until_they_stop_it(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
+    configure(market, "bert", **mail_settings(smtp))
+    order = order_at_berts(market)
     assert market.list_orders("bert", side="buyer")["total"] == 0, "guest orders are not listed as the member's"
-    async with running_notifier(market, "bert") as node:
-        await wait_until(lambda: len(smtp.received) == 1)
-        await let_scheduler_run(node)
-        (opt_in,) = smtp.received
-        assert "28-signs" not in opt_in.get_content(), "the address is unconfirmed, so a stranger may read this"
-        (confirm_path,) = re.findall(rf"{node.url}(/email/confirm/\S+)", opt_in.get_content())
-        assert (await node.get(confirm_path)).status == 200
-        await let_scheduler_run(node)
-        assert len(smtp.received) == 1, "a GET by a link scanner must not confirm"
-        assert (await node.request("POST", f"{confirm_path[:-4]}AAAA")).status == 404
-        assert (await node.request("POST", confirm_path)).headers["Location"] == "/order/28-signs"
-        market.send_event("anna", market.list_orders("anna")["orders"][0]["id"], "comment", text="Hello")
-        await wait_until(lambda: len(smtp.received) == 2)
-        url = node.url
-    email_message = smtp.received[1]
-    assert email_message["To"] == "dora@example.org"
-    assert f"{url}/order/28-signs" in email_message.get_content()
-    assert "Bestellung" in email_message["Subject"]
+    market.send_event("anna", order, "comment", text="Hello <b>")
+    async with serve_member(market.net, "bert") as node:
+        await run_due_jobs(node.node.jobs)
+        _confirmation, update = smtp.received
+        assert update["To"] == "dora@example.org"
+        assert "Bestellung" in update["Subject"]
+        assert f"{node.url}/order/28-signs" in get_text(update)
+        assert "> Hello <b>" in get_text(update)
+        assert "Hello &lt;b&gt;" in (update.get_body(("html",)) or update).get_content()
+        stop_path = update["List-Unsubscribe"].strip("<>").removeprefix(node.url)
+        assert (await node.get(stop_path)).status == 200
+    assert get_email_status(market, order) == "sent", "a GET by a link scanner stops nothing"
+    async with serve_member(market.net, "bert") as node:
+        assert (await node.request("POST", stop_path, data={"List-Unsubscribe": "One-Click"})).status == 200
+    assert get_email_status(market, order) == "stopped"
+    market.send_event("anna", order, "cancel")
+    async with serve_member(market.net, "bert") as node:
+        await run_due_jobs(node.node.jobs)
+    assert len(smtp.received) == 2
+
+
+def test_seller_sees_that_the_other_site_has_no_mail_server(market: OrderEnvironment) -> None:
+    assert get_email_status(market, order_at_berts(market)) == "stopped"
+
+
+async def test_seller_sees_a_long_refusal_that_loses_nothing(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
+    smtp.replies = ["451 later"]
+    configure(market, "bert", **mail_settings(smtp))
+    order = order_at_berts(market)
+    market.net["bert"].context.write(lambda tx: tx.connection.execute("UPDATE jobs SET attempts = 200").rowcount)
+    for expected in ("stopped", "sent"):
+        async with serve_member(market.net, "bert") as node:
+            await run_due_jobs(node.node.jobs)
+        assert get_email_status(market, order) == expected
+    assert len(smtp.received) == 1
 
 
 @pytest.mark.parametrize(

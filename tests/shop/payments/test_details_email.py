@@ -10,7 +10,8 @@ import pytest
 
 from coopnode.shop.buyers.guests.emails import EMAIL_JOB
 from coopnode.shop.cart import checkout
-from coopnode.shop.notifications.order_confirmation import build_confirmation
+from coopnode.shop.notifications.content import render_text
+from coopnode.shop.notifications.order_emails import build_confirmation
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from tests.support.notifications import take_due_emails
@@ -48,8 +49,8 @@ def buy(
     env.post.execute(site, lambda tx, context: checkout.check_out(tx, context, token, [draft], customer, {}))
     rows = context.database.read(checkout.list_checkout_orders, token)
     return rows[0].thread_id.hex(), context.database.read(
-        lambda tx: build_confirmation(tx, context, rows, is_verified=False)
-    ).text
+        lambda tx: render_text(build_confirmation(tx, context, rows, "", is_verified=False).content)
+    )
 
 
 def take_texts(env: OrderEnvironment) -> list[str]:

@@ -103,14 +103,14 @@ async def test_operator_sees_retries_and_discards_failed_jobs(shop: RunningNode,
 async def test_orders_in_a_buyers_name_lose_no_confirmation(
     shop: RunningNode, smtp: FakeSmtpServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for _ in range(4):
+    for _ in range(9):
         await check_out(shop, "gil@example.org")
-    assert len(await list_recipients(shop, smtp)) == 3
+    assert len(await list_recipients(shop, smtp)) == 8
     await check_out(shop, "gil@example.org", "198.51.100.2")
-    assert len(await list_recipients(shop, smtp)) == 4
+    assert len(await list_recipients(shop, smtp)) == 9
     tomorrow_ms = shop.node.context.env.now_ms() + 25 * 3_600_000
     monkeypatch.setattr(type(shop.node.context.env), "now_ms", lambda _: tomorrow_ms)
-    assert len(await list_recipients(shop, smtp)) == 5
+    assert len(await list_recipients(shop, smtp)) == 10
 
 
 async def test_erasing_a_customer_erases_their_unsent_email(shop: RunningNode, smtp: FakeSmtpServer) -> None:

@@ -1,8 +1,7 @@
-"""Double opt-in and unsubscribing for all email to guests.
+"""Unsubscribing from all email to guests, and double opt-in for goal rooms and reports.
 
-Anyone can type any address, so a guest's address gets one request for consent, without the guest's text, and nothing
-else until its owner confirms, except sign-in links and emails about a withdrawal. A *subscription* covers one
-checkout, one report, or one guest in one goal room. Its state is enforced when an email is sent.
+A *subscription* covers one checkout, one report, or one guest in one goal room. Its state is enforced when an email is
+sent. Email about an order needs no consent; `email_quotas` limits its abuse.
 """
 
 from __future__ import annotations
@@ -21,7 +20,6 @@ from coopnode.shop.buyers.guests import email_quotas
 from coopnode.shop.buyers.guests.email_quotas import KEY_BYTES, EmailPurpose
 from coopnode.shop.notifications.tables.email_subscriptions import EmailConsent, EmailSubscriptionTable
 from coopnode.shop.notifications.tables.notifications import DeliveryChannel, NotificationTable
-from coopnode.shop.orders.tables.orders import GUEST_SIDE
 
 CONSENT_REQUEST_EVENT = "email_opt_in"
 """The kind of notification that asks for consent."""
@@ -57,17 +55,13 @@ def request_consent(
     """Queue the request for consent as a notification under *thread_id* and *scope*.
 
     Does nothing if this node sends no email, or if the address is empty, blocked or was asked too often. Raises
-    EmailQuotaError. An order's request is also its confirmation, so it waits for the quotas instead.
+    EmailQuotaError.
     """
     if not context.config.smtp_server or not address:
         return
     address_key = email_quotas.hash_address(context, address)
     sender = email_quotas.identify_client(context)
-    if scope == GUEST_SIDE:
-        is_allowed = not tx.table(EmailSubscriptionTable).is_blocked(address_key, context.env.now_ms())
-    else:
-        is_allowed = email_quotas.reserve(tx, context, EmailPurpose.UPDATES, address, sender)
-    if is_allowed:
+    if email_quotas.reserve(tx, context, EmailPurpose.UPDATES, address, sender):
         tx.table(EmailSubscriptionTable).add(subscription_id, address_key, EmailConsent.PENDING)
         channels = frozenset({DeliveryChannel.EMAIL})
         tx.table(NotificationTable).add(thread_id, scope, CONSENT_REQUEST_EVENT, context.env.now_ms(), channels, sender)

@@ -35,6 +35,7 @@ class EmailPurpose(StrEnum):
     """Why an unconfirmed address is emailed."""
 
     ORDER = "order"
+    ORDER_UPDATE = "order_update"
     PAYMENT = "payment"
     """Payment details for an order that was placed on another member's site."""
     BILLING = "billing"
@@ -56,8 +57,10 @@ class EmailQuota(NamedTuple):
 
 
 QUOTAS = {
-    EmailPurpose.ORDER: EmailQuota(Quota(12, 3), Quota(4_000, 200)),  # what guests and accounts can check out together
-    # The sender of these two is a member, through whom all of a shop's orders may come.
+    EmailPurpose.ORDER: EmailQuota(Quota(32, 8), Quota(4_000, 200)),  # what guests and accounts can check out together
+    # The sender of these three is a member: the seller, or the site through which all of a shop's orders may come.
+    # Updates wait for their confirmation, so the orders that strangers can place in a day do not use these up.
+    EmailPurpose.ORDER_UPDATE: EmailQuota(Quota(600, 150), Quota(40_000, 10_000)),
     EmailPurpose.PAYMENT: EmailQuota(Quota(12, 5), Quota(3_000, 1_000)),
     EmailPurpose.BILLING: EmailQuota(Quota(200, 40), Quota(3_000, 1_000)),
     EmailPurpose.WITHDRAWAL: EmailQuota(Quota(28, 7), Quota(120, 20)),

@@ -53,9 +53,7 @@ class SetGuestLimits(RpcRequest[GuestSettingsView], tag="guest.set"):
     stock_percent: Annotated[
         int | None, Option("Share of a product's stock or a day's places that unpaid orders may hold.")
     ] = None
-    confirmed_percent: Annotated[
-        int | None, Option("The same, for buyers who confirmed their address on your site.")
-    ] = None
+    confirmed_percent: Annotated[int | None, Option("The same, for buyers who are signed in on your site.")] = None
     payment_days: Annotated[
         int | None, Option("Days after the due date until an order not paid in advance expires.")
     ] = None

@@ -16,7 +16,7 @@ class EmailConsent(IntEnum):
 
     NONE = 0
     PENDING = 1
-    """The guest was asked for consent. Nothing else is sent until they confirm."""
+    """The address is unconfirmed. It gets email about an order, within quotas, but none about a room or report."""
     CONFIRMED = 2
     WITHDRAWN = 3
     """The guest confirmed the address and later unsubscribed."""
@@ -33,6 +33,15 @@ class EmailSubscriptionTable(FeatureTable):
         """Return the state of a subscription; `NONE` if there is none."""
         sql = "SELECT consent FROM email_subscriptions WHERE id = ?"
         return self._get(EmailConsent, sql, (subscription_id,)) or EmailConsent.NONE
+
+    def is_active(self, checkout_id: bytes | None) -> bool:
+        """Return whether a checkout's guest is emailed, which needs no confirmation."""
+        return self.get_consent(checkout_id) in (EmailConsent.PENDING, EmailConsent.CONFIRMED)
+
+    def list_unconfirmed(self, address_key: str) -> list[bytes]:
+        """Return the IDs of the subscriptions that blocking an address would end."""
+        sql = "SELECT id FROM email_subscriptions WHERE address_key = ? AND consent = ?"
+        return [subscription_id for (subscription_id,) in self._execute(sql, (address_key, EmailConsent.PENDING))]
 
     def has_address(self, subscription_id: bytes, address_key: str) -> bool:
         """Return whether a subscription exists and is for this address."""

@@ -12,7 +12,7 @@ from enum import StrEnum
 import msgspec
 
 from coopnode.node.storage.feature_table import FeatureTable
-from coopnode.node.storage.tables.jobs import JobRow, JobStatus
+from coopnode.node.storage.tables.jobs import JobRow
 
 
 class DeliveryChannel(StrEnum):
@@ -40,6 +40,8 @@ class NotificationRow(msgspec.Struct, frozen=True):
     at_ms: int
     sender: str = ""
     """For an email to an unconfirmed address, whose quota it counts toward."""
+    event_id: str = ""
+    """The ID of the order event's message, in hex."""
 
 
 def decode_notification(job: JobRow) -> NotificationRow:
@@ -58,6 +60,8 @@ class NotificationTable(FeatureTable):
         at_ms: int,
         channels: frozenset[DeliveryChannel],
         sender: str = "",
+        *,
+        event_id: str = "",
     ) -> None:
         """Queue a notification of an order event for delivery through the given channels."""
         if not channels:
@@ -66,7 +70,7 @@ class NotificationTable(FeatureTable):
         number = self._execute(sql, (thread_id, side, event_kind, at_ms)).lastrowid or 0
         if DeliveryChannel.WEB not in channels:
             self._execute("DELETE FROM notifications WHERE id = ?", (number,))
-        payload = msgspec.json.encode(NotificationRow(number, thread_id, side, event_kind, at_ms, sender))
+        payload = msgspec.json.encode(NotificationRow(number, thread_id, side, event_kind, at_ms, sender, event_id))
         # New orders and buyers have their own workers, so that a backlog of other notifications cannot delay them.
         if event_kind == "place_order":
             destination = "new orders"
@@ -85,10 +89,9 @@ class NotificationTable(FeatureTable):
             (thread_id, side, event_kind),
         )
 
-    def has_unsent_email(self, thread_id: bytes, side: str, event_kind: str) -> bool:
-        """Return whether an email of this kind is queued for the order."""
-        jobs = self._list_jobs(thread_id, side, event_kind)
-        return any(job.kind == DeliveryChannel.EMAIL and job.status is JobStatus.PENDING for job in jobs)
+    def list_unsent_emails(self, thread_id: bytes, side: str, event_kind: str = "") -> list[JobRow]:
+        """Return the jobs of an order's emails that are queued or have failed, newest first."""
+        return [job for job in self._list_jobs(thread_id, side, event_kind) if job.kind == DeliveryChannel.EMAIL]
 
     def mark_seen(self, thread_id: bytes, side: str) -> int:
         """Mark an order's notifications as seen, and return how many were unseen."""

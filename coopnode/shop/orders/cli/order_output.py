@@ -74,6 +74,8 @@ def print_order(view: rpc_schemas.OrderView) -> None:
     _print_amounts(view)
     _print_payment(view)
     output.print_lines(view.warnings)
+    if view.email_status and not view.email_status.is_told:
+        output.print_lines([view.email_status.description])
     if view.pending_amendment:
         output.print_line("\nThis change is waiting for the buyer's consent:")
         print_amendment(view.pending_amendment)

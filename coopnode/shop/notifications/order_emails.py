@@ -1,0 +1,302 @@
+"""What the emails about an order say: the confirmation, and an update for each event.
+
+Consumers must receive the confirmation and the seller's terms on a durable medium (Directive 2011/83/EU, article 8(7)).
+Anyone may have typed a guest's address, so it gets only what the sellers wrote, never the buyer's name or address.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+from msgspec import Struct
+
+from coopnode.common import i18n, units
+from coopnode.common.errors import NotFoundError
+from coopnode.common.i18n import _, translate_message
+from coopnode.common.money import format_money, format_number
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.legal_texts import LegalTextKind
+from coopnode.protocol.decimals import Quantity
+from coopnode.protocol.orders.events import KINDS_WITHOUT_ADDRESS, OrderEventKind, ShipmentStatus
+from coopnode.protocol.orders.models import OrderEvent
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.legal import texts as legal_texts
+from coopnode.shop.notifications.channels import EmailAttachment
+from coopnode.shop.notifications.content import EmailContent, EmailLink, EmailRow, EmailSection, format_row
+from coopnode.shop.notifications.tables.notifications import NotificationRow
+from coopnode.shop.orders import operations as order_operations
+from coopnode.shop.orders import views as order_views
+from coopnode.shop.orders.addresses import format_locality
+from coopnode.shop.orders.descriptions import get_next_action_label, get_status_label
+from coopnode.shop.orders.notifications import get_order_side
+from coopnode.shop.orders.rpc_schemas import OrderView
+from coopnode.shop.orders.schemas import AmendmentSchema, PostalAddress
+from coopnode.shop.orders.tables.orders import OrderRow
+from coopnode.shop.payments import views as payment_views
+from coopnode.shop.taxes.filters import describe_included_tax
+
+_ATTACHED_KINDS = (LegalTextKind.TERMS, LegalTextKind.WITHDRAWAL, LegalTextKind.IMPRINT)
+_FAILED_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
+_UNACCEPTED_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED, *_FAILED_STATUSES)
+
+
+class OrderEmail(Struct, frozen=True):
+    """An email about one order or checkout."""
+
+    subject: str
+    content: EmailContent
+    attachments: tuple[EmailAttachment, ...] = ()
+
+
+def build_confirmation(
+    tx: Transaction, context: NodeContext, rows: Sequence[OrderRow], page_url: str, *, is_verified: bool
+) -> OrderEmail:
+    """Describe a guest's orders in the current locale. The shipping address is included only if *is_verified*."""
+    orders = [_load_view(tx, context, row) for row in rows]
+    placed = format_row(_("Order date"), i18n.format_datetime(rows[0].created_at_ms))
+    sections = [EmailSection(lines=[placed], button=EmailLink(_("View your order"), page_url) if page_url else None)]
+    attachments: list[EmailAttachment] = []
+    for order in orders:
+        sections.append(_build_summary(order, _describe_acceptance(order), _get_seller_text(order)))
+        sections += _iter_arrangements(order, shows_address=is_verified)
+        files = [] if order.status in _FAILED_STATUSES else list(_load_legal_texts(tx, context, order))
+        sections.append(_build_seller_section(tx, context, order))
+        if files:
+            sections.append(EmailSection(lines=[_("Attached for your records:"), *(file.name for file in files)]))
+        attachments += files
+    name = orders[0].member_name if len(orders) == 1 else context.require_state().name
+    if all(order.status not in _UNACCEPTED_STATUSES for order in orders):
+        subject = _("Order confirmation from {name}", name=name)
+        title = _("Thank you for your order!")
+    else:
+        subject = _("Your order at {name}", name=name)
+        title = subject
+    return OrderEmail(subject, EmailContent(title, sections), tuple(dict.fromkeys(attachments)))
+
+
+def build_update(
+    tx: Transaction, context: NodeContext, row: OrderRow, notice: NotificationRow, summary: str, page_url: str
+) -> OrderEmail:
+    """Describe an event to the other side: what happened, what to do, and the order as it is now."""
+    order = _load_view(tx, context, row)
+    state = order_operations.load_order(tx, row.thread_id)
+    title = summary
+    sections = []
+    for event, view in zip(state.history, order.history, strict=True):
+        if view.message_id == notice.event_id:
+            title = _get_specific_title(order, event) or summary
+            description = "" if event.kind is OrderEventKind.COMMENT else view.description
+            sections.append(EmailSection(lines=[description, *_describe_shipment(event)], quote=view.text))
+    if order.pending_amendment is not None:
+        sections.append(_build_proposal(order.pending_amendment, order.currency))
+    if order.side == OrderSide.SELLER:
+        button = EmailLink(get_next_action_label(order.next_action) or _("View order"), page_url)
+        sections.append(EmailSection(button=button))
+    elif page_url:
+        sections.append(_build_next_step(order, notice.event_kind, page_url))
+    sections += [_build_summary(order), *_iter_arrangements(order, shows_address=False)]
+    return OrderEmail(title, EmailContent(title, sections))
+
+
+def _load_view(tx: Transaction, context: NodeContext, row: OrderRow) -> OrderView:
+    state = order_operations.load_order(tx, row.thread_id)
+    side = get_order_side(row.side)
+    return order_views.build_order_view(MessageBox(tx, context), row.thread_id, state, side, CatalogReader(tx, context))
+
+
+def _get_specific_title(order: OrderView, event: OrderEvent) -> str:
+    """Return a title for the events of a seller whose kind alone does not say what happened, or else ""."""
+    if event.side is not OrderSide.SELLER or order.is_expired or not order.number:
+        return ""
+    if event.kind is OrderEventKind.CANCEL and order.status == OrderStatus.CANCELED:
+        return _("Your order {number} was canceled.", number=order.number)
+    if event.kind is not OrderEventKind.SHIPMENT or len(order.shipments) > 1 or order.status == OrderStatus.ACCEPTED:
+        return ""
+    titles = {
+        ShipmentStatus.READY: _("Your order {number} is ready for pickup.", number=order.number),
+        ShipmentStatus.SHIPPED: _("Your order {number} is on its way.", number=order.number),
+        ShipmentStatus.DELIVERED: _("Your order {number} was delivered.", number=order.number),
+    }
+    return "" if order.collector else titles[ShipmentStatus(event.body["status"])]
+
+
+def _describe_shipment(event: OrderEvent) -> Iterator[str]:
+    if event.kind is OrderEventKind.SHIPMENT:
+        body = event.body
+        rows = {
+            _("Carrier"): body.get("carrier"),
+            _("Tracking"): body.get("tracking_number"),
+            _("Location"): body.get("location"),
+        }
+        yield from (format_row(label, value) for label, value in rows.items() if value)
+
+
+def _build_next_step(order: OrderView, event_kind: str, page_url: str) -> EmailSection:
+    label = _("View your order")
+    if order.next_action in (OrderEventKind.ACCEPT_AMENDMENT, OrderEventKind.PLACE_ORDER):
+        advice = _("The seller is waiting for your answer.")
+        label = get_next_action_label(order.next_action)
+    elif event_kind == OrderEventKind.COMMENT:
+        advice = _("You can reply on your order page.")
+    elif order.balance_due and order.balance_due.minor < 0:
+        advice = _(
+            "The seller owes you a refund of {price}.", price=format_money(-order.balance_due.minor, order.currency)
+        )
+    elif order.status in _FAILED_STATUSES:
+        advice = _describe_acceptance(order)
+    elif order.is_awaiting_payment or event_kind == OrderEventKind.PAYMENT_REMINDER:
+        advice = _("Please pay as described below.")
+    elif order.display_status == "ready" and not order.collector:
+        advice = _("Give your order number when you pick it up.")
+    else:
+        advice = _("If something is not right, tell the seller on your order page.")
+    return EmailSection(lines=[advice], button=EmailLink(label, page_url))
+
+
+def _build_proposal(amendment: AmendmentSchema, currency: str) -> EmailSection:
+    items = [
+        EmailRow(
+            _format_item(line.quantity, line.unit, line.title),
+            format_money(line.amount.after.minor, currency),
+            _describe_difference(line.previous_quantity, line.quantity),
+        )
+        for line in amendment.lines
+    ]
+    total = EmailRow(_("New total"), format_money(amendment.total.after.minor, currency), is_total=True)
+    return EmailSection(_("Proposed change"), items=items, totals=[total])
+
+
+def _describe_acceptance(order: OrderView) -> str:
+    if order.status in _FAILED_STATUSES:
+        return _("Nothing will be shipped and there is nothing to pay.")
+    if order.status == OrderStatus.QUOTED:
+        return _("This order is not placed yet. Review it on your order page.")
+    if order.status in _UNACCEPTED_STATUSES:
+        return _("The seller has not confirmed this order yet.")
+    return _("The seller has confirmed this order.")
+
+
+def _get_seller_text(order: OrderView) -> str:
+    """Return what the seller wrote with their latest answer to a checkout."""
+    answers = (OrderEventKind.QUOTE, OrderEventKind.ACCEPT, OrderEventKind.REJECT)
+    texts = [event.text for event in order.history if event.action in answers and not event.rejection_reason]
+    return texts[-1] if texts else ""
+
+
+def _build_seller_section(tx: Transaction, context: NodeContext, order: OrderView) -> EmailSection:
+    profile = SellerTerms(tx, context, bytes.fromhex(order.member)).get_profile()
+    address = ", ".join(profile.get("address", "").splitlines())
+    contact = ", ".join(profile[name] for name in ("email", "phone") if name in profile)
+    return EmailSection(_("Seller"), [_("Your contract partner: {name}", name=order.member_name), address, contact])
+
+
+def _build_summary(order: OrderView, remark: str = "", quote: str = "") -> EmailSection:
+    """Return the goods and the total, under the same two statuses that the order's page shows."""
+    heading = _("Order {number}", number=order.number) if order.number else _("Order")
+    if order.side == OrderSide.BUYER or not order.for_guest:
+        heading += f" · {order.member_name}"
+    payment = order.payment.status and payment_views.get_payment_status_label(order.payment.status)
+    status = format_row(_("Status"), ", ".join(filter(None, (get_status_label(order.display_status), payment))))
+    if not order.lines or order.total is None or order.status in _FAILED_STATUSES:
+        # The title of an unknown product is its SKU, which is the buyer's text.
+        known_items = (item for item in order.requested_items if item.title != item.sku)
+        items = [EmailRow(_format_item(item.quantity, "", item.title)) for item in known_items]
+        return EmailSection(heading, [status, remark], quote, items)
+    totals = list(_iter_totals(order, order.total.minor))
+    return EmailSection(heading, [status, remark], quote, list(_iter_items(order)), totals)
+
+
+def _iter_items(order: OrderView) -> Iterator[EmailRow]:
+    for line in order.lines:
+        if line.quantity or line.ordered:
+            amount = format_money(line.amount.minor, order.currency)
+            yield EmailRow(
+                _format_item(line.quantity, line.unit, line.title),
+                amount if line.tax_included else f"{amount} {_('plus tax')}",
+                _describe_difference(line.ordered, line.quantity),
+            )
+
+
+def _format_item(quantity: Quantity, unit: str, title: str) -> str:
+    symbol = (unit and units.get_unit_symbol(unit)) or "×"
+    return f"{format_number(quantity)} {symbol} {title}"
+
+
+def _describe_difference(before: Quantity, after: Quantity) -> str:
+    return _("instead of {quantity}", quantity=format_number(before)) if before and before != after else ""
+
+
+def _iter_totals(order: OrderView, total_minor: int) -> Iterator[EmailRow]:
+    for discount in order.discounts:
+        yield EmailRow(discount.reason or _("Discount"), format_money(discount.amount.minor, order.currency))
+    if (method := order.shipping_method) is not None and method.kind != "none":
+        name = _("Pickup") if method.kind == "pickup" else method.name
+        if order.collector:
+            name = _("Delivered by {name}", name=order.collector_name)
+        elif method.days:
+            name += ", " + i18n.ngettext("{number} day", "{number} days", method.days[1])
+        yield EmailRow(name, format_money(method.fee.minor, order.currency))
+    yield EmailRow(_("Total"), format_money(total_minor, order.currency), is_total=True)
+    for tax in order.taxes:
+        yield EmailRow(describe_included_tax(tax), format_money(tax.tax.minor, order.currency))
+
+
+def _iter_arrangements(order: OrderView, *, shows_address: bool) -> Iterator[EmailSection]:
+    """Yield when and where the goods are handed over, and how they are paid."""
+    if order.status in _FAILED_STATUSES:
+        return
+    if (method := order.shipping_method) is not None:
+        is_pickup = method.kind == "pickup"
+        lines = method.location.splitlines()
+        if order.delivery_date:
+            day = ", ".join(filter(None, (i18n.format_day(order.delivery_date), order.delivery_hours)))
+            lines.insert(0, format_row(_("Pickup day") if is_pickup else _("Delivery day"), day))
+        if shows_address and method.kind not in KINDS_WITHOUT_ADDRESS:
+            lines += _describe_address(order.customer.shipping_address)
+        if lines:
+            yield EmailSection(_("Pickup") if is_pickup else _("Delivery"), lines)
+    if lines := list(_describe_payment(order)):
+        yield EmailSection(_("Payment"), lines)
+
+
+def _describe_payment(order: OrderView) -> Iterator[str]:
+    payment = order.payment
+    method = order.payment.method
+    if method is not None:
+        description = payment_views.describe_payment_method(method.name, method.kind, method.due_days)
+        yield format_row(_("Payment method"), description)
+        yield method.text
+    if payment.amount_due is None or order.side == OrderSide.SELLER:
+        return
+    due = _("Amount due: {price}", price=format_money(payment.amount_due.minor, payment.amount_due.currency))
+    yield f"{due}, {_('by {day}', day=i18n.format_date(payment.due_ms))}" if payment.due_ms else due
+    if payment.url or payment.link_status:
+        yield _("You can pay online on your order page.")
+    elif payment_views.has_payee_details(payment):
+        yield from payment_views.describe_transfer(payment)
+    yield payment_views.describe_verification(payment, order.customer.email)
+
+
+def _describe_address(address: PostalAddress | None) -> Iterator[str]:
+    if address is not None:
+        yield from (_("Shipping address"), address.name, *address.street.splitlines())
+        yield from format_locality(address)
+        yield address.country and i18n.get_country_name(address.country)
+
+
+def _load_legal_texts(tx: Transaction, context: NodeContext, order: OrderView) -> Iterator[EmailAttachment]:
+    """Yield the versions of the seller's texts that the order names."""
+    seller = re.sub(r"[^\w&'.-]+", " ", order.member_name).strip()
+    headings = {**legal_texts.HEADINGS, **legal_texts.get_headings(tx, context, bytes.fromhex(order.member))}
+    for version in order.legal_texts:
+        if version.kind in _ATTACHED_KINDS:
+            with suppress(NotFoundError):  # the seller has named a text without providing it
+                text = legal_texts.load_version(tx, bytes.fromhex(order.member), version.kind, version.digest).text
+                heading = translate_message(headings[version.kind])
+                yield EmailAttachment(f"{seller} - {heading}.txt", f"{heading}\n\n{text}\n")
