@@ -186,12 +186,10 @@ async def test_guest_of_another_site_is_told_until_they_stop_it(market: OrderEnv
         assert "Hello &lt;b&gt;" in (update.get_body(("html",)) or update).get_content()
         stop_path = update["List-Unsubscribe"].strip("<>").removeprefix(node.url)
         assert (await node.get(stop_path)).status == 200
-    assert get_email_status(market, order) == "sent", "a GET by a link scanner stops nothing"
-    async with serve_member(market.net, "bert") as node:
+        assert get_email_status(market, order) == "sent", "a GET by a link scanner stops nothing"
         assert (await node.request("POST", stop_path, data={"List-Unsubscribe": "One-Click"})).status == 200
-    assert get_email_status(market, order) == "stopped"
-    market.send_event("anna", order, "cancel")
-    async with serve_member(market.net, "bert") as node:
+        await wait_until(lambda: get_email_status(market, order) == "stopped")
+        market.send_event("anna", order, "cancel")
         await run_due_jobs(node.node.jobs)
     assert len(smtp.received) == 2
 
@@ -201,14 +199,18 @@ def test_seller_sees_that_the_other_site_has_no_mail_server(market: OrderEnviron
 
 
 async def test_seller_sees_a_long_refusal_that_loses_nothing(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
-    smtp.replies = ["451 later"]
+    smtp.replies = 1_000 * ["451 later"]
     configure(market, "bert", **mail_settings(smtp))
     order = order_at_berts(market)
     market.net["bert"].context.write(lambda tx: tx.connection.execute("UPDATE jobs SET attempts = 200").rowcount)
-    for expected in ("stopped", "sent"):
-        async with serve_member(market.net, "bert") as node:
-            await run_due_jobs(node.node.jobs)
-        assert get_email_status(market, order) == expected
+    async with serve_member(market.net, "bert") as node:
+        await run_due_jobs(node.node.jobs)
+        await wait_until(lambda: get_email_status(market, order) == "stopped")
+        await run_due_jobs(node.node.jobs)
+        smtp.replies = []
+        market.net.clock.tick(minutes=61)
+        await run_due_jobs(node.node.jobs)
+        await wait_until(lambda: get_email_status(market, order) == "sent")
     assert len(smtp.received) == 1
 
 
