@@ -154,7 +154,7 @@ GET_STOCK = _declare(
 )
 SET_STOCK = _declare(
     "set_stock", "PUT /stock/{sku:.+}", [SetStock],
-    "Set a product's stock.", schemas.StockLevel, schemas.StockInput,
+    "Set or adjust a product's stock.", schemas.StockChangeResult, schemas.StockInput,
 )
 CHANGE_STOCK = _declare(
     "change_stock", "POST /stock", [ChangeStock],

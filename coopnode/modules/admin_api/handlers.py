@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
-from decimal import Decimal
+from decimal import Decimal, InvalidOperation
 from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
@@ -153,18 +153,34 @@ def _to_stock_level(item: InventoryItem) -> StockLevel:
     return StockLevel(sku=item.sku, quantity=quantity, available=item.available)
 
 
-def _set_stock(call: ApiCall, body: schemas.StockInput) -> StockLevel:
-    call.execute(SetStock(call.path["sku"], _to_milli(body.quantity), body.available))
-    return _load_stock(call, call.path["sku"])
+def _set_stock(call: ApiCall, body: schemas.StockInput) -> schemas.StockChangeResult:
+    change = msgspec.structs.asdict(_parse_stock_change(call.path["sku"], body))
+    result = call.execute(SetStock(**change, note=body.note, counted_at_ms=body.counted_at_ms))
+    return _load_changed_stock(call, result.sku, result.previous_milli)
 
 
 def _change_stock(call: ApiCall, body: schemas.StockBatchInput) -> schemas.StockBatchResult:
-    changes = [
-        StockChange(change.sku, _to_milli(change.quantity), change.available, _to_milli(change.delta))
-        for change in body.changes
-    ]
-    result = call.execute(ChangeStock(changes, body.stop_at_zero))
-    return schemas.StockBatchResult(levels=[_load_stock(call, level.sku) for level in result.levels])
+    changes = [_parse_stock_change(change.sku, change) for change in body.changes]
+    result = call.execute(ChangeStock(changes, body.stop_at_zero, body.note, body.counted_at_ms))
+    levels = [_load_changed_stock(call, level.sku, level.previous_milli) for level in result.levels]
+    return schemas.StockBatchResult(levels=levels)
+
+
+def _parse_stock_change(sku: str, body: schemas.StockFields) -> StockChange:
+    try:
+        milli = None if body.quantity is None else _to_milli(Decimal(str(body.quantity)))
+    except InvalidOperation:
+        raise InvalidInputError("Enter the stock quantity as a number, such as 12 or 2.5.") from None
+    if body.delta is not None:
+        return StockChange(sku, milli, body.available, _to_milli(body.delta), body.reason)
+    if isinstance(body.quantity, str) and body.quantity.lstrip().startswith(("+", "-")):
+        return StockChange(sku, None, body.available, milli, body.reason)
+    return StockChange(sku, milli, body.available, None, body.reason or "import")
+
+
+def _load_changed_stock(call: ApiCall, sku: str, previous_milli: int | None) -> schemas.StockChangeResult:
+    previous = None if previous_milli is None else decode_decimal(Decimal(previous_milli) / 1_000)
+    return schemas.StockChangeResult(**msgspec.structs.asdict(_load_stock(call, sku)), previous_quantity=previous)
 
 
 def _import_products(call: ApiCall, body: schemas.ImportInput) -> schemas.ImportResult:

@@ -17,6 +17,7 @@ from coopnode.common.schemas import (
     describe_field,
 )
 from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.inventory.rpc_schemas import CountTimeMs, StatedReason, StockNote
 from coopnode.protocol.decimals import Quantity
 from coopnode.shop.orders.rpc_schemas import CustomerDetails, RemovableDetail
 from coopnode.shop.orders.schemas import OrderId, OrderItemInput, PostalAddress, ShipmentSchema, Sku
@@ -137,18 +138,36 @@ class StockLevelPage(CursorPage, frozen=True, kw_only=True):
     levels: list[StockLevel]
 
 
-class StockInput(AdminInput, frozen=True, kw_only=True):
-    """A new stock level. Give exactly one field."""
+# Not a Decimal, which would drop the plus sign.
+_SignedQuantity = Annotated[
+    int | Annotated[str, Meta(extra_json_schema={"format": "decimal"})] | float,
+    describe_field('Units of sale, with up to three decimals: 2 or "0.35". The strings "+5" and "-2" are deltas.'),
+]
+_CountedAt = Annotated[
+    CountTimeMs | None, describe_field("When `quantity` was true. Later sales and receipts are applied to it.")
+]
 
-    quantity: _QuantityInput | None = None
+
+class StockFields(AdminInput, frozen=True, kw_only=True):
+    """A new stock level, or a change to it."""
+
+    quantity: _SignedQuantity | None = None
     available: Annotated[bool | None, describe_field("For a product whose quantity is not tracked.")] = None
+    delta: Annotated[int | Decimal | None, describe_field("Added to the quantity; negative for a sale.")] = None
+    reason: Annotated[StatedReason | None, describe_field("Default: import, or adjustment for a delta.")] = None
 
 
-class StockChangeInput(StockInput, frozen=True, kw_only=True):
+class StockInput(StockFields, frozen=True, kw_only=True):
+    """A change to a product's stock. Give exactly one of `quantity`, `available` and `delta`."""
+
+    note: StockNote = ""
+    counted_at_ms: _CountedAt = None
+
+
+class StockChangeInput(StockFields, frozen=True, kw_only=True):
     """A change to one product's stock. Give exactly one of `quantity`, `available` and `delta`."""
 
     sku: Sku
-    delta: Annotated[int | Decimal | None, describe_field("Added to the quantity; negative for a sale.")] = None
 
 
 class StockBatchInput(AdminInput, frozen=True, kw_only=True):
@@ -158,12 +177,20 @@ class StockBatchInput(AdminInput, frozen=True, kw_only=True):
     stop_at_zero: Annotated[bool, describe_field("Set a quantity that would be negative to 0 instead of failing.")] = (
         False
     )
+    note: StockNote = ""
+    counted_at_ms: _CountedAt = None
+
+
+class StockChangeResult(StockLevel, frozen=True, kw_only=True):
+    """A product's stock after a change."""
+
+    previous_quantity: Annotated[Quantity | None, describe_field("Null if the quantity was not tracked.")]
 
 
 class StockBatchResult(ApiResponse, frozen=True, kw_only=True):
     """The resulting stock of each product in a batch."""
 
-    levels: list[StockLevel]
+    levels: list[StockChangeResult]
 
 
 class ImportInput(AdminInput, frozen=True, kw_only=True):

@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable
 from decimal import ROUND_HALF_UP, Decimal
 
+from msgspec.structs import replace
+
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.node.catalog.publication_status import get_publication_status
 from coopnode.node.inventory import fields, operations
 from coopnode.node.inventory import rpc_schemas as schemas
+from coopnode.node.inventory.stock_changes import queue_changes
+from coopnode.node.inventory.stock_input import parse_stock_change
 from coopnode.node.state import own_records
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation
@@ -55,7 +59,7 @@ def update_products(tx: Transaction, context: NodeContext, request: schemas.Upda
 
 def _prepare_action(
     tx: Transaction, context: NodeContext, request: schemas.UpdateProducts, items: list[schemas.InventoryItemDetails]
-) -> Callable[[schemas.InventoryItemDetails], None]:
+) -> Callable[[schemas.InventoryItemDetails], object]:
     """Parse the action's value, and return the function that changes one product. Raises ParseError."""
     value = request.value.strip()
     match request.action:
@@ -63,8 +67,8 @@ def _prepare_action(
             is_published = request.action == "publish"
             return lambda item: operations.queue_listing(tx, item.sku, item.record, is_published=is_published)
         case "set_stock":
-            quantity_milli = money.parse_quantity(value)
-            return lambda item: operations.queue_quantity(tx, context, item.sku, quantity_milli)
+            change = parse_stock_change("", value, field="value")
+            return lambda item: queue_changes(tx, context, schemas.ChangeStock([replace(change, sku=item.sku)]))
         case "set_price":
             currencies = {item.price.currency for item in items if item.price} or {context.config.currency}
             if len(currencies) > 1:

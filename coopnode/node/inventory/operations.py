@@ -9,7 +9,7 @@ from typing import cast
 from msgspec.structs import asdict, replace
 
 from coopnode.common.country_defaults import has_net_prices, has_us_gallons
-from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.image_processing import list_image_sources
 from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
@@ -19,8 +19,9 @@ from coopnode.node.catalog.unit_prices import format_listing_price
 from coopnode.node.inventory import product_states
 from coopnode.node.inventory import rpc_schemas as schemas
 from coopnode.node.inventory.price_schedules import REGULAR_PRICE, add_net_default, get_amount, get_price, replace_price
-from coopnode.node.state import own_records
-from coopnode.node.state.catalog_history import StockMovement
+from coopnode.node.inventory.stock_changes import REFERENCE_BYTES, queue_changes
+from coopnode.node.inventory.stock_input import format_quantity
+from coopnode.node.state import own_records, stock_ledger
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.state.shop_country import get_shop_country
@@ -60,8 +61,7 @@ def add_listing(tx: Transaction, context: NodeContext, request: schemas.AddListi
         )
     rows: list[tuple[str, bytes, Json]] = [(LISTING, key, _end_repriced_sale(tx, context, key, listing))]
     if request.quantity_milli is not None:
-        stock = {"updated_at_ms": context.env.now_ms(), "quantity_milli": request.quantity_milli}
-        rows.append((STOCK, records.make_stock_key(request.sku), stock))
+        queue_changes(tx, context, schemas.ChangeStock([schemas.StockChange(request.sku, request.quantity_milli)]))
     own_records.publish_records(tx, context, rows)
     return schemas.ListingChanged(get_publication_status(tx, context), request.sku)
 
@@ -95,8 +95,12 @@ def save_product(tx: Transaction, context: NodeContext, request: schemas.SavePro
                 product_states.queue_sale(tx, context, key, state, variant.sale)
             except InvalidInputError as error:
                 raise error.for_field(f"{error.field}{index}") from None
-        if variant.quantity_milli is not None:
-            queue_quantity(tx, context, variant.sku, variant.quantity_milli)
+    changes = [
+        schemas.StockChange(variant.sku, variant.quantity_milli, delta_milli=variant.delta_milli)
+        for variant in request.variants
+        if variant.quantity_milli is not None or variant.delta_milli is not None
+    ]
+    queue_changes(tx, context, schemas.ChangeStock(changes, counted_at_ms=request.counted_at_ms))
     own_records.publish_records(tx, context, ())
     return schemas.ListingChanged(get_publication_status(tx, context), request.variants[0].sku)
 
@@ -204,13 +208,6 @@ def queue_listing(tx: Transaction, sku: str, listing: ListingRecord, *, is_publi
     tx.pending_edits.add([(LISTING, key, value)])
 
 
-def queue_quantity(tx: Transaction, context: NodeContext, sku: str, quantity_milli: int) -> None:
-    """Queue the stock quantity at the default location. Raises InvalidInputError."""
-    key = records.make_stock_key(sku)
-    stock = {"updated_at_ms": context.env.now_ms(), "quantity_milli": quantity_milli}
-    tx.pending_edits.add([(STOCK, key, own_records.encode_own_record(STOCK, key, stock))])
-
-
 def queue_removal(tx: Transaction, context: NodeContext, skus: Collection[str]) -> None:
     """Queue the removal of listings, published or not, and of their stock at all locations."""
     if not skus:
@@ -221,6 +218,7 @@ def queue_removal(tx: Transaction, context: NodeContext, skus: Collection[str]) 
     stock_keys = {stock_key for stock_key in all_stock_keys if stock_key.partition(b"\0")[0] in keys}
     for key in keys:
         tx.inventory.delete_unpublished(key)
+        tx.stock_movements.delete_all(key.decode())
     tx.imports.delete_schedules(keys)
     tx.pending_edits.add([*((LISTING, key, None) for key in keys), *((STOCK, key, None) for key in stock_keys)])
 
@@ -274,65 +272,55 @@ def _build_item(tx: Transaction, context: NodeContext, key: bytes, listing: List
 
 def set_stock(tx: Transaction, context: NodeContext, request: schemas.SetStock) -> schemas.StockChanged:
     """Set a product's stock quantity or availability."""
-    change = schemas.StockChange(request.sku, request.quantity_milli, request.available)
+    change = schemas.StockChange(
+        request.sku, request.quantity_milli, request.available, request.delta_milli, request.reason
+    )
+    batch = schemas.ChangeStock([change], note=request.note, counted_at_ms=request.counted_at_ms)
     try:
-        result = change_stock(tx, context, schemas.ChangeStock([change]))
+        result = change_stock(tx, context, batch)
     except NotFoundError as error:
         raise NotFoundError(
             "Product '{sku}' is not in your inventory. Run `coopnode stock list` to see your products, or add "
             "it with `coopnode stock import` or `coopnode stock add`.",
             sku=request.sku,
         ) from error
-    return schemas.StockChanged(result.publication, request.sku, request.quantity_milli, request.available)
+    (level,) = result.levels
+    return schemas.StockChanged(
+        result.publication, level.sku, level.quantity_milli, level.available, level.previous_milli
+    )
 
 
 def change_stock(tx: Transaction, context: NodeContext, request: schemas.ChangeStock) -> schemas.StockBatchChanged:
     """Apply the changes in order and publish them as one catalog version."""
-    levels: dict[str, Json] = {}
-    for change in request.changes:
-        if change.sku not in levels:
-            require_listing(tx, context, change.sku)
-            key = records.make_stock_key(change.sku)
-            value = own_records.get_own_record(tx, context, STOCK, key)
-            levels[change.sku] = {} if value is None else records.decode_record(STOCK, key, value)
-        levels[change.sku] = _apply_change(levels[change.sku], change, stop_at_zero=request.stop_at_zero)
-    updated = {"updated_at_ms": context.env.now_ms()}
-    counted = {change.sku for change in request.changes if change.delta_milli is None}
-    counts = [(STOCK, records.make_stock_key(sku), levels[sku] | updated) for sku in sorted(counted)]
-    moved = {records.make_stock_key(sku): level | updated for sku, level in levels.items() if sku not in counted}
+    for sku in dict.fromkeys(change.sku for change in request.changes):
+        require_listing(tx, context, sku)
+    levels = queue_changes(tx, context, request)
+    context.publish(tx)
+    return schemas.StockBatchChanged(get_publication_status(tx, context), levels)
+
+
+def get_stock_history(tx: Transaction, context: NodeContext, request: schemas.GetStockHistory) -> schemas.StockHistory:
+    """Return a page of a product's stock movements. Raises NotFoundError."""
+    item = get_inventory_item(tx, context, schemas.GetInventoryItem(request.sku))
+    rows = stock_ledger.list_movements(tx, context, request.sku)[::-1]
     movements = [
-        StockMovement(records.make_stock_key(change.sku), change.delta_milli)
-        for change in request.changes
-        if change.delta_milli and change.sku not in counted
-    ]
-    with context.publish_together(tx):
-        own_records.publish_records(tx, context, counts)
-        own_records.publish_stock_movements(tx, context, moved, movements)
-    results = [schemas.StockChange(sku, **level) for sku, level in levels.items()]
-    return schemas.StockBatchChanged(get_publication_status(tx, context), results)
-
-
-def _apply_change(level: Json, change: schemas.StockChange, *, stop_at_zero: bool) -> Json:
-    if sum(value is not None for value in (change.quantity_milli, change.available, change.delta_milli)) != 1:
-        raise InvalidInputError("Give exactly one of quantity, availability and change for '{sku}'.", sku=change.sku)
-    if change.available is not None:
-        return {"available": change.available}
-    if change.delta_milli is None:
-        return {"quantity_milli": change.quantity_milli}
-    if "quantity_milli" not in level:
-        raise NodeError("The quantity of '{sku}' is not tracked. Set it first.", sku=change.sku, code="untracked_stock")
-    quantity_milli = level["quantity_milli"] + change.delta_milli
-    if quantity_milli < 0 and not stop_at_zero:
-        raise NodeError(
-            "Only {quantity} of '{sku}' in stock. Nothing was changed.",
-            quantity=format_milli(level["quantity_milli"]),
-            sku=change.sku,
-            code="insufficient_stock",
+        schemas.StockMovementView(
+            at_ms=row.at_ms or None,
+            reason=str(row.reason),
+            change=("-" if row.change_milli < 0 else "+") + format_milli(abs(row.change_milli)),
+            previous_quantity=format_quantity(row.before_milli),
+            quantity=format_quantity(row.after_milli),
+            author=row.author,
+            note=row.note,
+            order=row.reference.hex() if len(row.reference) > REFERENCE_BYTES else "",
         )
-    return {"quantity_milli": max(0, quantity_milli)}
+        for row in rows[request.offset : request.offset + request.limit]
+    ]
+    return schemas.StockHistory(item.sku, item.title, item.quantity, len(rows), movements)
 
 
 OPERATIONS = (
+    query(schemas.GetStockHistory, get_stock_history),
     query(schemas.GetShopDefaults, get_shop_defaults),
     mutation(schemas.SetStock, set_stock),
     mutation(schemas.ChangeStock, change_stock),

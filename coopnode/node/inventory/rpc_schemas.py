@@ -15,6 +15,11 @@ from coopnode.node.catalog.rpc_schemas import PublishResult
 from coopnode.node.catalog.schemas import ListingPriceSchema
 from coopnode.protocol.catalog.listings import ListingRecord
 
+StatedReason = Literal["receipt", "count", "waste", "sale", "return", "adjustment", "import"]
+MAX_NOTE_CHARS = 200
+StockNote = Annotated[str, Meta(max_length=MAX_NOTE_CHARS)]
+CountTimeMs = Annotated[int, Meta(ge=0, le=2**53)]
+
 
 class InventoryItem(Struct):
     """One of the member's listings with its stock at the default location, including unpublished changes."""
@@ -78,6 +83,7 @@ class StockChanged(ListingChanged):
 
     quantity_milli: int | None
     available: bool | None
+    previous_milli: int | None = None
 
 
 class BarcodeSuggestion(Struct):
@@ -90,27 +96,44 @@ class BarcodeSuggestion(Struct):
 
 
 class SetStock(RpcRequest[StockChanged], tag="stock.set"):
-    """Set a product's stock quantity or availability."""
+    """Set or adjust a product's stock. See `StockChange` and `ChangeStock`."""
 
     permission = Permission.STOCK_WRITE
     sku: str
     quantity_milli: int | None = None
     available: bool | None = None
+    delta_milli: int | None = None
+    reason: StatedReason | None = None
+    note: StockNote = ""
+    counted_at_ms: CountTimeMs | None = None
 
 
 class StockChange(Struct):
-    """A new stock level, or a change to the quantity. Exactly one of the optional fields is set."""
+    """A new stock level, or a change to the quantity. Exactly one of quantity, availability and delta is set."""
 
     sku: str
     quantity_milli: int | None = None
     available: bool | None = None
     delta_milli: int | None = None
+    reason: StatedReason | None = None
+    """By default a count, or for a delta an adjustment."""
+
+
+class ChangedStockLevel(Struct):
+    """A product's stock after a change, and its quantity before."""
+
+    sku: str
+    quantity_milli: int | None = None
+    available: bool | None = None
+    previous_milli: int | None = None
+    delta_milli: int | None = None
+    """Always None. Release 0.3 had this field."""
 
 
 class StockBatchChanged(PublishResult):
     """The resulting stock level of each product in a batch."""
 
-    levels: list[StockChange]
+    levels: list[ChangedStockLevel]
 
 
 class ChangeStock(RpcRequest[StockBatchChanged], tag="stock.change"):
@@ -120,11 +143,53 @@ class ChangeStock(RpcRequest[StockBatchChanged], tag="stock.change"):
     changes: list[StockChange]
     stop_at_zero: bool = False
     """Set a quantity that would be negative to zero instead of failing."""
+    note: StockNote = ""
+    counted_at_ms: CountTimeMs | None = None
+    """When the quantities were true. What has been sold or received since is applied to them."""
+    idempotency_key: str = ""
+    """A product that a request with this key has changed is not changed again."""
 
     @property
     def sku(self) -> str:
         """The changed SKUs, for the audit log."""
         return ",".join(dict.fromkeys(change.sku for change in self.changes))
+
+
+class StockMovementView(Struct):
+    """A change of a product's stock. Quantities are decimal numbers, or null while they are not tracked."""
+
+    at_ms: int | None
+    reason: str
+    """One of sale, return, receipt, waste, adjustment, count, import and balance (what is not itemized)."""
+    change: str
+    """With its sign."""
+    previous_quantity: str | None
+    quantity: str | None
+    author: str
+    """Empty for what the node did by itself."""
+    note: str
+    order: str
+
+
+class StockHistory(Struct):
+    """A page of a product's stock movements, newest first. All of them add up to its quantity."""
+
+    sku: str
+    title: str
+    quantity: str | None
+    total: int
+    movements: list[StockMovementView]
+
+
+class GetStockHistory(RpcRequest[StockHistory], tag="stock.history"):
+    """Show how a product's stock has changed, why, and by whom."""
+
+    permission = Permission.PRODUCTS_READ
+    http = "GET /stock-movements"
+
+    sku: str
+    limit: Annotated[int, Meta(ge=1, le=5_000), Option("Maximum number of movements.")] = 50
+    offset: Annotated[int, Meta(ge=0, le=10**9), Option("Number of movements to skip.")] = 0
 
 
 class AddListing(RpcRequest[ListingChanged], tag="stock.add"):
@@ -200,6 +265,8 @@ class VariantInput(Struct):
 
     sale: SalePrice | None = None
     """If set, `listing` has the regular price. A sale without a price ends the current one."""
+    delta_milli: int | None = None
+    """Added to the stock, instead of `quantity_milli`."""
 
 
 class SetSalePrice(RpcRequest[InventoryItem], tag="stock.sale"):
@@ -231,6 +298,8 @@ class SaveProduct(RpcRequest[ListingChanged], tag="stock.save_product"):
     permission = Permission.PRODUCTS_WRITE
     variants: Annotated[list[VariantInput], Meta(min_length=1)]
     removed_skus: tuple[str, ...] = ()
+    counted_at_ms: CountTimeMs | None = None
+    """See `ChangeStock`."""
 
 
 class ProductFailure(Struct):

@@ -9,6 +9,7 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
+from coopnode.common.authors import use_author
 from coopnode.common.errors import truncate_input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest, get_operation_name
@@ -43,6 +44,11 @@ class Actor(Struct):
         """Return the operator, who may do everything because they can open the data directory."""
         return cls(AuditChannel.CLI, "", frozenset(Permission), is_fresh=True)
 
+    @property
+    def signature(self) -> str:
+        """How records name them: "ann", "API till" or "CLI"."""
+        return self.name if self.channel is AuditChannel.WEB else f"{self.channel.name} {self.name}".strip()
+
     def require(self, *permissions: Permission, fresh: bool = False) -> None:
         """Raise PermissionDeniedError unless they have all permissions, then StaleAuthenticationError if needed."""
         for permission in permissions:
@@ -62,7 +68,8 @@ class Actor(Struct):
         is_audited = is_sensitive or (request.is_audited and not is_read_only)
         try:
             self.require(*request.list_permissions(), fresh=is_sensitive)
-            yield
+            with use_author(self.signature):
+                yield
             outcome = AuditOutcome.OK
         except PermissionDeniedError:
             outcome = AuditOutcome.DENIED

@@ -7,8 +7,6 @@ from itertools import chain
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import Json
-from coopnode.node.state import catalog_history
-from coopnode.node.state.catalog_history import StockMovement
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.inventory import InventoryFilter
@@ -31,18 +29,6 @@ def publish_records(tx: Transaction, context: NodeContext, rows: Iterable[tuple[
     ]
     tx.pending_edits.add(encoded)
     check_listing_quota(tx, context)
-    context.publish(tx)
-
-
-def publish_stock_movements(
-    tx: Transaction, context: NodeContext, levels: Mapping[bytes, Json], movements: Iterable[StockMovement]
-) -> None:
-    """Publish the stock records, by key, that result from sales or other relative changes.
-
-    Unlike a count, these are added to what another branch of the catalog has sold. Raises InvalidInputError.
-    """
-    rows = [(STOCK, key, encode_own_record(STOCK, key, level)) for key, level in levels.items()]
-    catalog_history.queue_derived_edits(tx, rows, movements)
     context.publish(tx)
 
 

@@ -38,6 +38,7 @@ from coopnode.node.storage.tables.places import PlaceTable
 from coopnode.node.storage.tables.poll_archive import PollArchiveTable
 from coopnode.node.storage.tables.predecessors import PredecessorTable
 from coopnode.node.storage.tables.relay import RelayTable
+from coopnode.node.storage.tables.stock_movements import StockMovementTable
 from coopnode.node.storage.trie.chunk_cache import ChunkCache, MissingChunkBodyError
 
 P = ParamSpec("P")
@@ -105,6 +106,7 @@ class Transaction:
         self.places = PlaceTable(connection)
         self.own_heads = OwnHeadTable(connection)
         self.pending_edits = PendingEditTable(connection)
+        self.stock_movements = StockMovementTable(connection)
         self.inventory = InventoryTable(connection)
         self.imports = ImportTable(connection)
         self.audit_log = AuditLogTable(connection)

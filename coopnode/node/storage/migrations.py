@@ -21,6 +21,7 @@ from coopnode.common.features import get_modules
 from coopnode.node.storage.initial_schema import INITIAL_SCHEMA_SQL
 from coopnode.node.storage.tables.backup_blobs import BACKUP_BLOBS_SCHEMA_SQL
 from coopnode.node.storage.tables.own_heads import OWN_HEADS_SCHEMA_SQL
+from coopnode.node.storage.tables.stock_movements import STOCK_MOVEMENTS_SCHEMA_SQL
 
 if TYPE_CHECKING:
     from coopnode.node.storage import _sqlite_utils
@@ -86,6 +87,7 @@ MIGRATIONS = [
     _create_migration("v001_baseline", INITIAL_SCHEMA_SQL),
     _create_migration("v002_own_heads", OWN_HEADS_SCHEMA_SQL),
     _create_migration("v003_backup_blobs", BACKUP_BLOBS_SCHEMA_SQL),
+    _create_migration("v004_stock_movements", STOCK_MOVEMENTS_SCHEMA_SQL),
     *_load_feature_migrations(),
 ]
 """All migrations, in order. Listing them needs no sqlite-utils, so a node with a current schema never imports it."""

@@ -9,11 +9,13 @@ when applying and when undoing.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from functools import partial
 from hashlib import sha256
 
 import msgspec
 
+from coopnode.common.authors import get_author
 from coopnode.node.inventory import hooks
 from coopnode.node.inventory.price_schedules import PRICE_FIELDS, drop_ended
 from coopnode.node.inventory.product_states import (
@@ -23,9 +25,11 @@ from coopnode.node.inventory.product_states import (
     load_products,
     save_private_state,
 )
+from coopnode.node.state import stock_ledger
 from coopnode.node.state.context import PUBLISHING_PAUSED_KEY, NodeContext
 from coopnode.node.state.own_records import INDEX_REBUILT_KEY, load_own_records
 from coopnode.node.state.publisher import PublisherPhase
+from coopnode.node.state.stock_ledger import StockCause, StockEdit, StockReason
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.table import delete_without_erasing
 from coopnode.node.storage.tables.imports import GARBAGE_KEY
@@ -43,6 +47,8 @@ from coopnode.shop.imports.plan import BATCH_RECORDS, BLOCKS_PER_BATCH, ChangeBl
 from coopnode.shop.imports.rpc_schemas import ImportPreview, ImportReport, LastImport
 from coopnode.shop.orders.tables.orders import OrderTable
 
+MAX_ITEMIZED_CHANGES = 1_000
+"""The stock changes of one import that get a movement each. The rest share one, which keeps a large import fast."""
 JOURNAL_KEY = "import_journal"
 """Key in `meta`: the `ImportJournal`."""
 GARBAGE_STEP_BYTES = 8 * MIB
@@ -84,6 +90,16 @@ class ImportJournal(msgspec.Struct):
     known_file: KnownFile | None = None
     source: bytes = b""
     """The `CommitImport.source` of the remaining changes, unless they are an undo."""
+    author: str = ""
+    """Who asked for the remaining changes. A background task may apply them."""
+    stock_change_count: int = 0
+
+    def start(self, blob_ids: list[int], *, is_undoing: bool) -> None:
+        """Begin to apply or undo these batches, for the current author."""
+        self.remaining = blob_ids
+        self.is_undoing = is_undoing
+        self.author = get_author()
+        self.stock_change_count = 0
 
     @property
     def remaining_steps(self) -> int:
@@ -115,8 +131,7 @@ def commit_batches(
 ) -> None:
     """Hand stored changes to `apply_next_batches`. Without a *summary*, the previous import stays undoable."""
     journal = load_journal(tx) if summary is None else ImportJournal(summary, blob_ids)
-    journal.remaining = blob_ids
-    journal.is_undoing = False
+    journal.start(blob_ids, is_undoing=False)
     journal.known_file = known_file
     journal.stored_plan = None
     journal.source = source
@@ -131,9 +146,7 @@ def apply_next_batches(tx: Transaction, context: NodeContext) -> None:
     while journal.remaining and applied_count < BATCH_RECORDS:
         if (encoded := tx.imports.get_blob(blob_id := journal.remaining.pop(0))) is not None:
             block = ChangeBlock.decode(encoded)
-            kept_count = _apply_block(
-                tx, context, block, blob_id, undo_since_ms, b"" if journal.is_undoing else journal.source
-            )
+            kept_count = _apply_block(tx, context, block, blob_id, undo_since_ms, journal)
             if journal.is_undoing and journal.last:
                 journal.last.kept += kept_count
             # Even a block with few changes may need many chunks to be read.
@@ -191,14 +204,19 @@ def get_inventory_version(tx: Transaction, context: NodeContext) -> bytes | None
 
 
 def _apply_block(
-    tx: Transaction, context: NodeContext, block: ChangeBlock, blob_id: int, undo_since_ms: int | None, source: bytes
+    tx: Transaction,
+    context: NodeContext,
+    block: ChangeBlock,
+    blob_id: int,
+    undo_since_ms: int | None,
+    journal: ImportJournal,
 ) -> int:
     """Queue changes, or their reverse if *undo_since_ms* is the time of their import. They are stored as *blob_id*.
 
     Returns the number of records in which a later sale or edit was kept.
     """
     edits = dict(zip(block.keys, block.values if undo_since_ms is None else block.previous, strict=True))
-    reconcile = _reconcile_products if block.collection == LISTING else partial(_reconcile_stock, source=source)
+    reconcile = _reconcile_products if block.collection == LISTING else partial(_reconcile_stock, journal=journal)
     kept_count = reconcile(tx, context, block, edits, undo_since_ms)
     queued = EditBlock(list(edits), list(edits.values()))
     tx.pending_edits.add_block(
@@ -250,13 +268,14 @@ def _reconcile_stock(
     block: ChangeBlock,
     edits: dict[bytes, bytes | None],
     undo_since_ms: int | None,
-    source: bytes,
+    journal: ImportJournal,
 ) -> int:
     """Like `_reconcile_products`. Stock that ends up as planned was indexed with the listings."""
     now_ms = context.env.now_ms()
     is_undo = undo_since_ms is not None
     kept_count = 0
     unplanned = {}
+    source = b"" if journal.is_undoing else journal.source
     values = load_own_records(tx, StreamId(context.member_id, STREAM_PUBLIC), STOCK, block.keys, is_sorted=True)
     if source:
         hooks.deduct_unreported_sales.run(tx, source, edits)
@@ -271,7 +290,30 @@ def _reconcile_stock(
         if current != base or edits[key] != target:
             unplanned[key] = edits[key]
     tx.inventory.save_products({}, to_levels((edits if tx.meta.get(INDEX_REBUILT_KEY) else unplanned).items()))
+    _record_movements(tx, journal, values, edits, now_ms)
     return kept_count
+
+
+def _record_movements(
+    tx: Transaction,
+    journal: ImportJournal,
+    before: Mapping[bytes, bytes],
+    after: Mapping[bytes, bytes | None],
+    now_ms: int,
+) -> None:
+    """Enter a block of stock records into the ledger."""
+    cause = StockCause(StockReason.IMPORT, author=journal.author)
+    if journal.stock_change_count > MAX_ITEMIZED_CHANGES:
+        return
+    journal.stock_change_count += len(after)
+    if journal.stock_change_count > MAX_ITEMIZED_CHANGES:
+        stock_ledger.record_large_import(tx, cause, now_ms)
+        return
+    edits = []
+    for key, value in after.items():
+        sku, location = records.split_stock_key(key)
+        edits.append(StockEdit(sku, _get_level(before.get(key))[0], _get_level(value)[0], cause, location=location))
+    stock_ledger.record_edits(tx, edits, now_ms)
 
 
 def _drop_ended(state: ProductState | None, now_ms: int) -> ProductState | None:

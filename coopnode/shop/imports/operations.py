@@ -171,8 +171,8 @@ def undo_import(tx: Transaction, context: NodeContext, request: UndoImport) -> I
         raise NodeError("The previous values were lost when the database was damaged. Import an earlier file instead.")
     if request.imported_at_ms not in (None, state.last.imported_at_ms):
         raise NodeError("Another file has been imported since. Nothing was undone.")
-    state.last.is_undone = state.is_undoing = True
-    state.remaining = state.undo_batches
+    state.last.is_undone = True
+    state.start(state.undo_batches, is_undoing=True)
     state.known_file = None
     journal.save_journal(tx, state)
     return _apply_next(tx, context)

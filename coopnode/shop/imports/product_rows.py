@@ -344,6 +344,8 @@ class ProductRowParser:
             with suppress(ParseError):  # "12 kg" is a stock level only if the product is sold by the kilogram
                 if self._parse_size(match[2]) == self._parse_size(row.get("unit") or "piece") and not row.get("pack"):
                     quantity = match[1]
+        if quantity[0] == "+":  # Adding would add again with every import of the same file.
+            raise ParseError("a file states the stock and cannot add to it: remove the +, or enter a goods receipt")
         is_oversold = quantity[0] in _MINUS
         quantity_milli = self._parse_cell(name, self._parse_quantity, quantity[is_oversold:]) * (not is_oversold)
         if available is False and quantity_milli:

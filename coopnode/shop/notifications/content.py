@@ -4,12 +4,17 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from functools import cache
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
 from coopnode.common.i18n import _
 from coopnode.common.safe_text import sanitize_text
 from coopnode.shop.site import colors
+
+if TYPE_CHECKING:
+    import jinja2
 
 
 class EmailBrand(Struct, frozen=True):
@@ -93,8 +98,15 @@ def _iter_lines(section: EmailSection) -> Iterator[str]:
 
 def render_html(content: EmailContent, brand: EmailBrand, footer: EmailLink | None, language: str) -> str:
     """Return an email as an HTML document. All text is escaped."""
-    from coopnode.shop.site.rendering import render_document
-
     accent = colors.darken_for_text(brand.color)
-    values = {"content": content, "brand": brand, "footer": footer, "language": language, "accent": accent}
-    return render_document("email/message.html", values)
+    html = _load_template().render(content=content, brand=brand, footer=footer, language=language, accent=accent)
+    return "\n".join(sanitize_text(line.strip()) for line in html.splitlines())
+
+
+@cache
+def _load_template() -> jinja2.Template:
+    import jinja2
+
+    loader = jinja2.PackageLoader("coopnode.shop.notifications")
+    environment = jinja2.Environment(loader=loader, autoescape=True, trim_blocks=True, undefined=jinja2.StrictUndefined)
+    return environment.get_template("email/message.html")

@@ -96,8 +96,7 @@ def build_update(
     if order.pending_amendment is not None:
         sections.append(_build_proposal(order.pending_amendment, order.currency))
     if order.side == OrderSide.SELLER:
-        button = EmailLink(get_next_action_label(order.next_action) or _("View order"), page_url)
-        sections.append(EmailSection(button=button))
+        sections.append(EmailSection(button=EmailLink(_("View order"), page_url)))
     elif page_url:
         sections.append(_build_next_step(order, notice.event_kind, page_url))
     sections += [_build_summary(order), *_iter_arrangements(order, shows_address=False)]

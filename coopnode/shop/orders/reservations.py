@@ -11,13 +11,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
 from types import MappingProxyType
 
-from coopnode.common.schemas import Json
 from coopnode.node.inventory.hooks import find_stock_source
 from coopnode.node.p2p.messaging.send_receive import load_thread
-from coopnode.node.state import catalog_merge, fork_report, own_records
+from coopnode.node.state import catalog_merge, fork_report, stock_ledger
 from coopnode.node.state.catalog_history import StockMovement
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.publisher import RESTORED_AT_KEY
+from coopnode.node.state.stock_ledger import StockCause, StockEdit, StockReason
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
@@ -201,8 +201,7 @@ def sync_order_stock(
     sold = _get_sold_quantities(order)
     expires_at_ms = _get_reservation_expiry(tx, context, terms, thread_id, order)
     deducted = _load_deducted(tx, thread_id)
-    levels: dict[bytes, Json] = {}
-    movements: list[StockMovement] = []
+    edits = []
     for sku in sorted({*sold, *deducted, *unmerged}):
         key = records.make_stock_key(sku)
         sku_movements = list(unmerged.get(sku, ()))
@@ -216,19 +215,31 @@ def sync_order_stock(
             left_milli = stock["quantity_milli"] + sum(movement.change_milli for movement in sku_movements)
             if left_milli < 0 and sku in unmerged:
                 fork_report.add_oversold(tx, sku, -left_milli, thread_id.hex())
-            levels[key] = {"quantity_milli": max(0, left_milli), "updated_at_ms": now_ms}
-            movements += sku_movements
+            reason = StockReason.SALE if left_milli < stock["quantity_milli"] else StockReason.RETURN
+            cause = StockCause(reason, reference=thread_id)
+            edits.append(StockEdit(sku, stock["quantity_milli"], max(0, left_milli), cause, sku_movements))
         # Queued for the source system. The event count in the key makes a replay idempotent.
         sale_key = f"order {thread_id.hex()} {len(order.history)} {sku}"
         whole_units = deducted.get(sku, 0) // 1_000 - sold.get(sku, 0) // 1_000  # shop systems count no fractions
         if whole_units and (report_sale := find_stock_source.run_until_result(tx, sku)):
             report_sale(sale_key, sku, DEFAULT_LOCATION, whole_units, now_ms)
-    if levels:
-        own_records.publish_stock_movements(tx, context, levels, movements)
+    if edits:
+        stock_ledger.queue_edits(tx, context, edits)
+        context.publish(tx)
     reservations = _build_rows(_get_quoted_quantities(order) if expires_at_ms else sold, expires_at_ms)
     if reservations or deducted or order.status not in (OrderStatus.NEW, OrderStatus.REQUESTED):
         is_unsecured = expires_at_ms not in (0, MAX_TIME_MS) or guest_limits.is_unsecured(tx, thread_id, order)
         tx.table(OrderTable).set_reservations(thread_id, reservations, is_unsecured=is_unsecured)
+
+
+def sum_unpacked_milli(tx: Transaction, skus: Sequence[str]) -> Counter[str]:
+    """Return, at least for these SKUs, what orders have taken from the stock but not yet from the shelf."""
+    unpacked = Counter[str]()
+    for thread_id in tx.table(OrderTable).list_unfulfilled(skus):
+        if (order := reduce_thread(load_thread(tx, thread_id))) is not None:
+            packed = (line.quoted | {"quantity": encode_decimal(line.fulfilled)} for line in order.lines)
+            unpacked += _get_committed_quantities(order) - Counter(_sum_quantities_milli(packed))
+    return unpacked
 
 
 def _load_deducted(tx: Transaction, thread_id: bytes) -> dict[str, int]:

@@ -13,6 +13,7 @@ MANIFEST = Manifest(
     },
     admin_routes={
         "admin.inventory": ["/admin/stock"],
+        "admin.stock": [f"/admin/stock/{page}" for page in ("count", "history", "receipt", "suggestions", "waste")],
         "admin.product_editor": ["/admin/stock"],
         "admin.categories": ["/admin/categories"],
     },
@@ -28,6 +29,8 @@ MANIFEST = Manifest(
     },
     menu=[
         MenuEntry("products", Message("All products"), "/admin/stock", "products:read", position=10),
+        MenuEntry("products", Message("Goods receipt"), "/admin/stock/receipt", "stock:write", position=12),
+        MenuEntry("products", Message("Stock count"), "/admin/stock/count", "stock:write", position=14),
         MenuEntry("products", Message("Categories"), "/admin/categories", "products:read", position=20),
     ],
 )

@@ -221,11 +221,6 @@ def read_static_file(name: str) -> bytes:
 _TEMPLATES = _create_jinja_environment()
 
 
-def render_document(template: str, values: Json) -> str:
-    """Render a template that is no page of the site, such as an email."""
-    return _TEMPLATES.get_template(template).render(values)
-
-
 async def render_page(
     node: NodeRuntime,
     request: web.Request,

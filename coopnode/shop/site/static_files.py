@@ -24,6 +24,8 @@ STATIC_FILES = {
     "admin.js": "text/javascript",
     "cart.js": "text/javascript",
     "checkout.js": "text/javascript",
+    "chooser.css": "text/css",
+    "chooser.js": "text/javascript",
     "embed.js": "text/javascript",
     "list.js": "text/javascript",
     "passkeys.js": "text/javascript",

@@ -28,6 +28,7 @@ SCRIPT: list[tuple[str, Any, str]] = [
     ("GET /products/{sku}", None, STAFF),
     ("PUT /stock/{sku}", {"quantity": 5}, "fulfillment catalog"),
     ("POST /stock", {"changes": [{"sku": "oats", "delta": -1}]}, "fulfillment catalog"),
+    ("GET /stock-movements?sku=oats", None, STAFF),
     ("GET /stock", None, STAFF),
     ("GET /stock/{sku}", None, STAFF),
     ("POST /imports", {"content": "sku,quantity\noats,9\n"}, "catalog"),
@@ -194,3 +195,12 @@ async def test_dates_without_a_price_do_not_end_a_sale(market: OrderEnvironment)
         await shop.call("POST /sale-prices", {"sku": "salt", "price": "0.80"})
         assert (await shop.call("POST /sale-prices", {"sku": "salt", "last_day": "2099-01-01"})).status == 400
         assert (await shop.call("GET /products/salt")).json()["listing"]["price_minor"] == 80
+
+
+async def test_signed_quantity_changes_the_stock_in_the_tokens_name(market: OrderEnvironment) -> None:
+    async with serve_shop(market) as shop:
+        for quantity, expected in (("+5", (50, 55)), ("-2", (55, 53)), ("7", (53, 7))):
+            level = (await shop.call("PUT /stock/salt", {"quantity": quantity})).json()
+            assert (level["previous_quantity"], level["quantity"]) == expected
+        latest = (await shop.call("GET /stock-movements?sku=salt")).json()["movements"][0]
+        assert (latest["change"], latest["author"][:4]) == ("-46", "API ")

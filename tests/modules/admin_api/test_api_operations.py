@@ -77,8 +77,8 @@ async def test_stock_batch_is_all_or_nothing(market: OrderEnvironment) -> None:
         changes = [{"sku": "flour", "delta": -0.35}, {"sku": "salt", "delta": -51}, {"sku": "flour", "delta": "-1"}]
         result = await shop.json("POST /stock", {"changes": changes, "stop_at_zero": True})
     assert result["levels"] == [
-        {"sku": "flour", "quantity": "48.65", "available": True},
-        {"sku": "salt", "quantity": 0, "available": False},
+        {"sku": "flour", "quantity": "48.65", "available": True, "previous_quantity": 50},
+        {"sku": "salt", "quantity": 0, "available": False, "previous_quantity": 50},
     ]
 
 

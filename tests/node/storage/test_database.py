@@ -71,6 +71,7 @@ def test_all_migrations_are_recorded(tmp_path: Path) -> None:
         "v001_baseline",
         "v002_own_heads",
         "v003_backup_blobs",
+        "v004_stock_movements",
         *(f"{feature.name}.{path.stem}" for feature, path in files),
     ]
     assert sorted(name.rpartition("_")[0] for name in applied) == sorted(expected)

@@ -29,10 +29,11 @@ from tests.support.members import InMemoryCoop
 
 
 class ImportingShop:
-    """The only member of a co-op."""
+    """Anna's shop, in a co-op of her own unless she has one."""
 
     def __init__(self, net: InMemoryCoop) -> None:
-        net.create_coop("anna")
+        if "anna" not in net.members:
+            net.create_coop("anna")
         self.net = net
         self.context = net["anna"].context
         self.before_request: Callable[[RpcRequest[Any]], None] = lambda _: None

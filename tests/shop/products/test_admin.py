@@ -106,7 +106,7 @@ async def test_product_is_created_edited_and_deleted(member: AdminSession) -> No
     assert read_fields(rejected) == read_fields(editor) | mistakes | {"title": "Dark rye", "page_id": ANY}
 
     quick = await member.post_form(f"{LIST}/quantity", {"Accept": "application/json"}, sku="rye-bread", quantity="2,5")
-    assert quick.json() == {"saved": True}
+    assert quick.json()["change"] == "12 → 2.5"
     assert (await member.post_form(f"{LIST}/quantity", sku="rye-bread", quantity="many")).status == 400
     await submit(member, editor, status="unpublished")
     assert await list_stock(member) == {"rye-bread": "2.5"}, "an untouched quantity does not undo later sales"

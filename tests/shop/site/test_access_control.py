@@ -50,6 +50,9 @@ ACCESS = {
     # Products
     "/admin/stock": (ALL, "OMCV"),
     "/admin/stock/quantity": ("", "OMFCV"),
+    "/admin/stock/receipt": ("OMFCV", "OMFCV"),
+    "/admin/stock/count": ("OMFCV", "OMFCV"),
+    "/admin/stock/waste": ("OMFCV", "OMFCV"),
     "/admin/stock/bulk/set_stock": ("", "OMFCV"),
     "/admin/stock/import": ("OMCV", "OMCV"),
     "/admin/feeds": ("OMCV", "OMCV"),

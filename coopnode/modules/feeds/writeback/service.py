@@ -20,13 +20,13 @@ from coopnode.modules.feeds.http_client import FeedHttpClient
 from coopnode.modules.feeds.models import FILE_KINDS
 from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.feeds.writeback.tables import FeedSaleRow, FeedSaleStatus, FeedSaleTable
+from coopnode.node.state import stock_ledger
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.host import NodeHost
 from coopnode.node.state.jobs import JobResult
+from coopnode.node.state.stock_ledger import StockCause, StockEdit, StockReason
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.tables.jobs import JobRow
-from coopnode.protocol.catalog import records
-from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
 
 RETRY_DELAYS_S = (60, 120, 240, 480, 960, 1_920, 3_600)
@@ -122,12 +122,12 @@ def get_idempotency_key(reference: str) -> str:
 
 def publish_remaining_stock(tx: Transaction, context: NodeContext, sale: FeedSaleRow) -> None:
     """Publish the stock quantity that a feed's source system reported after deducting a sale."""
-    key = records.make_stock_key(sale.sku, sale.location)
     milli = min(max(0, int(Decimal(sale.remaining_stock).scaleb(3))), MAX_QUANTITY_MILLI)
     # Other sales may still be queued.
     milli = max(0, milli + 1_000 * sum(pending_sale.quantity_change for pending_sale in _find_pending_sales(tx, sale)))
-    value = records.encode_record(STOCK, key, {"quantity_milli": milli, "updated_at_ms": context.env.now_ms()})
-    tx.pending_edits.add([(STOCK, key, value)])
+    before_milli = stock_ledger.load_quantity(tx, context, sale.sku, sale.location)
+    edit = StockEdit(sale.sku, before_milli, milli, StockCause(StockReason.IMPORT), location=sale.location)
+    stock_ledger.queue_edits(tx, context, [edit])
     context.publish(tx)
 
 

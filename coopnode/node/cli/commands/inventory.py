@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
+from typing import Any, get_args
 
 import click
 
@@ -22,18 +22,30 @@ def inventory() -> None:
     """Manage your products and stock levels."""
 
 
-@add_command(inventory, "set", "RYE-1KG 12", "CLOTH-RED 2.5", "REPAIR in")
+@add_command(inventory, "set", "RYE-1KG 12", "RYE-1KG +5 --reason receipt", "RYE-1KG -2 --reason waste", "REPAIR in")
 @click.argument("sku")
 @click.argument("quantity")
-def set_stock(state: CliContext, sku: str, quantity: str) -> None:
-    """Set a product's stock: a quantity, `in` or `out`."""
+@click.option(
+    "--reason",
+    type=click.Choice(get_args(rpc_schemas.StatedReason)),
+    help="Default: count, or adjustment for a change.",
+)
+@click.option("--note", default="", help="Shown in `stock history`.")
+def set_stock(state: CliContext, sku: str, quantity: str, reason: rpc_schemas.StatedReason | None, note: str) -> None:
+    """Set a product's stock: a quantity, a change such as +5 or -2, `in` or `out`."""
+    from coopnode.node.inventory.stock_input import format_quantity, parse_stock_change
+
     if quantity in ("in", "out"):
-        request = rpc_schemas.SetStock(sku, available=quantity == "in")
-        label = "in stock" if request.available else "out of stock"
+        change = rpc_schemas.StockChange(sku, available=quantity == "in")
     else:
-        request = rpc_schemas.SetStock(sku, parse_quantity_option(quantity))
-        label = quantity
-    output.print_published(state.execute(request), f"{sku}: {label}")
+        change = parse_stock_change(sku, quantity)
+    request = rpc_schemas.SetStock(sku, change.quantity_milli, change.available, change.delta_milli, reason, note)
+    result = state.execute(request)
+    level = output.format_stock(format_quantity(result.quantity_milli), is_available=result.available)
+    output.print_published(result, f"{sku}: {level} (was {format_quantity(result.previous_milli) or 'not counted'})")
+
+
+set_stock.ignore_unknown_options = True  # -2 is a quantity
 
 
 _PRODUCT_OPTIONS = (
@@ -106,6 +118,8 @@ def add_product(
     Without TITLE, the title, brand, category, size and image are copied from other members' listings with the same
     --gtin.
     """
+    if quantity and quantity.lstrip().startswith("+"):
+        raise click.UsageError("--quantity is the whole stock here. To add to it, use `coopnode stock set SKU +5`.")
     quantity_milli = None if quantity is None else parse_quantity_option(quantity)
     result = state.execute(rpc_schemas.AddListing(sku, _build_listing(state, title, options), quantity_milli, replace))
     output.print_published(result, f"Saved {sku}.")
@@ -120,6 +134,8 @@ def edit_product(
     state: CliContext, /, sku: str, *, title: str | None, quantity: str | None, clear: tuple[str, ...], **options: Any
 ) -> None:
     """Change some fields of a product, and keep the others."""
+    from coopnode.node.inventory.stock_input import parse_stock_change
+
     item = next(item for item in state.execute(rpc_schemas.GetProductVariants(sku)).variants if item.sku == sku)
     saved = item.listing
     if options["currency"] and options["price"] is None:
@@ -133,9 +149,14 @@ def edit_product(
     if unknown := set(clear) - saved.keys():
         raise click.UsageError(f"{sku} has no field {min(unknown)}. It has: {', '.join(saved)}.")
     listing = _build_listing(state, title or saved["title"], options, listing)
-    quantity_milli = None if quantity is None else parse_quantity_option(quantity)
-    request = rpc_schemas.SaveProduct([rpc_schemas.VariantInput(sku, listing, quantity_milli, False, None, item.sale)])
-    output.print_published(state.execute(request), f"Saved {sku}.")
+    change = rpc_schemas.StockChange(sku) if quantity is None else parse_stock_change(sku, quantity)
+    variant = rpc_schemas.VariantInput(sku, listing, change.quantity_milli, False, None, item.sale, change.delta_milli)
+    result = state.execute(rpc_schemas.SaveProduct([variant]))
+    message = f"Saved {sku}."
+    if quantity is not None:
+        stock = state.execute(rpc_schemas.GetInventoryItem(sku)).quantity
+        message += f" Stock: {stock} (was {item.quantity or 'not counted'})"
+    output.print_published(result, message)
 
 
 @add_command(inventory, "list", "", "--limit 100 --offset 1000 --json")
@@ -153,6 +174,23 @@ def list_stock(state: CliContext, limit: int, offset: int) -> None:
     range_note = f", showing {offset + 1} to {offset + len(products)}" if 0 < len(products) < result.total else ""
     output.print_line(f"{output.pluralize(result.total, 'product')}{range_note}.")
     output.print_publication_status(result.publication)
+
+
+def _print_history(history: rpc_schemas.StockHistory) -> None:
+    rows = [
+        (
+            output.format_time(movement.at_ms) if movement.at_ms else "",
+            movement.reason,
+            movement.change,
+            movement.quantity or "",
+            movement.author,
+            f"order {movement.order[:8]}" if movement.order else movement.note,
+        )
+        for movement in history.movements
+    ]
+    if rows:
+        output.print_table(("time", "reason", ">change", ">stock", "by", "note"), rows)
+    output.print_line(f"{history.title}: {output.pluralize(history.total, 'movement')}.")
 
 
 def _print_product(item: rpc_schemas.InventoryItemDetails) -> None:
@@ -279,6 +317,7 @@ add_subcommands(inventory)
 
 add_operation(inventory, rpc_schemas.RemoveListing, "Removed {sku}.", "RYE-1KG")
 add_operation(inventory, rpc_schemas.GetInventoryItem, _print_product, "RYE-1KG")
+add_operation(inventory, rpc_schemas.GetStockHistory, _print_history, "RYE-1KG")
 add_operation(inventory, rpc_schemas.SetSalePrice, _print_price, "RYE-1KG 3.50 --until 2027-03-31", "RYE-1KG")
 add_operation(
     inventory,

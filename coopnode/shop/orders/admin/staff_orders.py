@@ -12,8 +12,6 @@ from coopnode.common.email_addresses import parse_email
 from coopnode.common.money import parse_quantity_input
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.inventory.operations import list_inventory
-from coopnode.node.inventory.rpc_schemas import ListInventory
 from coopnode.node.storage import Transaction
 from coopnode.shop.cart.pages.checkout_form import parse_address
 from coopnode.shop.cart.pricing_inputs import SellerTerms
@@ -37,8 +35,6 @@ from coopnode.shop.site.flash import ORDER_UPDATED, flash
 from coopnode.shop.site.redirects import see_other
 
 PATH = "/admin/orders"
-MAX_LISTED_PRODUCTS = 300
-"""A shop with more products enters SKUs instead of choosing from a list."""
 MAX_ROWS = 99
 ROWS_PER_STEP = 3
 _ORDER_CREATED = flash("order_created", "Order created.")
@@ -59,9 +55,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "form": form or defaults | {"idempotency_key": context.env.random_bytes(16).hex()},
                 "row_count": min(
                     len(_list_rows(form)) + (ROWS_PER_STEP if "more" in form or not form else 0), MAX_ROWS
-                ),
-                "inventory": list_inventory(
-                    tx, context, ListInventory(MAX_LISTED_PRODUCTS, is_published=True, sort="title")
                 ),
                 "shipping_methods": [method.name for method in terms.list_shipping_methods()],
                 "payment_methods": list_staff_methods(tx),

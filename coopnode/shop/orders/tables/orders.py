@@ -7,7 +7,7 @@ rebuilt.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from msgspec import Struct
@@ -347,6 +347,15 @@ class OrderTable(FeatureTable):
         return self._select_where("side = 'guest' AND number = ? ORDER BY thread", number)
 
     # Stock reservations
+
+    def list_unfulfilled(self, skus: Sequence[str]) -> list[bytes]:
+        """Return the IDs of the accepted sales of these products that still have goods to hand over."""
+        sql = (
+            "SELECT thread FROM orders WHERE side = 'seller' AND status = 'accepted' AND EXISTS (SELECT 1 FROM"
+            f" stock_reservations r WHERE r.thread = orders.thread AND sku IN ({', '.join('?' * len(skus))}))"
+            " ORDER BY thread"
+        )
+        return self._list(bytes, sql, tuple(skus)) if skus else []
 
     def get_sold_milli(self, sku: str, since_ms: int) -> int:
         """Return the quantity of a product in accepted orders that have changed since a time.

@@ -18,6 +18,7 @@ from coopnode.common.schemas import Json
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.inventory.operations import get_inventory_item
 from coopnode.node.inventory.rpc_schemas import GetInventoryItem, ListInventory, SetStock, UpdateProducts
+from coopnode.node.inventory.stock_input import describe_change, format_quantity, parse_stock_change
 from coopnode.node.server.api import catalog
 from coopnode.node.server.headers import start_download
 from coopnode.node.storage import Transaction
@@ -25,7 +26,7 @@ from coopnode.shop.imports.exporters.registry import FORMATS
 from coopnode.shop.imports.rpc_schemas import ExportInventory
 from coopnode.shop.site.admin import lists
 from coopnode.shop.site.admin.auth import AdminAuth, Form
-from coopnode.shop.site.admin.forms import FormErrors
+from coopnode.shop.site.admin.forms import FormErrors, read_integer
 from coopnode.shop.site.flash import SAVED, flash
 
 INVENTORY_PATH = "/admin/stock"
@@ -72,10 +73,19 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/inventory.html", build)
 
     async def set_quantity(request: web.Request, form: Form) -> web.StreamResponse:
-        """Set a listing's stock quantity. Returns JSON to scripts and a redirect to forms."""
-        await admin.execute(request, SetStock(form.get("sku", ""), parse_stock_quantity(form.get("quantity", ""))))
+        """Set or adjust a listing's stock. Returns JSON to scripts and a redirect to forms."""
+        change = parse_stock_change(form.get("sku", ""), form.get("quantity", ""))
+        counted_at_ms = read_integer(form, "counted_at_ms")
+        update = SetStock(change.sku, change.quantity_milli, None, change.delta_milli, counted_at_ms=counted_at_ms)
+        result = await admin.execute(request, update)
         if "application/json" in request.headers.get("Accept", ""):
-            return web.json_response({"saved": True})
+            answer = {
+                "saved": True,
+                "quantity": format_quantity(result.quantity_milli),
+                "change": describe_change(result),
+                "counted_at_ms": admin.node.context.env.now_ms(),
+            }
+            return web.json_response(answer)
         return lists.return_to_list(INVENTORY_PATH, form, SAVED)
 
     async def update_products(request: web.Request, form: Form) -> web.StreamResponse:

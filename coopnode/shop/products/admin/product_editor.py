@@ -5,6 +5,8 @@ A rejected form is shown again with everything that was entered, including uploa
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+from coopnode.shop.site.admin.forms import read_integer
 import re
 from collections.abc import Iterator
 
@@ -76,16 +78,18 @@ class ProductEditor:
         new_values = [form.get(f"new_values{option}", "") for option in range(MAX_OPTIONS)]
         product.add_option_values(new_values, errors)
         pending = {f"new_values{option}": text for option, text in enumerate(new_values) if errors}
+        counted_at_ms = read_integer(form, "counted_at_ms")
         product.edit_images(command)
         await self._add_images(request, form, product, errors)
         # New variants need their prices and stock first, and a new product is not created before Save is pressed.
         if command != "add_variants" and (sku or not command):
             save = product.build_request(before, saved, errors)
+            save = save and replace(save, counted_at_ms=counted_at_ms)
             if save is not None and await self._save(request, save, product, errors):
                 kept_sku = sku if sku and sku not in save.removed_skus else save.variants[0].sku
                 return see_other(EDITOR_PATH, sku=kept_sku, done=flash("product_saved", "Product saved."))
         shown = before.list_fingerprints() if before else ()
-        return await self._render(request, sku, product, errors, pending=pending, is_unsaved=True, shown=shown)
+        return await self._render(request, sku, product, errors, pending=pending, is_unsaved=True, shown=shown, counted_at_ms=counted_at_ms)
 
     async def _save(self, request: web.Request, save: SaveProduct, product: ProductForm, errors: FormErrors) -> bool:
         try:
@@ -146,6 +150,7 @@ class ProductEditor:
                 "barcode_lookup": None,
                 "is_unsaved": False,
                 "shown": (),
+"counted_at_ms": None,
             } | values
 
         return await self._admin.render_page(request, "admin/product_form.html", build, status=400 if errors else 200)

@@ -24,10 +24,10 @@ from coopnode.common.text import slugify
 from coopnode.node.catalog.variants import MAX_OPTIONS, get_value_sort_key, split_title
 from coopnode.node.inventory import fields
 from coopnode.node.inventory.detail_fields import DETAIL_FIELDS
-from coopnode.node.inventory.rpc_schemas import InventoryItemDetails, SalePrice, SaveProduct, VariantInput
+from coopnode.node.inventory.rpc_schemas import InventoryItemDetails, SalePrice, SaveProduct, StockChange, VariantInput
+from coopnode.node.inventory.stock_input import parse_stock_change
 from coopnode.protocol.catalog import records
 from coopnode.protocol.errors import ProtocolError
-from coopnode.shop.products.admin.inventory import parse_stock_quantity
 from coopnode.shop.site.admin.forms import FormErrors
 
 MAX_VARIANTS = 100
@@ -339,17 +339,19 @@ class ProductForm:
                 listing["currency"] = currency if row.price else None
         with errors.catch(f"gtin{index}"):
             listing["gtin"] = fields.parse_gtin(row.gtin) if row.gtin else None
-        quantity_milli = None
+        stock = StockChange(row.sku)
         if row.quantity and row.quantity != row.saved_quantity:
             with errors.catch(f"quantity{index}"):
-                quantity_milli = parse_stock_quantity(row.quantity)
+                stock = parse_stock_change(row.sku, row.quantity)
         sku = row.saved_sku or row.sku or slugify(group if options else title, *options.values())
         status = self.values["status"]
         keeps_status = before is not None and row.saved_sku and status == before.values["status"]
         is_published = None if keeps_status else status != "unpublished"
         had_sale = before is not None and any(old.sale_price for old in before.rows if old.sku == row.saved_sku)
         sale = SalePrice(row.sale_price, row.first_day, row.last_day) if row.sale_price or had_sale else None
-        return VariantInput(sku, _omit_none(listing), quantity_milli, not row.saved_sku, is_published, sale)
+        return VariantInput(
+            sku, _omit_none(listing), stock.quantity_milli, not row.saved_sku, is_published, sale, stock.delta_milli
+        )
 
 
 def format_listing(listing: Json) -> dict[str, str]:

@@ -32,6 +32,7 @@ from coopnode.node.server.headers import mark_no_store
 from coopnode.node.server.middleware.rate_limit import get_client_address
 from coopnode.node.server.request_bodies import MAX_BODY_BYTES, read_posted_form
 from coopnode.node.state import destinations
+from coopnode.node.state.context import NodeContext
 from coopnode.node.state.vault import SecretDecryptionError, decrypt_secret, encrypt_secret
 from coopnode.node.storage import Transaction
 from coopnode.shop.site import csrf, rendering
@@ -61,6 +62,8 @@ class _AdminRequest:
     is_sensitive: bool = False
 
 
+PRODUCT_FIELDS = "product_fields"
+"""The form field that names the product choosers; see `macros/product_chooser.html`."""
 _STATE_KEY = web.RequestKey("admin", _AdminRequest)
 
 
@@ -109,6 +112,8 @@ class AdminAuth:
             csrf.check_csrf_token(self.get_session_token(request), form)
             if SAVED_FORM_FIELD in form and path != CONFIRM_PATH:
                 form = self._restore_form(request, form[SAVED_FORM_FIELD])
+            if is_allowed and PRODUCT_FIELDS in form:
+                form = await self.node.read(_resolve_products, self.node.context, form)
             return await self._run(request, form, partial(handler, request, form), operation)
 
         return web.post(path, handle)
@@ -391,3 +396,11 @@ def _get_tenant_name(config: NodeConfig) -> str:
 
 def _is_sensitive(operation: DeclaredOperation) -> bool:
     return operation.sensitive_action is not None if isinstance(operation, type) else operation.is_sensitive()
+
+
+def _resolve_products(tx: Transaction, context: NodeContext, form: Form) -> Form:
+    """Return a form whose product choosers hold SKUs instead of names and barcodes."""
+    from coopnode.node.inventory.lookup import resolve_sku
+
+    names = form.keys() & form[PRODUCT_FIELDS].split()
+    return {**form, **{name: resolve_sku(tx, context, form[name]) for name in names}}

@@ -152,8 +152,8 @@ def _format_value(kind: str, value: int | str, currency: str) -> str:
 
 
 def _parse_integer(name: str, text: str) -> int:
-    # Only an amount of money, such as the balance that a page showed, can be negative or large.
-    if not re.fullmatch("-?[0-9]{1,16}" if name.endswith("_minor") else "[0-9]{1,9}", text):
+    # Only a time or an amount of money, such as the balance that a page showed, can be negative or large.
+    if not re.fullmatch("-?[0-9]{1,16}" if name.endswith(("_minor", "_ms")) else "[0-9]{1,9}", text):
         error = InvalidInputError("'{text}' is not valid. Enter it as a whole number.", text=truncate_input(text))
         raise error.for_field(name)
     return int(text)

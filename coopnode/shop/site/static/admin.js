@@ -6,6 +6,8 @@ const statusMessage = document.getElementById("save-status");
 
 async function saveQuantity(form) {
   const input = form.elements.quantity;
+  if (input.readOnly) return; // Enter fires both "change" and "submit", and +5 must count once.
+  input.readOnly = true;
   form.classList.remove("done", "invalid");
   try {
     const response = await fetch(form.action, {
@@ -14,11 +16,16 @@ async function saveQuantity(form) {
       headers: { Accept: "application/json" },
     });
     if (!response.ok) throw new Error(response.statusText);
-    input.defaultValue = input.value;
+    const result = await response.json();
+    input.value = input.defaultValue = result.quantity;
+    form.elements.counted_at_ms.value = result.counted_at_ms;
+    form.parentElement.dataset.change = result.change;
+    input.readOnly = false;
     input.setCustomValidity("");
     form.classList.add("done");
-    statusMessage.textContent = statusMessage.dataset.saved;
+    statusMessage.textContent = `${statusMessage.dataset.saved} ${result.change}`;
   } catch {
+    input.readOnly = false;
     form.classList.add("invalid");
     input.setCustomValidity(statusMessage.dataset.failed);
     input.reportValidity();

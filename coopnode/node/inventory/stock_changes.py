@@ -1,0 +1,90 @@
+"""The rules for the stock changes that staff and other systems ask for."""
+
+from __future__ import annotations
+
+from hashlib import sha256
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.money import format_milli
+from coopnode.common.safe_text import sanitize_text
+from coopnode.node.inventory.rpc_schemas import ChangedStockLevel, ChangeStock, StockChange
+from coopnode.node.state import stock_ledger
+from coopnode.node.state.catalog_history import StockMovement
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.stock_ledger import ABSOLUTE_REASONS, StockCause, StockEdit, StockReason
+from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog import records
+
+REFERENCE_BYTES = 8
+"""Of an idempotency key's hash. An order's ID is longer."""
+
+
+def queue_changes(tx: Transaction, context: NodeContext, request: ChangeStock) -> list[ChangedStockLevel]:
+    """Apply changes to existing products, and return each one's old and new level. The caller publishes.
+
+    Raises:
+        NodeError: A change is impossible. Nothing is changed.
+    """
+    key = request.idempotency_key
+    reference = sha256(key.encode()).digest()[:REFERENCE_BYTES] if key else b""
+    levels: dict[str, ChangedStockLevel] = {}
+    edits = []
+    for change in request.changes:
+        sku = change.sku
+        if reference and (done := tx.stock_movements.find(sku, reference)):
+            levels[sku] = ChangedStockLevel(sku, done.after_milli, previous_milli=done.before_milli)
+            continue
+        if sku not in levels:
+            quantity_milli = stock_ledger.load_quantity(tx, context, sku)
+            levels[sku] = ChangedStockLevel(sku, quantity_milli, previous_milli=quantity_milli)
+        level = levels[sku]
+        cause = StockCause(_get_reason(change), sanitize_text(request.note), reference)
+        after_milli = _compute_quantity(tx, level.quantity_milli, change, request)
+        deltas = [] if change.delta_milli is None else [StockMovement(records.make_stock_key(sku), change.delta_milli)]
+        edits.append(StockEdit(sku, level.quantity_milli, after_milli, cause, deltas, change.available))
+        level.quantity_milli = after_milli
+        level.available = change.available
+    stock_ledger.queue_edits(tx, context, edits)
+    return list(levels.values())
+
+
+def _get_reason(change: StockChange) -> StockReason:
+    """Return the stated or default reason. Raises InvalidInputError if the numbers contradict it."""
+    if sum(value is not None for value in (change.quantity_milli, change.available, change.delta_milli)) != 1:
+        raise InvalidInputError("Give exactly one of quantity, availability and change for '{sku}'.", sku=change.sku)
+    possible: tuple[StockReason, ...]
+    if change.delta_milli is None:
+        possible = ABSOLUTE_REASONS
+    elif change.delta_milli < 0:
+        possible = StockReason.ADJUSTMENT, StockReason.SALE, StockReason.WASTE
+    else:
+        possible = StockReason.ADJUSTMENT, StockReason.RECEIPT, StockReason.RETURN
+    reason = StockReason(change.reason or possible[0])
+    if reason not in possible:
+        raise InvalidInputError(
+            "The reason does not fit the number for '{sku}'. Enter a receipt or return as +5, waste or a sale as -2, "
+            "and a count as 12.",
+            sku=change.sku,
+        )
+    return reason
+
+
+def _compute_quantity(
+    tx: Transaction, before_milli: int | None, change: StockChange, request: ChangeStock
+) -> int | None:
+    if change.delta_milli is None:
+        if change.quantity_milli is None or change.quantity_milli < 0 or request.counted_at_ms is None:
+            return change.quantity_milli  # The catalog rejects a negative one.
+        moved_milli = stock_ledger.sum_changes_since(tx, change.sku, request.counted_at_ms)
+        return max(0, change.quantity_milli + moved_milli)
+    if before_milli is None:
+        raise NodeError("The quantity of '{sku}' is not tracked. Set it first.", sku=change.sku, code="untracked_stock")
+    after_milli = before_milli + change.delta_milli
+    if after_milli < 0 and not request.stop_at_zero:
+        raise NodeError(
+            "Only {quantity} of '{sku}' in stock. Nothing was changed.",
+            quantity=format_milli(before_milli),
+            sku=change.sku,
+            code="insufficient_stock",
+        )
+    return max(0, after_milli)

@@ -1,0 +1,172 @@
+"""Change stock, and record each change as a movement with its reason and author.
+
+The signed catalog holds the quantity, and the ledger explains it. A movement stores the quantities before and after,
+so whatever has no row shows as a gap, which `list_movements` reports as a movement of its own: stock from before the
+ledger, a merge after a restore, pruned history, and an import too large to itemize. Only the default location is kept.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import StrEnum
+
+from msgspec import Struct, field
+from msgspec.structs import replace
+
+from coopnode.common.authors import get_author
+from coopnode.node.state import catalog_history, own_records
+from coopnode.node.state.catalog_history import StockMovement
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.node.storage.tables.pending_edits import PendingEditRow
+from coopnode.node.storage.tables.stock_movements import StockMovementRow
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import STOCK
+
+MAX_MOVEMENTS = 2_000
+"""Kept per product."""
+PRUNE_INTERVAL = 100
+MAX_UNMERGED = 5
+"""Once a product has this many movements, successive imports share one. Hourly feeds therefore add no rows."""
+_MANY_PRODUCTS = ""
+"""In place of a SKU, for the imports that were not itemized."""
+
+
+class StockReason(StrEnum):
+    """Why a quantity changed."""
+
+    SALE = "sale"
+    RETURN = "return"
+    """Also a cancellation."""
+    RECEIPT = "receipt"
+    WASTE = "waste"
+    ADJUSTMENT = "adjustment"
+    COUNT = "count"
+    IMPORT = "import"
+    """The quantity according to a file, a feed or another system."""
+    BALANCE = "balance"
+    """A gap in the history. Never stored."""
+
+
+ABSOLUTE_REASONS = (StockReason.COUNT, StockReason.IMPORT)
+"""These state a quantity. The others add to it or take from it."""
+
+
+class StockCause(Struct, frozen=True):
+    """Why and by whom stock is changed. See `StockMovementRow`."""
+
+    reason: StockReason
+    note: str = ""
+    reference: bytes = b""
+    author: str = field(default_factory=get_author)
+
+
+class StockEdit(Struct, frozen=True):
+    """A new stock level. Quantities are None while they are not tracked."""
+
+    sku: str
+    before_milli: int | None
+    after_milli: int | None
+    cause: StockCause
+    deltas: Sequence[StockMovement] = ()
+    """What a relative change consists of. Unlike a count, these also apply on top of another branch of the catalog."""
+    available: bool | None = None
+    """Stated instead of a quantity."""
+    location: str = ""
+
+
+def load_quantity(tx: Transaction, context: NodeContext, sku: str, location: str = "") -> int | None:
+    """Return a product's quantity in thousandths, including unpublished changes, or None if it is not tracked."""
+    key = records.make_stock_key(sku, location)
+    value = own_records.get_own_record(tx, context, STOCK, key)
+    return None if value is None else records.decode_record(STOCK, key, value).get("quantity_milli")
+
+
+def queue_edits(tx: Transaction, context: NodeContext, edits: Sequence[StockEdit]) -> None:
+    """Change stock, in this order, and record the movements. The caller publishes. Raises InvalidInputError."""
+    now_ms = context.env.now_ms()
+    rows: dict[bytes, PendingEditRow] = {}
+    counted = set()
+    for edit in edits:
+        key = records.make_stock_key(edit.sku, edit.location)
+        level = {"available": edit.available} if edit.after_milli is None else {"quantity_milli": edit.after_milli}
+        rows[key] = STOCK, key, own_records.encode_own_record(STOCK, key, {**level, "updated_at_ms": now_ms})
+        if not edit.deltas:
+            counted.add(key)
+    tx.pending_edits.add(row for key, row in rows.items() if key in counted)
+    if moved := [row for key, row in rows.items() if key not in counted]:
+        deltas = [delta for edit in edits for delta in edit.deltas if delta.key not in counted]
+        catalog_history.queue_derived_edits(tx, moved, deltas)
+    record_edits(tx, edits, now_ms)
+
+
+def record_edits(tx: Transaction, edits: Sequence[StockEdit], now_ms: int) -> None:
+    """Only record the movements. This is for imports, which queue their records in blocks."""
+    for edit in edits:
+        if not edit.location and edit.before_milli != edit.after_milli:
+            _append(tx, edit, now_ms)
+
+
+def record_large_import(tx: Transaction, cause: StockCause, now_ms: int) -> None:
+    """Record one movement for all the products that an import changes without itemizing them."""
+    _append(tx, StockEdit(_MANY_PRODUCTS, None, None, cause), now_ms)
+
+
+def _append(tx: Transaction, edit: StockEdit, now_ms: int) -> None:
+    cause = edit.cause
+    number = 1
+    before_milli = edit.before_milli
+    for last in tx.stock_movements.list_latest(edit.sku, 1):
+        number = last.number + 1
+        is_same_source = last.reason == cause.reason == StockReason.IMPORT and last.author == cause.author
+        if is_same_source and last.number >= MAX_UNMERGED and edit.sku != _MANY_PRODUCTS:
+            number = last.number
+            before_milli = last.before_milli
+    row = StockMovementRow(
+        edit.sku,
+        number,
+        now_ms,
+        before_milli,
+        edit.after_milli,
+        cause.reason,
+        cause.author,
+        cause.note,
+        cause.reference,
+    )
+    tx.stock_movements.save(row)
+    if number % PRUNE_INTERVAL == 0:
+        tx.stock_movements.delete_until(edit.sku, number - MAX_MOVEMENTS)
+
+
+def sum_changes_since(tx: Transaction, sku: str, at_ms: int) -> int:
+    """Return by how much sales, receipts and other relative changes have raised a quantity since a time."""
+    rows = tx.stock_movements.list_since(sku, at_ms)
+    return sum(row.change_milli for row in rows if row.reason not in ABSOLUTE_REASONS)
+
+
+def list_movements(tx: Transaction, context: NodeContext, sku: str) -> list[StockMovementRow]:
+    """Return a product's movements, oldest first. They add up to its quantity. A balance has the time 0."""
+    imports = tx.stock_movements.list_since(_MANY_PRODUCTS, 0)
+    quantity_milli = load_quantity(tx, context, sku)
+    previous = StockMovementRow(sku, 0, 0, None, None, StockReason.BALANCE)
+    present = StockMovementRow(sku, 0, context.env.now_ms(), quantity_milli, quantity_milli, StockReason.BALANCE)
+    movements = []
+    for row in (*tx.stock_movements.list_since(sku, 0), present):
+        if row.before_milli != previous.after_milli:
+            movements.append(_explain_gap(previous, row, imports))
+        movements.append(row)
+        previous = row
+    return movements[:-1]
+
+
+def _explain_gap(
+    earlier: StockMovementRow, later: StockMovementRow, imports: Sequence[StockMovementRow]
+) -> StockMovementRow:
+    """Return the movement between two others. It is attributed to the last large import in between, if any."""
+    gap = StockMovementRow(earlier.sku, 0, 0, earlier.after_milli, later.before_milli, StockReason.BALANCE)
+    between = [row for row in imports if earlier.at_ms <= row.at_ms <= later.at_ms]
+    is_pruned = later.number > earlier.number + 1
+    if is_pruned or not between:
+        return gap
+    authors = ", ".join(sorted({row.author for row in between if row.author}))
+    return replace(gap, at_ms=between[-1].at_ms, reason=StockReason.IMPORT, author=authors)

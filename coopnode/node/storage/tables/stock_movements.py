@@ -1,0 +1,73 @@
+"""The history of each product's stock. See `node/state/stock_ledger.py`."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from coopnode.node.storage.rows import StoredIn
+from coopnode.node.storage.table import Table
+
+STOCK_MOVEMENTS_SCHEMA_SQL = """
+CREATE TABLE stock_movements (
+    sku TEXT NOT NULL,
+    number INTEGER NOT NULL,
+    at_ms INTEGER NOT NULL,
+    before_milli INTEGER,
+    after_milli INTEGER,
+    reason TEXT NOT NULL,
+    author TEXT NOT NULL,
+    note TEXT NOT NULL,
+    reference BLOB NOT NULL,
+    PRIMARY KEY (sku, number)
+) STRICT, WITHOUT ROWID;
+"""
+
+
+@StoredIn("stock_movements", key="sku, number")
+class StockMovementRow(Struct, frozen=True):
+    """One change of a product's quantity, which is None while it is not tracked."""
+
+    sku: str
+    number: int
+    """Counts the product's movements from 1."""
+    at_ms: int
+    before_milli: int | None
+    after_milli: int | None
+    reason: str
+    author: str = ""
+    note: str = ""
+    reference: bytes = b""
+    """The ID of the order, or the idempotency key of the request."""
+
+    @property
+    def change_milli(self) -> int:
+        """By how much the quantity rose."""
+        return (self.after_milli or 0) - (self.before_milli or 0)
+
+
+class StockMovementTable(Table):
+    """Access to the `stock_movements` table. It has no other index, so that a movement writes one page."""
+
+    def save(self, row: StockMovementRow) -> None:
+        """Add or replace a movement."""
+        self._save(row)
+
+    def list_latest(self, sku: str, limit: int) -> list[StockMovementRow]:
+        """Return a product's movements, newest first."""
+        return self._select(StockMovementRow, "WHERE sku = ? ORDER BY number DESC LIMIT ?", (sku, limit))
+
+    def list_since(self, sku: str, at_ms: int) -> list[StockMovementRow]:
+        """Return a product's movements after a time, oldest first."""
+        return self._select(StockMovementRow, "WHERE sku = ? AND at_ms > ? ORDER BY number", (sku, at_ms))
+
+    def find(self, sku: str, reference: bytes) -> StockMovementRow | None:
+        """Return a product's first movement with this reference, or None."""
+        return self._select_one(StockMovementRow, "WHERE sku = ? AND reference = ? ORDER BY number", (sku, reference))
+
+    def delete_until(self, sku: str, number: int) -> None:
+        """Delete a product's movements up to and including *number*."""
+        self._execute("DELETE FROM stock_movements WHERE sku = ? AND number <= ?", (sku, number))
+
+    def delete_all(self, sku: str) -> None:
+        """Delete a product's history."""
+        self._execute("DELETE FROM stock_movements WHERE sku = ?", (sku,))

@@ -1,0 +1,172 @@
+"""Stock work in the admin: goods receipt, count, waste, a product's history, and the product chooser's search."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import count, takewhile
+
+from aiohttp import web
+
+from coopnode.common import money
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import _
+from coopnode.common.schemas import Json
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.inventory import lookup
+from coopnode.node.inventory.operations import get_inventory_item
+from coopnode.node.inventory.rpc_schemas import (
+    MAX_NOTE_CHARS,
+    ChangedStockLevel,
+    ChangeStock,
+    GetInventoryItem,
+    GetStockHistory,
+    InventoryItem,
+    ListInventory,
+    StockChange,
+)
+from coopnode.node.inventory.stock_input import describe_change, parse_stock_change
+from coopnode.node.server.api import catalog
+from coopnode.node.storage import Transaction
+from coopnode.shop.orders.reservations import sum_unpacked_milli
+from coopnode.shop.orders.tables.orders import OrderTable
+from coopnode.shop.products.admin.inventory import INVENTORY_PATH, list_categories, parse_stock_quantity
+from coopnode.shop.site.admin import lists
+from coopnode.shop.site.admin.auth import AdminAuth, Form
+from coopnode.shop.site.admin.forms import FormErrors, read_integer
+
+SHEETS = ("receipt", "count", "waste")
+"""The pages on which staff enter a quantity beside each product."""
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes."""
+    context = admin.node.context
+
+    async def suggest_products(request: web.Request) -> web.StreamResponse:
+        """Return the products that match `q`, for the chooser."""
+        search = ListInventory(lookup.MAX_SUGGESTIONS, text=catalog.parse_search_text(request), sort="title")
+        matches = await admin.node.read(lookup.find_products, context, search)
+        products = [{"sku": item.sku, "title": item.title, "details": _describe(item)} for item in matches.products]
+        texts = {"label": _("Suggestions"), "empty": _("No products found")}
+        return web.json_response({"products": products, "sku": matches.sku, **texts})
+
+    async def show_history(request: web.Request) -> web.StreamResponse:
+        """Show the movements of the product `sku`."""
+        page = lists.parse_page(request)
+        query = GetStockHistory(request.query.get("sku", ""), lists.PAGE_SIZE, (page - 1) * lists.PAGE_SIZE)
+        history = await admin.execute(request, query)
+
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            order_ids = {bytes.fromhex(movement.order) for movement in history.movements if movement.order}
+            rows = (tx.table(OrderTable).get(order_id, "seller") for order_id in order_ids)
+            numbers = {row.thread_id.hex(): row.number for row in rows if row}
+            return {"history": history, "order_numbers": numbers, "page": page, "page_size": lists.PAGE_SIZE}
+
+        return await admin.render_page(request, "admin/stock_history.html", build)
+
+    async def show_sheet(request: web.Request) -> web.StreamResponse:
+        """Show the products to enter quantities for. Query parameters: `q`, `category`, `page` and `note`."""
+        return await _render_sheet(admin, request, request.query, FormErrors())
+
+    async def save_sheet(request: web.Request, form: Form) -> web.StreamResponse:
+        """Save the filled rows, all or none, and show their old and new quantities."""
+        errors = FormErrors()
+        changes = []
+        for row in _list_rows(form):
+            with errors.catch(f"quantity{row}"):
+                if form.get(f"quantity{row}", "").strip():
+                    changes.append(_parse_row(_get_sheet(request), form, row))
+        if not errors:
+            with errors.catch():
+                if not changes:
+                    raise InvalidInputError("Enter a quantity for at least one product.")
+                # The browser's back button brings back a used key. Other numbers are then another delivery.
+                key = form.get("key", "") and f"{form['key']} {changes}"
+                note = form.get("note", "").strip()[:MAX_NOTE_CHARS]
+                counted_at_ms = read_integer(form, "counted_at_ms")
+                batch = ChangeStock(changes, note=note, counted_at_ms=counted_at_ms, idempotency_key=key)
+                result = await admin.execute(request, batch)
+                return await _render_sheet(admin, request, {"note": batch.note}, errors, result.levels)
+        return await _render_sheet(admin, request, form, errors)
+
+    yield admin.page_route(f"{INVENTORY_PATH}/suggestions", suggest_products, ListInventory)
+    yield admin.page_route(f"{INVENTORY_PATH}/history", show_history, GetStockHistory)
+    for sheet in SHEETS:
+        yield admin.page_route(f"{INVENTORY_PATH}/{sheet}", show_sheet, ChangeStock)
+        yield admin.form_route(f"{INVENTORY_PATH}/{sheet}", save_sheet, ChangeStock)
+
+
+async def _render_sheet(
+    admin: AdminAuth,
+    request: web.Request,
+    entered: Mapping[str, str],
+    errors: FormErrors,
+    saved: Sequence[ChangedStockLevel] = (),
+) -> web.StreamResponse:
+    context = admin.node.context
+    sheet = _get_sheet(request)
+    page = lists.parse_page(request)
+    text = catalog.parse_search_text(request)
+    category = request.query.get("category", "")
+    search = ListInventory(lists.PAGE_SIZE, (page - 1) * lists.PAGE_SIZE, text, category=category, sort="title")
+
+    def load_items(tx: Transaction, skus: Iterable[str]) -> list[InventoryItem]:
+        return [get_inventory_item(tx, context, GetInventoryItem(sku)) for sku in skus]
+
+    def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+        matches = lookup.find_products(tx, context, search)
+        # A rejected form keeps its products, so that no number ends up beside another one.
+        items = load_items(tx, (entered[f"sku{row}"] for row in _list_rows(entered))) or matches.products
+        unpacked = sum_unpacked_milli(tx, [item.sku for item in items]) if sheet == "count" else {}
+        defaults = {"key": context.env.random_bytes(16).hex(), "counted_at_ms": context.env.now_ms(), "note": ""}
+        return {
+            "sheet": sheet,
+            "items": items,
+            "chosen_sku": matches.sku,
+            "unpacked": {sku: money.format_milli(milli) for sku, milli in unpacked.items() if milli},
+            "saved": list(
+                zip(load_items(tx, (level.sku for level in saved)), map(describe_change, saved), strict=True)
+            ),
+            "form": {**defaults, **entered, "q": text, "category": category},
+            "errors": errors,
+            "categories": list_categories(tx),
+            "total": matches.total,
+            "page": page,
+            "page_size": lists.PAGE_SIZE,
+        }
+
+    return await admin.render_page(request, "admin/stock_sheet.html", build, status=400 if errors else 200)
+
+
+def _get_sheet(request: web.Request) -> str:
+    return request.path.rpartition("/")[2]
+
+
+def _list_rows(form: Mapping[str, str]) -> list[int]:
+    return list(takewhile(lambda row: f"sku{row}" in form, count()))
+
+
+def _parse_row(sheet: str, form: Form, row: int) -> StockChange:
+    """Return the change that a row asks for. Raises InvalidInputError."""
+    sku = form[f"sku{row}"]
+    if lookup.is_barcode(text := form[f"quantity{row}"].strip()):
+        raise InvalidInputError("This looks like a barcode. Scan it into the search field.")
+    change = parse_stock_change(sku, text)
+    milli = change.quantity_milli
+    if sheet == "receipt":
+        return StockChange(sku, delta_milli=change.delta_milli or milli or 0, reason="receipt")
+    if sheet == "waste":
+        delta_milli = change.delta_milli or -(milli or 0)
+        return StockChange(sku, delta_milli=delta_milli, reason="waste" if delta_milli else None)
+    if milli is None:
+        return change
+    sold_milli = parse_stock_quantity(form.get(f"sold{row}") or "0")
+    if sold_milli > milli:
+        raise InvalidInputError("Open orders need more than you counted. Change them, or correct the number sold.")
+    return StockChange(sku, quantity_milli=milli - sold_milli)
+
+
+def _describe(item: InventoryItem) -> str:
+    stock = item.quantity and _("{label}: {value}", label=_("Stock"), value=item.quantity)
+    status = "" if item.is_published else _("Unpublished")
+    return " · ".join(filter(None, (item.sku, item.price.text if item.price else "", stock, status)))

@@ -1,0 +1,54 @@
+"""Stock work and the product chooser on a phone."""
+
+from __future__ import annotations
+
+from playwright.async_api import Page, expect
+
+from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
+from tests.browser.login import log_in_seller
+from tests.browser.page_checks import check_page
+from tests.shop.buyers.account_shop import coop, shop
+from tests.support.web_harness import RunningNode
+
+__all__ = ["coop", "shop"]
+EGGS = {"title": "Free-range eggs", "price_minor": 300, "currency": "EUR", "gtin": "04006381333931"}
+
+
+async def test_staff_receive_sell_and_count(page: Page, shop: RunningNode) -> None:
+    await shop.node.execute(AddListing("E6", EGGS, 30_000))
+    await log_in_seller(page, shop)
+    await page.set_viewport_size({"width": 390, "height": 800})
+    product = page.get_by_role("combobox", name="Product").first
+    quantity = page.get_by_label("Free-range eggs", exact=True)
+
+    await page.goto(f"{shop.url}/admin/stock/receipt")
+    await product.press_sequentially("4006381333931\n")
+    await expect(quantity).to_be_focused()
+    await quantity.press_sequentially("12\n")
+    await expect(page.get_by_text("30 → 42")).to_be_visible()
+
+    await page.goto(f"{shop.url}/admin/orders/new")
+    await product.fill("eggs free")
+    await page.get_by_role("option", name="Free-range eggs").click()
+    await expect(product).to_have_value("E6")
+    await product.fill("eggs")  # as without JavaScript
+    await page.get_by_label("Name", exact=True).first.fill("Gil")
+    await page.get_by_role("button", name="Create order").click()
+    await expect(page.get_by_text("Order created.")).to_be_visible()
+
+    await page.goto(f"{shop.url}/admin/stock/count")
+    await check_page(page, "stock-count")
+    await shop.node.execute(SetStock("E6", delta_milli=-3_000, reason="sale"))
+    await quantity.press_sequentially("40\n")  # with Gil's box, and the three that are sold meanwhile
+    await expect(page.get_by_text("38 → 36")).to_be_visible()
+
+    await page.goto(f"{shop.url}/admin/stock?q=eggs")
+    inline = page.get_by_label("Stock quantity of")
+    await inline.fill("+5")
+    await inline.press("Enter")
+    await expect(inline).to_have_value("41")
+
+    await page.goto(f"{shop.url}/admin/stock/history?sku=E6")
+    await expect(page.locator(".line-items .price")).to_contain_text(["36 → 41", "−2", "−3", "−1", "+12", "+30"])
+    await expect(page.locator(".line-items li")).to_have_count(6)
+    await check_page(page, "stock-history")
