@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass
-from datetime import UTC, datetime, tzinfo
+from datetime import UTC, date, datetime, time, tzinfo
 from types import NoneType, UnionType
 from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
@@ -96,14 +96,19 @@ def iter_input_fields(request_type: type[Struct]) -> Iterator[InputField]:
         yield InputField(field.name, value_type, is_repeated, field.required, default, parameter, form_input)
 
 
-def parse_date_ms(text: str, field: str = "") -> int:
-    """Parse a date such as "2026-12-31" to midnight UTC in milliseconds. Raises InvalidInputError for *field*."""
+def parse_date(text: str, field: str = "") -> date:
+    """Parse a date such as "2026-12-31". Raises InvalidInputError for *field*."""
     try:
-        return int(datetime.strptime(text.strip(), "%Y-%m-%d").replace(tzinfo=UTC).timestamp()) * 1_000
+        return datetime.strptime(text.strip(), "%Y-%m-%d").replace(tzinfo=UTC).date()
     except ValueError:
         raise InvalidInputError(
             "'{text}' is not a valid date. Enter the date in the form 2026-12-31.", text=truncate_input(text)
         ).for_field(field) from None
+
+
+def parse_date_ms(text: str, field: str = "") -> int:
+    """Like `parse_date`, for midnight UTC in milliseconds."""
+    return int(datetime.combine(parse_date(text, field), time.min, UTC).timestamp()) * 1_000
 
 
 def parse_last_day_ms(text: str, field: str = "") -> int:

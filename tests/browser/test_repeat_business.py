@@ -112,9 +112,9 @@ async def test_weekly_pickup_from_settings_to_standing_order(page: Page, shop: R
     await admin.reload()
     await expect(admin.get_by_text("fully booked")).to_be_visible()
     await check_page(admin, "admin-delivery-days")
-    await admin.locator(f"a[href$='date={days[1]}']").click()
-    await expect(admin.get_by_text("Gil Guest")).to_be_visible()
-    await check_page(admin, "admin-pick-list-day")
+    await admin.locator(f"a[href*='date={days[1]}']").click()
+    await expect(admin.get_by_text("Gil Guest", exact=True)).to_be_visible()
+    await check_page(admin, "admin-orders-of-a-day")
 
     flour = {"title": "Wheat flour, 1 kg", "currency": "EUR", "price_minor": 200}
     await shop.perform(rpc(AddListing), sku="w1", listing=flour)

@@ -35,7 +35,7 @@ from coopnode.shop.payments import status
 
 CLOSED_DAY_KEY = "books_closed_day"
 """The key in `meta` of the last closed day's ordinal."""
-_METHODS = {"pickup": "cash", "invoice": "transfer", "bank transfer": "transfer", "": "other"}
+_METHODS = {"pickup": "cash", "door": "cash", "invoice": "transfer", "bank transfer": "transfer", "": "other"}
 _CORRECTIONS = (OrderEventKind.AMEND, OrderEventKind.ACCEPT_AMENDMENT, OrderEventKind.CANCEL, OrderEventKind.WITHDRAW)
 
 

@@ -42,7 +42,7 @@ from coopnode.shop.orders.customer_accounts import get_accounts
 from coopnode.shop.orders.offer_schemas import OfferItem, SellerOffer
 from coopnode.shop.orders.tables.offers import OfferTable
 from coopnode.shop.payments import methods
-from coopnode.shop.payments.status import get_method_kind
+from coopnode.shop.payments.status import DOOR, get_method_kind
 from coopnode.shop.payments.views import describe_payment_method
 
 log = logging.getLogger(__name__)
@@ -117,6 +117,7 @@ def _parse_payment(actor: RoomActor, form: ActionInput, currency: str) -> Quoted
     account = (
         None if is_guest_party(buyer) else get_accounts(tx).find_terms(context.member_id, get_party_member_id(buyer))
     )
+    own = [method for method in own if method.kind != DOOR]  # An offer has shipping of its own.
     own = methods.filter_methods(own, currency, is_guest=is_guest_party(buyer), can_collect=True)
     own = sorted(methods.apply_trade_terms(own, account, currency), key=lambda method: method.kind == "pickup")
     quoted = [methods.build_confirmed_offer(tx, context, method) for method in own]

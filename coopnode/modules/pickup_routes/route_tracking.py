@@ -23,6 +23,7 @@ from coopnode.shop.orders import buyer_automation, loading
 from coopnode.shop.orders.amendments import drafts
 from coopnode.shop.orders.loading import get_pickups, list_pickup_reports
 from coopnode.shop.orders.tables.orders import GUEST_SIDE, OrderTable
+from coopnode.shop.shipping.delivery_days import get_delivery_day
 
 MAX_LISTED_GOODS = 20
 _ACTIVE = (OrderStatus.ORDERED, OrderStatus.ACCEPTED, OrderStatus.SHIPPED)
@@ -157,7 +158,7 @@ def _describe_stop(order: OrderState) -> PickupReport:
     }
     if goods:
         stop["goods"] = goods[:MAX_LISTED_GOODS]
-    if day := (order.placement or {}).get("delivery_date"):
+    if day := get_delivery_day(order)[0]:
         stop["date"] = day
     return stop
 

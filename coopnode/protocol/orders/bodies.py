@@ -121,6 +121,7 @@ class QuotedPayment(TypedDict, total=False):
     name: str
     kind: str
     account: IbanAccount
+    at_door: object  # not validated
     check: object  # not validated
     due_days: int
     monthly_invoice: bool

@@ -89,6 +89,7 @@ class SellerOrderDraft:
     """A secret from which the order's ID is derived; see `request_quote`."""
 
     discount_key: bytes = b""
+    note: str = ""
 
     @classmethod
     def from_offer(cls, seller: bytes, offer: SellerOffer, *, is_pickup: bool = False) -> SellerOrderDraft:
@@ -210,6 +211,7 @@ def check_out(
             seat=seat,
             price_limit=draft.price_limit,
             payment_method=draft.payment_method,
+            note=draft.note,
             # IDs that follow from the token make a checkout that is sent again after a restore the same orders.
             thread_subject=draft.thread_subject
             or _derive_thread_subject(access_token, draft.seller, counts[draft.seller]),

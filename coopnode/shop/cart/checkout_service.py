@@ -219,6 +219,7 @@ def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
         order.payment_method,
         delivery_date=order.delivery_date,
         discount_key=bytes.fromhex(order.discount_key),
+        note=order.note,
     )
 
 

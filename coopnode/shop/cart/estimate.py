@@ -263,7 +263,7 @@ def _estimate_seller(
     if account is not None and account.home != context.member_id:
         account = None  # the company has moved to another site
     exemption_reason = tax_exemptions.get_exemption_reason(account, destination)
-    is_closed = can_sell and not seller_terms.visibility.takes_orders(seller)
+    is_closed = can_sell and (seller_terms.is_on_holiday or not seller_terms.visibility.takes_orders(seller))
     for currency in currencies or [""]:
         currency_items = [item for item in items if _get_currency(listings[item.sku], currencies) == currency]
         orderable = [item for item in currency_items if listings[item.sku] is not None and not is_closed]

@@ -30,6 +30,7 @@ from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import LICENSE, StorefrontOperator
 from coopnode.shop.orders.customer_accounts import CustomerContract, get_accounts
+from coopnode.shop.shipping.holidays import HOLIDAY_KIND, ShopHoliday, parse_holiday
 from coopnode.shop.taxes.decision import VAT_POLICY_KIND, VatOptions, follows_eu_rules
 from coopnode.shop.taxes.models import TAX_RATE_KIND, TaxOrigin
 from coopnode.shop.taxes.places import find_origin
@@ -116,6 +117,17 @@ class SellerTerms:
     def offers_pickup(self) -> bool:
         """Whether the buyer may collect the goods."""
         return self.is_for_staff or shipping_terms.NO_PICKUP_KEY not in self._policies
+
+    @cached_property
+    def holiday(self) -> ShopHoliday | None:
+        """The seller's latest holiday, which may be over."""
+        key = HOLIDAY_KIND.encode()
+        return parse_holiday(try_decode_record(POLICY, key, self._policies.get(key)))
+
+    @property
+    def is_on_holiday(self) -> bool:
+        """Whether the shop is closed now."""
+        return self.holiday is not None and self.holiday.includes(self.now_ms)
 
     @property
     def has_discount_codes(self) -> bool:

@@ -186,6 +186,7 @@ class SellerOrderInput(ApiRequest, frozen=True, kw_only=True):
     ] = None
     shipping_method: ShippingMethodName = ""
     payment_method: PaymentMethodName = ""
+    note: Annotated[str, Meta(max_length=500, description="For the seller, who sees it when packing.")] = ""
     discount_key: Annotated[str, Meta(pattern="^([0-9a-f]{64})?$", description="As in the cart estimate.")] = ""
     delivery_date: Annotated[
         str,

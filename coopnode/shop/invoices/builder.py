@@ -18,7 +18,7 @@ from coopnode.common import units
 from coopnode.common.i18n import _
 from coopnode.common.money import currency_exponent, format_tax_rate
 from coopnode.protocol.decimals import Quantity, decode_decimal, round_to_places
-from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShippingKind
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderShipment, OrderState
 from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.orders.totals import (
@@ -48,8 +48,8 @@ from coopnode.shop.invoices.models import (
     PaymentMeans,
     TaxBreakdown,
 )
-from coopnode.shop.orders.automatic_texts import PAYMENT_DETAILS_REVOKED
-from coopnode.shop.payments.status import iter_events
+from coopnode.shop.orders.automatic_texts import PAYMENT_DETAILS_REVOKED, translate_text
+from coopnode.shop.payments.status import DOOR, get_method_kind, iter_events
 from coopnode.shop.shipping.delivery_days import get_delivery_day
 from coopnode.shop.taxes.decision import follows_eu_rules
 from coopnode.shop.taxes.models import TaxOrigin
@@ -58,6 +58,7 @@ PIECE_UNIT_CODE = "C62"
 _ONE_MILLI = 1_000
 _MEANS_WITHOUT_ACCOUNT: dict[str, PaymentMeans] = {
     PaymentKind.PICKUP: PaymentMeans.CASH,
+    DOOR: PaymentMeans.CASH,
     PaymentKind.LINK: PaymentMeans.ONLINE,
     PaymentKind.STRIPE: PaymentMeans.ONLINE,
 }
@@ -89,8 +90,19 @@ def build_document(
     """Build an order, confirmation or packing slip that `list_documents` has listed."""
     base = _start_document(order, thread_id, kind, number, parties)
     if kind is DocumentKind.PACKING_SLIP:
-        return _build_packing_slip(order, order.shipments[int(number) - 1], base)
+        shipment = order.shipments[int(number) - 1]
+        return _build_packing_slip(order, shipment, base, _find_shipment_event(order, shipment).message.sent_at_ms)
     return _build_order_document(order, base)
+
+
+def build_next_packing_slip(
+    order: OrderState, thread_id: bytes, parties: DocumentParties, now_ms: int
+) -> OrderDocument:
+    """Build the packing slip for all that is still to be shipped, so that it can go into the box."""
+    number = len(order.shipments) + 1
+    lines = tuple((index, line.unfulfilled) for index, line in enumerate(order.lines) if line.unfulfilled)
+    base = _start_document(order, thread_id, DocumentKind.PACKING_SLIP, str(number), parties)
+    return _build_packing_slip(order, OrderShipment(number, ShipmentStatus.READY, lines, {}), base, now_ms)
 
 
 def build_invoice(order: OrderState, thread_id: bytes, issued: OrderInvoice, parties: DocumentParties) -> Invoice:
@@ -157,8 +169,7 @@ def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocume
     )
 
 
-def _build_packing_slip(order: OrderState, shipment: OrderShipment, base: OrderDocument) -> OrderDocument:
-    sent_ms = _find_shipment_event(order, shipment).message.sent_at_ms
+def _build_packing_slip(order: OrderState, shipment: OrderShipment, base: OrderDocument, sent_ms: int) -> OrderDocument:
     lines = []
     for index, quantity in shipment.lines:
         line = order.lines[index]
@@ -251,7 +262,7 @@ def _add_payment_terms(order: OrderState, invoice: Invoice) -> Invoice:
     if order.is_centrally_billed:
         terms = _("No separate payment is needed. This order goes on the co-op statement for the month of delivery.")
         return replace(invoice, payment_means=PaymentMeans.CLEARING, payment_terms=terms)
-    means = _MEANS_WITHOUT_ACCOUNT.get(method.get("kind", ""), PaymentMeans.UNDEFINED)
+    means = _MEANS_WITHOUT_ACCOUNT.get(get_method_kind(method) if method else "", PaymentMeans.UNDEFINED)
     if invoice.account is not None:
         is_sepa = bank_details.is_sepa(invoice.account.iban, invoice.currency)
         means = PaymentMeans.SEPA_TRANSFER if is_sepa else PaymentMeans.TRANSFER
@@ -260,7 +271,7 @@ def _add_payment_terms(order: OrderState, invoice: Invoice) -> Invoice:
     notes = ["" if invoice.due_ms else _("Payment due on receipt")]
     sellers_texts = (event.body.get("text") for event in order.history if event.side is OrderSide.SELLER)
     if PAYMENT_DETAILS_REVOKED not in sellers_texts:
-        notes += [method.get("text", ""), method.get("url", "")]
+        notes += [translate_text(method.get("text", "")), method.get("url", "")]
     # DE-R-018 reserves lines that start with "#" for cash discounts.
     terms = " – ".join(filter(None, notes)).lstrip("# ")
     terms = signed_accounts.add_to_terms(terms, AccountNumbers.of(invoice.account))

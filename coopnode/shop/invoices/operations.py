@@ -8,6 +8,7 @@ from __future__ import annotations
 from msgspec.structs import asdict, replace
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
 from coopnode.node.p2p.messaging.send_receive import MessageBox
 from coopnode.node.state.context import NodeContext
@@ -30,6 +31,7 @@ from coopnode.shop.invoices.settings import (
 )
 from coopnode.shop.orders import operations as order_operations
 from coopnode.shop.orders import sending
+from coopnode.shop.orders.loading import load_note
 from coopnode.shop.orders.rpc_schemas import OrderView
 from coopnode.shop.payments.methods import check_transfer_accounts
 from coopnode.shop.taxes.decision import follows_eu_rules
@@ -140,7 +142,16 @@ def load_document(
     if issued is not None:
         return archive.load_invoice(tx, issued)
     document_parties = parties.name_anonymous_buyer(parties.load_parties(tx, context, order))
-    document = builder.build_document(order, thread_id, kind, number, document_parties)
+    if number == schemas.NEXT_SHIPMENT:
+        document = builder.build_next_packing_slip(order, thread_id, document_parties, context.env.now_ms())
+    else:
+        document = builder.build_document(order, thread_id, kind, number, document_parties)
+    note = load_note(tx, order)
+    if kind is DocumentKind.ORDER:
+        document = replace(document, text=note)
+    elif note:
+        labeled = _("{label}: {value}", label=_("Customer's note"), value=note)
+        document = replace(document, text=f"{labeled}\n{document.text}".strip())
     return replace(document, time_zone=context.config.time_zone)
 
 
@@ -196,6 +207,10 @@ def _find_document(
         )
     order = order_operations.load_order(tx, thread_id)
     kind = DocumentKind(kind_name)
+    if kind is DocumentKind.PACKING_SLIP and number == schemas.NEXT_SHIPMENT:
+        if any(line.unfulfilled for line in order.lines):
+            return order, kind, number, None
+        number = ""
     documents = builder.list_documents(order)
     numbers = [listed for listed_kind, listed in documents if listed_kind is kind and number in ("", listed)]
     if not numbers:

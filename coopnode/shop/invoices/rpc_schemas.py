@@ -14,6 +14,8 @@ from coopnode.shop.invoices.bank_accounts import ACCOUNT_FIELDS
 from coopnode.shop.orders.rpc_schemas import OrderView
 from coopnode.shop.orders.schemas import PostalAddress
 
+NEXT_SHIPMENT = "next"
+"""As the number of a packing slip: for what is still to be shipped, or else for the latest shipment."""
 PEPPOL_FORMAT = "peppol"
 NOT_PEPPOL = "not_peppol"
 """Error code for an invoice that was requested in PEPPOL_FORMAT and follows only EN 16931."""

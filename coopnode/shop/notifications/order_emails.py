@@ -39,6 +39,7 @@ from coopnode.shop.orders.rpc_schemas import OrderView
 from coopnode.shop.orders.schemas import AmendmentSchema, PostalAddress
 from coopnode.shop.orders.tables.orders import OrderRow
 from coopnode.shop.payments import views as payment_views
+from coopnode.shop.shipping.delivery_days import get_new_day
 from coopnode.shop.taxes.filters import describe_included_tax
 
 _ATTACHED_KINDS = (LegalTextKind.TERMS, LegalTextKind.WITHDRAWAL, LegalTextKind.IMPRINT)
@@ -92,7 +93,8 @@ def build_update(
         if view.message_id == notice.event_id:
             title = _get_specific_title(order, event) or summary
             description = "" if event.kind is OrderEventKind.COMMENT else view.description
-            sections.append(EmailSection(lines=[description, *_describe_shipment(event)], quote=view.text))
+            quote = view.text.removeprefix(title).strip()  # The message about a new day starts with the title.
+            sections.append(EmailSection(lines=[description, *_describe_shipment(event)], quote=quote))
     if order.pending_amendment is not None:
         sections.append(_build_proposal(order.pending_amendment, order.currency))
     if order.side == OrderSide.SELLER:
@@ -113,6 +115,8 @@ def _get_specific_title(order: OrderView, event: OrderEvent) -> str:
     """Return a title for the events of a seller whose kind alone does not say what happened, or else ""."""
     if event.side is not OrderSide.SELLER or order.is_expired or not order.number:
         return ""
+    if day := get_new_day(event):
+        return _("Your order has been moved to {day}.", day=i18n.format_day(day))
     if event.kind is OrderEventKind.CANCEL and order.status == OrderStatus.CANCELED:
         return _("Your order {number} was canceled.", number=order.number)
     if event.kind is not OrderEventKind.SHIPMENT or len(order.shipments) > 1 or order.status == OrderStatus.ACCEPTED:
@@ -202,13 +206,14 @@ def _build_summary(order: OrderView, remark: str = "", quote: str = "") -> Email
         heading += f" · {order.member_name}"
     payment = order.payment.status and payment_views.get_payment_status_label(order.payment.status)
     status = format_row(_("Status"), ", ".join(filter(None, (get_status_label(order.display_status), payment))))
+    lines = [_("Order reference {reference}", reference=order.reference), status, remark]
     if not order.lines or order.total is None or order.status in _FAILED_STATUSES:
         # The title of an unknown product is its SKU, which is the buyer's text.
         known_items = (item for item in order.requested_items if item.title != item.sku)
         items = [EmailRow(_format_item(item.quantity, "", item.title)) for item in known_items]
-        return EmailSection(heading, [status, remark], quote, items)
+        return EmailSection(heading, lines, quote, items)
     totals = list(_iter_totals(order, order.total.minor))
-    return EmailSection(heading, [status, remark], quote, list(_iter_items(order)), totals)
+    return EmailSection(heading, lines, quote, list(_iter_items(order)), totals)
 
 
 def _iter_items(order: OrderView) -> Iterator[EmailRow]:

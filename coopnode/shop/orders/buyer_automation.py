@@ -43,6 +43,7 @@ from coopnode.shop.shipping import delivery_days
 
 PRICE_LIMIT_DAYS = 30
 """How long a price limit stays valid. It outlasts a holiday; after that the buyer may have bought elsewhere."""
+MAX_NOTE_CHARS = 500
 
 # Sender numbers that distinguish whether the node is buying for its own member or for a guest.
 MEMBER_SEAT = 0
@@ -74,6 +75,7 @@ def request_quote(
     seat: int = MEMBER_SEAT,
     price_limit: PriceLimit | None = None,
     payment_method: str = "",
+    note: str = "",
     company_seed: bytes | None = None,
     thread_subject: bytes = b"",
 ) -> bytes:
@@ -90,9 +92,10 @@ def request_quote(
         request_fields = dict(request_fields)
         private = {"vat_id": request_fields.pop("vat_id"), **private}
     customer = customers.prepare_customer(mailbox, private, is_guest=seat != MEMBER_SEAT)
-    private = msgspec.to_builtins(customer)
+    private = msgspec.to_builtins(customer) | _build_note_fields(note)
     address = customer.shipping_address
     terms = SellerTerms(mailbox.tx, mailbox.context, seller)
+    _require_open(mailbox, terms, request_fields)
     has_own_shipping = bool({GROUP_BUY, group_buys.FOR_GROUP_BUY, "offer"} & request_fields.keys())
     if price_limit is not None and price_limit.collector_id is None and not has_own_shipping:
         customers.check_destination(terms, address, price_limit.shipping_method)
@@ -159,6 +162,25 @@ def request_quote(
         private=tax_details or None,
     )
     return thread_id
+
+
+def _require_open(mailbox: MessageBox, terms: SellerTerms, request: Mapping[str, object]) -> None:
+    """Raise NodeError during a seller's holiday, when their node may be off and could not say so."""
+    if terms.holiday and terms.holiday.refuses(request, terms.now_ms) and not request.get("entered_by_seller"):
+        name = mailbox.context.get_trading_names(mailbox.tx).get_name(terms.member_id)
+        raise NodeError(terms.holiday.describe(name), status=409, code="seller_away")
+
+
+def _build_note_fields(note: str) -> dict[str, str]:
+    """Return the private field for a buyer's note, which may hold a door code. Raises InvalidInputError."""
+    text = "\n".join(" ".join(line.split()) for line in note.strip().splitlines())
+    if not text:
+        return {}
+    if len(text) > MAX_NOTE_CHARS:
+        raise InvalidInputError("Shorten your note to {limit} characters.", limit=MAX_NOTE_CHARS)
+    with sending.checking_input():
+        events.parse_event_kind({"event": OrderEventKind.COMMENT.value, "text": text})
+    return {"text": text}
 
 
 def _has_digital_goods(terms: SellerTerms, items: Sequence[tuple[str, Quantity]]) -> bool:
@@ -311,6 +333,8 @@ def place_order(
     if day := delivery_days.choose_date(order, method_index, str(body.pop("delivery_date", ""))):
         body["delivery_date"] = day
     private = {} if authorization is None else json.loads(authorization.private)
+    if "text" in private:
+        body.setdefault("text", events.DETACHED_TEXT)
     if method["kind"] == ShippingKind.PICKUP:
         private.pop("shipping_address", None)
     elif method["kind"] == ShippingKind.NONE and "shipping_address" in private:  # it may decide the tax

@@ -20,6 +20,7 @@ from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quot
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.orders import automatic_texts, quotes
 from coopnode.shop.orders.automatic_texts import EXPIRY_MESSAGES
+from coopnode.shop.shipping.delivery_days import get_new_day
 
 EXPIRY_EVENT = "expiry"
 """Pseudo event for an order that the seller's node has ended."""
@@ -205,6 +206,8 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
             return _("Payment of {amount} received", amount=_format_payment(order, body))
         case OrderEventKind.REFUND:
             return _("Refunded {amount}", amount=_format_payment(order, body))
+        case OrderEventKind.COMMENT if day := get_new_day(event):
+            return _("Moved to {day}", day=i18n.format_day(day))
         case OrderEventKind.PAYMENT_LINK:
             return _("Payment link for {amount}", amount=_format_amount(order, body["amount_minor"]))
     return _(_EVENT_LABELS[event.kind].id) if event.kind in _EVENT_LABELS else _("Unknown event")

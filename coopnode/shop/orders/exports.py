@@ -1,4 +1,4 @@
-"""Export orders as a pick list, or as CSV with one row for each order line and one for shipping at each tax rate."""
+"""Export orders as CSV, with one row for each order line and one for shipping at each tax rate."""
 
 from __future__ import annotations
 
@@ -8,24 +8,20 @@ from collections.abc import Iterator
 from datetime import datetime, tzinfo
 from fractions import Fraction
 
-from msgspec import convert
-
 from coopnode.common.money import format_amount, format_tax_rate
 from coopnode.common.text import escape_csv_formula
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.p2p.messaging.send_receive import load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.state.rpc import query
 from coopnode.node.storage import Transaction
-from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, round_to_places
+from coopnode.protocol.decimals import PRICE_PLACES, round_to_places
 from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.orders.totals import TaxCategory, TaxRate, is_deposit, is_tax_included
-from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.protocol.orders.totals import TaxCategory, TaxRate, is_tax_included
+from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.shop.orders import rpc_schemas as schemas
-from coopnode.shop.orders.loading import is_pickup_route, reduce_thread
 from coopnode.shop.orders.operations import MAX_ORDER_ROWS, build_order_filter, load_order
-from coopnode.shop.orders.tables.orders import OrderFilter, OrderRow, OrderTable
-from coopnode.shop.payments.status import is_awaiting_payment, mark_overdue
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
+from coopnode.shop.payments.status import mark_overdue
 from coopnode.shop.shipping.delivery_days import get_delivery_day
 
 UTF8_BOM = "\ufeff"
@@ -33,7 +29,7 @@ UTF8_BOM = "\ufeff"
 EXPORT_COLUMNS = (
     *("order", "ordered", "status", "buyer", "member", "sku", "title", "quantity", "unit_price", "amount", "currency"),
     *("tax_percent", "tax_included", "shipped", "received", "returned", "invoices", "purchase_order_number"),
-    "payment_status",
+    *("payment_status", "delivery_date", "shipping_method"),
 )
 _UNSOLD_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
 """Orders in these statuses are exported with quantity 0."""
@@ -46,8 +42,7 @@ DISCOUNT_SKU = "discount"
 def export_orders(tx: Transaction, context: NodeContext, request: schemas.ExportOrders) -> schemas.OrderCsvBatch:
     """Export one batch of orders as CSV, oldest first."""
     catalog = CatalogReader(tx, context)
-    filters = convert(request, schemas.ListOrders, from_attributes=True)
-    order_filter = build_order_filter(tx, catalog, filters, context.env.now_ms())
+    order_filter = build_order_filter(tx, catalog, request, context.env.now_ms())
     limit = max(0, min(request.limit, MAX_ORDER_ROWS))
     order_rows = tx.table(OrderTable).search(order_filter, limit, max(0, request.offset), sort="date")
     output = io.StringIO()
@@ -60,8 +55,10 @@ def export_orders(tx: Transaction, context: NodeContext, request: schemas.Export
         numbers = escape_csv_formula(" ".join(issued.number for issued in (*order.invoices, *order.credit_notes)))
         purchase_order = escape_csv_formula(order.purchase_order_number)
         payment = mark_overdue(order_row.payment_status, order_row.payment_due_ms, context.env.now_ms())
+        day, _hours = get_delivery_day(order)
+        method = (order.shipping_method or {}).get("name", "")
         writer.writerows(
-            (*cells, numbers, purchase_order, payment)
+            (*cells, numbers, purchase_order, payment, escape_csv_formula(day), escape_csv_formula(method))
             for cells in _iter_csv_rows(order_row, order, catalog, context.config.zone)
         )
     return schemas.OrderCsvBatch(len(order_rows), output.getvalue())
@@ -111,39 +108,4 @@ def _format_tax(tax: TaxRate, tax_included: bool) -> tuple[str, str]:
     return format_tax_rate(tax.rate_bp), "yes" if tax_included else "no"
 
 
-# The pick list: what a seller has to take from the shelves for all accepted orders.
-
-
-def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPickList) -> schemas.PickList:
-    """Return the quantity of each product still to be shipped, with the orders that need it, oldest first."""
-    catalog = CatalogReader(tx, context)
-    order_filter = OrderFilter(OrderSide.SELLER, statuses=(OrderStatus.ACCEPTED.value,))
-    rows = tx.table(OrderTable).search(order_filter, MAX_ORDER_ROWS, sort="date")
-    items: dict[str, schemas.PickListItem] = {}
-    order_count = 0
-    dates = set()
-    for row in rows:
-        order = reduce_thread(load_thread(tx, row.thread_id))
-        if order is None or is_pickup_route(order):
-            continue
-        day, _hours = get_delivery_day(order)
-        dates.add(day)
-        if request.date not in ("", day):
-            continue
-        order_count += 1
-        buyer = row.customer or catalog.get_member_name(row.member_id)
-        is_unpaid = is_awaiting_payment(order)
-        for line in order.lines:
-            if line.unfulfilled > 0 and not is_deposit(line.quoted):
-                sku = line.quoted["sku"]
-                item = items.setdefault(sku, schemas.PickListItem(sku, line.quoted["title"], 0, []))
-                item.quantity = decode_decimal(item.quantity + line.unfulfilled)
-                item.orders.append(
-                    schemas.PickListOrder(row.thread_id.hex(), row.number, buyer, line.unfulfilled, day, is_unpaid)
-                )
-    return schemas.PickList(
-        order_count, sorted(items.values(), key=lambda item: (item.title.casefold(), item.sku)), sorted(dates - {""})
-    )
-
-
-OPERATIONS = (query(schemas.ExportOrders, export_orders), query(schemas.GetPickList, get_pick_list))
+OPERATIONS = (query(schemas.ExportOrders, export_orders),)

@@ -6,6 +6,7 @@ Protocol statuses are translated into what has happened and who needs to act nex
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
@@ -15,6 +16,7 @@ from msgspec import Struct
 from coopnode.common import i18n, units
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_number
+from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.protocol.decimals import Quantity
 from coopnode.shop.cart.checkout import CheckoutOrderView
 from coopnode.shop.invoices import bank_accounts, bank_details
@@ -28,6 +30,7 @@ from coopnode.shop.orders.schemas import ShipmentSchema
 from coopnode.shop.payments import views as payment_views
 from coopnode.shop.payments.schemas import OrderPaymentSchema, PaymentOptionSchema
 from coopnode.shop.payments.views import has_payee_details
+from coopnode.shop.shipping.schemas import ShippingOptionSchema
 
 _ = i18n._
 ngettext = i18n.ngettext
@@ -151,9 +154,27 @@ def list_milestones(order: CheckoutOrderView) -> list[OrderMilestone]:
 # Payment
 
 
+def sum_order_totals(orders: Iterable[OrderView]) -> list[PriceSchema]:
+    """Return the total of the binding orders in each currency."""
+    totals = Counter[str]()
+    for order in orders:
+        if order.total and order.status not in ("requested", "quoted", "rejected", "canceled"):
+            totals[order.currency] += order.total.minor
+    return [PriceSchema.from_minor(minor, currency) for currency, minor in totals.items()]
+
+
 def format_payment_method(method: PaymentOptionSchema) -> str:
     """Return a payment method's name and terms."""
     return payment_views.describe_payment_method(method.name, method.kind, method.due_days)
+
+
+def list_suitable_payments(
+    methods: Iterable[PaymentOptionSchema], shipping: ShippingOptionSchema | None, collector: str | None = None
+) -> list[PaymentOptionSchema]:
+    """Return the payment methods that go with a shipping method, or all while that is unknown."""
+    if shipping is None:
+        return list(methods)
+    return [method for method in methods if method.suits("hub" if collector else shipping.kind, shipping.name)]
 
 
 def split_account_fields(values: object, default_scheme: str) -> tuple[dict[str, Message], dict[str, Message]]:
@@ -201,6 +222,7 @@ def get_cart_fields(items: Iterable[tuple[str, Quantity, str]]) -> list[tuple[st
 FILTERS: dict[str, Callable[..., Any]] = {
     "reorder_cart_fields": get_reorder_cart_fields,
     "is_unshipped": is_unshipped,
+    "order_totals": sum_order_totals,
     "milestones": list_milestones,
     "availability_note": format_unavailable_reason,
     "status_explanation": explain_status,
@@ -209,6 +231,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "short_reference": bank_details.shorten_reference,
     "iban": bank_details.format_iban,
     "has_payee_details": has_payee_details,
+    "suitable_payments": list_suitable_payments,
     "payment_kind": payment_views.get_kind_label,
     "payment_method": format_payment_method,
     "payment_reference": bank_details.format_payment_reference,

@@ -6,11 +6,8 @@ When a guest on this node buys from the node's own member, both sides are local 
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator
 
 from coopnode.common import features
-from coopnode.common.money import format_amount
-from coopnode.common.unicode import normalize_unicode
 from coopnode.node.p2p.messaging.send_receive import MessageBox, MessageHandler, load_thread
 from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
@@ -31,6 +28,7 @@ from coopnode.shop.orders import (
     buyer_automation,
     catalog_versions,
     hooks,
+    indexing,
     integration_events,
     loading,
     notifications,
@@ -50,7 +48,6 @@ from coopnode.shop.shipping import delivery_days
 
 log = logging.getLogger(__name__)
 MAX_TITLE_CHARS = 80
-_DIAERESIS = "\N{COMBINING DIAERESIS}"
 GAP_TIMEOUT_MS = 10 * 60 * 1000
 """A message still missing this long after its successor arrived is considered lost locally."""
 MAX_MESSAGES_PER_SIDE = 500
@@ -253,9 +250,11 @@ def _index_order(
         own_event_count=sum(event.side is side for event in order.history),
         display_status=get_display_status(order),
         contact=_get_contact(order, side, customer),
-        search_terms="\n".join(filter(None, _iter_search_terms(order, customer))),
+        search_terms=indexing.build_search_terms(order, customer),
     )
     tx.table(OrderTable).save(row)
+    if side is OrderSide.SELLER and order.placement is not None:
+        tx.table(OrderTable).save_sale_index(indexing.build_sale_index(thread_id, order, customer))
     is_placed = side is OrderSide.SELLER and row.status == OrderStatus.ORDERED
     if (previous is None and checkout_id) or is_placed:  # Only this node knows a checkout's link.
         tx.post_commit.needs_backup = True
@@ -271,6 +270,7 @@ def run_order_tasks(mailbox: MessageBox) -> None:
     reservations.purge_cooldowns(mailbox.tx, mailbox.context)
     mailbox.tx.table(OfferTable).delete_unused(mailbox.context.env.now_ms())
     notifications.purge_notifications(mailbox.tx, mailbox.context)
+    indexing.index_earlier_sales(mailbox.tx, mailbox.context)
     if not mailbox.can_auto_reply:
         return
     with mailbox.isolate(events.ORDER_MESSAGE_KIND, part="sales totals"):
@@ -319,19 +319,3 @@ def _get_contact(order: OrderState, side: OrderSide, customer: CustomerDetails) 
         return get_party_member_id(order.buyer).hex()
     # A guest's key never has 40 hex digits, so they cannot add orders to a member's history.
     return customer.email.lower() or ("".join(filter(str.isdigit, customer.phone)) or customer.name)[:39]
-
-
-def _iter_search_terms(order: OrderState, customer: CustomerDetails) -> Iterator[str]:
-    """Yield what a buyer, a bank or a carrier may quote, besides the columns of the order list."""
-    yield from (customer.email, customer.phone, "".join(filter(str.isdigit, customer.phone)))
-    yield from (order.purchase_order_number, (order.quote or {}).get("discount_code", ""))
-    if not (name := customer.name.casefold()).isascii():  # as banks write it: "mueller" or "muller"
-        decomposed = normalize_unicode("NFD", name)
-        yield f"{decomposed} {decomposed.replace(_DIAERESIS, 'e')}".encode("ascii", "ignore").decode()
-    for address in filter(None, (customer.shipping_address, customer.billing_address)):
-        yield f"{address.name} {address.street} {address.postcode} {address.city}"
-    yield from (document.number for document in (*order.invoices, *order.credit_notes))
-    yield from (shipment.details.get("tracking_number", "") for shipment in order.shipments)
-    if order.currency:
-        total = format_amount(order.total.total_minor, order.currency)
-        yield f"{total} {total.replace('.', ',')} {order.currency}"

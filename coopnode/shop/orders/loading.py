@@ -20,7 +20,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.orders import customers, events
 from coopnode.protocol.orders import reducer as order_reducer
-from coopnode.protocol.orders.bodies import PickupReport, select_fields
+from coopnode.protocol.orders.bodies import PickupReport, omit_fields, select_fields
 from coopnode.protocol.orders.events import OrderEventKind, PickupStatus
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
@@ -78,7 +78,7 @@ def load_guest_contact(tx: Transaction, context: NodeContext, thread_id: bytes) 
 def load_guest_details(tx: Transaction, context: NodeContext, thread_id: bytes, order: OrderState) -> dict[str, Any]:
     """Return the customer data that a guest of this node entered, even if it has not been sent to the seller yet."""
     price_limit = tx.table(OrderTable).get_price_limit(thread_id)
-    entered: dict[str, Any] = {} if price_limit is None else json.loads(price_limit.private)
+    entered: dict[str, Any] = {} if price_limit is None else omit_fields(json.loads(price_limit.private), "text")
     # A seller could otherwise have this site email them the link to the guest's orders with other sellers.
     return entered | load_customer(tx, order, is_corrected=find_own_checkout(tx, context, order) is not None)
 
@@ -96,7 +96,7 @@ def load_customer(tx: Transaction, order: OrderState, *, is_corrected: bool = Tr
     customer: dict[str, Any] = {}
     for event in order.history:
         if event.side is OrderSide.BUYER and event.kind in _CUSTOMER_EVENTS:
-            customer |= load_private_part(tx, event)
+            customer |= omit_fields(load_private_part(tx, event), "text")
         elif is_corrected and event.kind is OrderEventKind.CORRECT_CUSTOMER and event.reason is None:
             correction = load_private_part(tx, event)
             customer |= select_fields(correction, *CORRECTABLE_FIELDS)
@@ -137,6 +137,15 @@ def load_detached_text(tx: Transaction, event: OrderEvent) -> str:
         events.parse_event_kind({"event": events.OrderEventKind.COMMENT.value, "text": text})
         return str(text)
     return ""
+
+
+def load_note(tx: Transaction, order: OrderState) -> str:
+    """Return what the buyer wrote when ordering, or "" if there is nothing or it was erased."""
+    text = (order.placement or {}).get("text", "")
+    if text != events.DETACHED_TEXT:
+        return text
+    *_earlier, placement = iter_events(order, OrderEventKind.PLACE_ORDER)
+    return load_detached_text(tx, placement)
 
 
 def load_private_part(tx: Transaction, event: OrderEvent) -> dict[str, Any]:

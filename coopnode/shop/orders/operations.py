@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import Any
 
@@ -13,6 +13,7 @@ import msgspec
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import _
+from coopnode.common.inputs import parse_date
 from coopnode.node.catalog import member_names
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import PriceSchema
@@ -42,6 +43,7 @@ from coopnode.shop.orders import rpc_schemas as schemas
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.notifications import get_order_side
 from coopnode.shop.orders.numbering import ORDER_SERIES, allocate_number
+from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.shop.orders.tables.orders import SORT_ORDERS, OrderFilter, OrderRow, OrderTable
 from coopnode.shop.payments import recording
 from coopnode.shop.payments import status as payment_status
@@ -71,6 +73,7 @@ STATUS_FILTERS: dict[str, tuple[OrderStatus, ...]] = {
     "open": (ORDERED, ACCEPTED, SHIPPED),
     "closed": (RECEIVED, COMPLETED, REJECTED, CANCELED),
     "quotes": (REQUESTED, QUOTED),
+    **{status.value: (status,) for status in (ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELED)},
 }
 """Named status filters. Quotes are separate because few of them become orders."""
 PAYMENT_FILTERS: dict[str, tuple[str, ...]] = {
@@ -94,16 +97,22 @@ def list_orders(tx: Transaction, context: NodeContext, request: schemas.ListOrde
     offset = max(0, request.offset)
     rows = tx.table(OrderTable).search(order_filter, limit, offset, sort=request.sort)
     unread = tx.table(NotificationTable).get_unseen(request.side, [row.thread_id for row in rows])
+    summaries = {
+        row.thread_id: views.build_order_summary(row, catalog, unread.get(row.thread_id, ()), now_ms) for row in rows
+    }
+    for thread_id, sale in tx.table(OrderTable).get_sale_index(list(summaries)).items():
+        summaries[thread_id].delivery_date = sale.day
+        summaries[thread_id].shipping_method = sale.method
     return schemas.OrderList(
         len(rows) if not offset and len(rows) < limit else tx.table(OrderTable).count(order_filter, request.max_total),
         {side.value: tx.table(OrderTable).count(OrderFilter(side, needs_action=True)) for side in OrderSide},
         request.offset,
-        [views.build_order_summary(row, catalog, unread.get(row.thread_id, ()), now_ms) for row in rows],
+        list(summaries.values()),
     )
 
 
 def build_order_filter(
-    tx: Transaction, catalog: CatalogReader, request: schemas.ListOrders, now_ms: int
+    tx: Transaction, catalog: CatalogReader, request: schemas.OrderQuery, now_ms: int
 ) -> OrderFilter:
     """Build an order filter from user input. Raises InvalidInputError."""
     if request.side not in set(OrderSide):
@@ -118,6 +127,12 @@ def build_order_filter(
     text = next(iter(find_payment_references(request.query)), request.query.strip())
     if re.fullmatch(r"\(?[+0](?:[ ()/-]*[0-9]){8,14}", text):  # a phone number, with or without its country code
         text = re.sub("[^0-9]", "", text)[-8:]
+    if request.side != OrderSide.SELLER and (request.date or request.method or request.place or request.sku):
+        raise InvalidInputError("Only sales can be filtered by day, method, place or SKU. Use the search instead.")
+    _check_count(len(request.orders), MAX_ORDER_ROWS)
+    named = [find_order(tx, order, request.side) for order in request.orders]
+    if not named and len(text) == schemas.REFERENCE_LENGTH and (named := tx.table(OrderTable).find_by_reference(text)):
+        text = ""
     members = tuple(
         member_id
         for member_id in (tx.table(OrderTable).list_counterparties(request.side) if text else ())
@@ -135,7 +150,37 @@ def build_order_filter(
         request.created_since_ms,
         request.created_before_ms,
         request.customer.replace("\0", ""),
+        thread_ids=tuple(row.thread_id for row in named),
+        day=request.date and str(parse_date(request.date, "date")),
+        method=PICKUP_METHOD_NAME if request.method == "pickup" else request.method.replace("\0", "\ufffd"),
+        place=" ".join(request.place.split()),
+        sku=request.sku,
     )
+
+
+def select_sales(
+    tx: Transaction,
+    context: NodeContext,
+    request: schemas.OrderQuery,
+    statuses: Sequence[OrderStatus] = tuple(OrderStatus),
+    limit: int = MAX_ORDER_ROWS,
+) -> list[OrderRow]:
+    """Return all matching sales with one of *statuses*, oldest first.
+
+    Raises InvalidInputError beyond *limit*, because nobody would notice that a list is incomplete.
+    """
+    order_filter = build_order_filter(tx, CatalogReader(tx, context), request, context.env.now_ms())
+    allowed = tuple(status.value for status in statuses if status in (order_filter.statuses or statuses))
+    if not allowed or request.side != OrderSide.SELLER:
+        return []
+    rows = tx.table(OrderTable).search(msgspec.structs.replace(order_filter, statuses=allowed), limit + 1, sort="date")
+    _check_count(len(rows), limit)
+    return rows
+
+
+def _check_count(count: int, limit: int) -> None:
+    if count > limit:
+        raise InvalidInputError("More than {limit} orders match. Choose a day, a method or a place.", limit=limit)
 
 
 def get_sales_summary(tx: Transaction, _: NodeContext, request: schemas.GetSalesSummary) -> schemas.SalesSummary:
@@ -181,6 +226,7 @@ def buy_items(tx: Transaction, context: NodeContext, request: schemas.BuyItems) 
         checkout_id,
         price_limit=None if limit is None else PriceLimit(limit.max_total_minor, limit.currency, limit.shipping_method),
         payment_method=request.payment_method,
+        note=request.note,
     )
     return load_order_view(mailbox, thread_id, OrderSide.BUYER)
 
@@ -200,12 +246,13 @@ def submit_order_action(tx: Transaction, context: NodeContext, request: schemas.
     if request.expected_version is not None and kind is not OrderEventKind.COMMENT:
         check_version(load_order(tx, row.thread_id), request.expected_version)
     if kind is OrderEventKind.SHIPMENT and side is OrderSide.SELLER and not request.ship_unpaid:
-        _require_payment(load_order(tx, row.thread_id), request.data.get("shipment"))
+        require_payment(load_order(tx, row.thread_id), request.data.get("shipment"))
     send_order_event(mailbox, row.thread_id, side, kind, request.data, keep_price=request.keep_price)
     return load_order_view(mailbox, row.thread_id, side)
 
 
-def _require_payment(order: OrderState, shipment_number: object) -> None:
+def require_payment(order: OrderState, shipment_number: object = None) -> None:
+    """Raise InvalidInputError if a new shipment would leave before its payment in advance has arrived."""
     is_update = any(shipment.number == shipment_number for shipment in order.shipments)
     if order.number and not is_update and payment_status.is_awaiting_payment(order):
         raise InvalidInputError(

@@ -6,7 +6,7 @@ it defaults to the side that this member is on. Amounts are None until there is 
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Literal, get_args
+from typing import Annotated, Any, Literal, TypeVar, get_args
 
 from msgspec import Meta, Struct, field
 
@@ -24,6 +24,8 @@ from coopnode.shop.orders.schemas import TaxSchema
 from coopnode.shop.payments.rpc_schemas import StripeOrderStatus
 from coopnode.shop.payments.schemas import OrderPaymentSchema
 from coopnode.shop.shipping.schemas import ShippingOptionSchema
+
+REFERENCE_LENGTH = 8
 
 
 class CustomerDetails(Struct, omit_defaults=True, forbid_unknown_fields=True):
@@ -58,6 +60,9 @@ class OrderSummary(Struct, kw_only=True):
     unread_events: list[str]
     created_at_ms: int
     updated_at_ms: int
+    delivery_date: str = ""
+    """Only for sales, like `shipping_method`."""
+    shipping_method: str = ""
 
 
 class OrderList(Struct):
@@ -239,6 +244,8 @@ class OrderView(Struct, kw_only=True):
     delivery_date: str
     """The agreed delivery or pickup day as YYYY-MM-DD in the seller's time zone, or empty."""
     delivery_hours: str
+    note: str = ""
+    """What the buyer wrote when ordering."""
     collector: str | None
     """The member that picks up the goods for the buyer."""
     collector_name: str | None
@@ -288,28 +295,53 @@ class OrderView(Struct, kw_only=True):
     """Increases with each change; see `SubmitOrderAction.expected_version`."""
     pending_messages: list[PendingMessageView]
 
+    @property
+    def reference(self) -> str:
+        """The start of the ID. Unlike the number, it exists from the beginning and differs between shops."""
+        return self.id[:REFERENCE_LENGTH].upper()
 
-class ListOrders(RpcRequest[OrderList], tag="order.list"):
-    """List sales or purchases, starting with those that need action."""
 
-    permission = Permission.ORDERS_READ
+class OrderQuery(Struct, kw_only=True):
+    """Which orders a list, a printout, an export or a bulk action is about. All given criteria must match."""
+
     side: str = "seller"
     needs_action: bool = False
     status: str = "all"
-    """One of all, placed, open, closed, quotes, unpaid, partly_paid, overdue, paid and refund_due."""
-    query: str = ""
-    """Matches the order number, product titles, customer name or member name."""
-    limit: int = 100
-    offset: int = 0
+    """One of all, placed, open, closed and quotes, a single status such as accepted, or a value of `payment`."""
     payment: str = ""
-    """One of unpaid, partly_paid, overdue, paid and refund_due, to combine with `status`."""
-    created_since_ms: int | None = None
-    created_before_ms: int | None = None
-    sort: str = "priority"
-    """One of priority (needing action, then recently updated), date and total. -date and -total are descending."""
-
+    """One of unpaid, partly_paid, overdue, paid and refund_due."""
+    query: str = ""
+    """Matches the number or reference, the customer, the member, and a product's name, SKU or barcode."""
     customer: str = ""
     """The `id` of one of `ListCustomers`."""
+    created_since_ms: int | None = None
+    created_before_ms: int | None = None
+    orders: tuple[str, ...] = ()
+    """Order numbers or ID prefixes."""
+    date: str = ""
+    """The delivery or pickup day as YYYY-MM-DD. This and the following criteria apply only to sales."""
+    method: str = ""
+    """The name of a shipping method, or "pick-up"."""
+    place: str = ""
+    """A city, or the start of a postal code."""
+    sku: str = ""
+
+    def to_request(self, request_type: type[_QueryT], **fields: object) -> _QueryT:
+        """Return another request about the same orders."""
+        return request_type(**{name: getattr(self, name) for name in OrderQuery.__struct_fields__} | fields)
+
+
+_QueryT = TypeVar("_QueryT", bound=OrderQuery)
+
+
+class ListOrders(RpcRequest[OrderList], OrderQuery, tag="order.list", kw_only=True):
+    """List sales or purchases, starting with those that need action."""
+
+    permission = Permission.ORDERS_READ
+    limit: int = 100
+    offset: int = 0
+    sort: str = "priority"
+    """One of priority (needing action, then recently updated), date and total. -date and -total are descending."""
     max_total: int | None = None
     """Stop counting the matches at this number."""
 
@@ -368,6 +400,8 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
     """The number of a certificate that frees the customer from the tax of the state or country of this sale."""
     exempt_tax: str = ""
     """The one tax that it covers, if there are several."""
+    note: str = ""
+    """The customer's wishes, for whoever packs and delivers."""
 
     def list_permissions(self) -> list[Permission]:
         """Recording the payment and the handover need their own permissions."""
@@ -453,6 +487,7 @@ class BuyItems(RpcRequest[OrderView], tag="order.buy"):
     price_limit: OrderPriceLimit | None = None
     payment_method: str = ""
     """Name or kind of one of the seller's payment methods; empty for their first."""
+    note: str = ""
 
 
 _SELLER_PERMISSIONS: dict[str, Permission] = {
@@ -537,43 +572,6 @@ class MarkOrderRead(RpcRequest[MarkedRead], tag="order.mark_read"):
     side: str = ""
 
 
-class PickListOrder(Struct):
-    """The quantity of a product that one order still needs."""
-
-    id: str
-    number: str
-    buyer: str
-    quantity: Quantity
-    delivery_date: str
-    is_awaiting_payment: bool
-
-
-class PickListItem(Struct):
-    """The quantity of a product to pick for all orders."""
-
-    sku: str
-    title: str
-    quantity: Quantity
-    orders: list[PickListOrder]
-
-
-class PickList(Struct):
-    """The unfulfilled quantities of all accepted orders."""
-
-    order_count: int
-    items: list[PickListItem]
-    dates: list[str]
-    """The delivery and pickup days of all accepted orders, regardless of the filter."""
-
-
-class GetPickList(RpcRequest[PickList], tag="order.pick_list"):
-    """Return the pick list: the products still to be shipped for all accepted orders."""
-
-    permission = Permission.ORDERS_READ
-    date: str = ""
-    """Only orders for this delivery or pickup day, as YYYY-MM-DD."""
-
-
 class OrderCsvBatch(Struct):
     """One batch of a CSV export of orders. Only the first batch has the header row."""
 
@@ -581,20 +579,13 @@ class OrderCsvBatch(Struct):
     csv: str
 
 
-class ExportOrders(RpcRequest[OrderCsvBatch], tag="order.export"):
-    """Export orders as CSV, filtered as in `ListOrders`. Repeat with the next offset until `order_count` is 0."""
+class ExportOrders(RpcRequest[OrderCsvBatch], OrderQuery, tag="order.export", kw_only=True):
+    """Export orders as CSV. Repeat with the next offset until `order_count` is 0."""
 
     permission = Permission.INVOICES_READ
-    side: str = "seller"
     status: str = "placed"
-    query: str = ""
     limit: int = 200
     offset: int = 0
-    needs_action: bool = False
-    payment: str = ""
-    created_since_ms: int | None = None
-
-    customer: str = ""
 
 
 class SavedReply(Struct):

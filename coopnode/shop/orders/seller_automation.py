@@ -91,10 +91,8 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox.tx, context, terms, thread_id, order)
     if order.status is OrderStatus.ORDERED and has_use and not is_waiting:
         is_near = customers.is_within_radius(mailbox.tx, context, order)
-        if is_near is False or not customers.is_deliverable(mailbox.tx, order):
-            reject_order(
-                mailbox, order, automatic_texts.OUT_OF_AREA if is_near is False else automatic_texts.UNDELIVERABLE
-            )
+        if refusal := _find_refusal(mailbox.tx, order, is_near=is_near):
+            reject_order(mailbox, order, refusal)
             return
         if not _can_honor_quote(mailbox.tx, context, terms, thread_id, order) or not delivery_days.has_place(
             mailbox.tx, context, thread_id, order
@@ -130,6 +128,15 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         return
     issuing.issue_automatic_invoice(mailbox, thread_id, order)
     details_email.queue_details(mailbox.tx, context, thread_id, order)
+
+
+def _find_refusal(tx: Transaction, order: OrderState, *, is_near: bool | None) -> str:
+    """Return why a placed order cannot be delivered or paid as the buyer has chosen, or ""."""
+    if is_near is False:
+        return automatic_texts.OUT_OF_AREA
+    if not customers.is_deliverable(tx, order):
+        return automatic_texts.UNDELIVERABLE
+    return "" if payment_methods.can_collect_payment(order) else automatic_texts.UNSUITABLE_PAYMENT
 
 
 def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
@@ -188,6 +195,9 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     assert order.request is not None, "an order always starts with a request"
     terms = load_taxing_terms(tx, context)
     now_ms = context.env.now_ms()
+    if terms.holiday and terms.holiday.refuses(order.request, now_ms) and not is_entered_by_seller(order):
+        reject_order(mailbox, order, automatic_texts.ON_HOLIDAY)
+        return
     if is_pickup_route(order) or is_group_buy_share(order):  # never at the price of a listing with the same SKU
         sale = LocalOrder(mailbox, thread_id, order, OrderSide.SELLER)
         draft = hooks.quote_sale.run_until_result(tx, sale) or QuoteDraft("", (), (), ())

@@ -137,6 +137,7 @@ def _build_draft(tx: Transaction, context: NodeContext, request: CreateOrder) ->
         tuple((item.sku, validate_item_quantity(item.quantity)) for item in request.items),
         buyer_automation.PriceLimit(-1, "", request.shipping_method or PICKUP_METHOD_NAME),
         delivery_date=request.delivery_date,
+        note=request.note,
         discount_key=own.key if own else b"",
     )
 

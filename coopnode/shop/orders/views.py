@@ -127,6 +127,7 @@ def build_order_view(
         shipping_method=None if method is None else build_shipping_option(method, total.total_minor, currency),
         delivery_date=delivery_date,
         delivery_hours=delivery_hours,
+        note=loading.load_note(mailbox.tx, order),
         collector=None if collector_id is None else collector_id.hex(),
         collector_name=None if collector_id is None else catalog.get_member_name(collector_id),
         pickups=_build_pickups(mailbox.tx, mailbox.context, order, catalog),

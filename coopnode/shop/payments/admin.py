@@ -8,6 +8,7 @@ from aiohttp import web
 from msgspec.structs import asdict
 
 from coopnode.protocol.orders.events import PaymentKind
+from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices.settings import load_account_scheme
 from coopnode.shop.payments import rpc_schemas
 from coopnode.shop.payments.providers import list_payment_kinds
@@ -32,8 +33,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             )
             form = {
                 name: "" if value is None or value is False else str(value) for name, value in asdict(selected).items()
-            }
+            } | {"shipping_methods": "\n".join(selected.shipping_methods)}
+        context = admin.node.context
         return {
+            "deliveries": await admin.node.read(
+                lambda tx: SellerTerms(tx, context, context.member_id).list_shipping_methods()
+            ),
             "listed": listed,
             "account_scheme": await admin.node.read(load_account_scheme, admin.node.context),
             "kinds": list_payment_kinds(),

@@ -16,7 +16,7 @@ from coopnode.shop.invoices.bank_accounts import identify_account
 from coopnode.shop.invoices.cli import add_account_options
 from coopnode.shop.payments import rpc_schemas
 
-KINDS = ("pickup", "invoice", "transfer", "link", "check", "stripe")
+KINDS = ("pickup", "door", "invoice", "transfer", "link", "check", "stripe")
 API_KEY_VARIABLE = "COOPNODE_STRIPE_API_KEY"
 WEBHOOK_SECRET_VARIABLE = "COOPNODE_STRIPE_WEBHOOK_SECRET"  # noqa: S105
 
@@ -31,6 +31,7 @@ def payment() -> None:
     payment,
     "add",
     "pickup --text 'Cash or card'",
+    "door --shipping van",
     "transfer --routing-number 111000025 --account-number 123456789",
     "invoice --days 30 --members-only",
     "link --name PayPal --url https://paypal.me/example",
@@ -43,6 +44,7 @@ def payment() -> None:
 @add_account_options(default="")
 @click.option("--account-holder", default="", help="Holder of that account. Default: your business name.")
 @click.option("--url", default="", help="For link: the address of your payment page.")
+@click.option("--shipping", "shipping_methods", multiple=True, help="For door: only with this method. Repeatable.")
 @click.option("--text", default="", help="Instructions for the buyer.")
 @click.option("--currency", default="", type=CURRENCY, help="Offer the method only for orders in this currency.")
 @click.option("--members-only", is_flag=True, help="Do not offer the method to guests.")

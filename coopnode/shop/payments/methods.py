@@ -39,20 +39,24 @@ from coopnode.shop.invoices.settings import (
     load_bank_country,
     load_invoice_settings,
 )
-from coopnode.shop.orders.automatic_texts import PAYMENT_DETAILS_WITHHELD
+from coopnode.shop.orders.automatic_texts import PAY_AT_DOOR, PAYMENT_DETAILS_WITHHELD
 from coopnode.shop.orders.customer_accounts import CustomerTerms, find_order_terms
 from coopnode.shop.orders.sending import checking_input
 from coopnode.shop.payments import references
 from coopnode.shop.payments.providers import list_payment_kinds
 from coopnode.shop.payments.rpc_schemas import PaymentMethodSettings
+from coopnode.shop.payments.schemas import PaymentOptionSchema
 from coopnode.shop.payments.status import (
     CHECK,
+    DOOR,
     ON_ACCOUNT,
     PREPAID_KINDS,
     get_method_kind,
     is_entered_by_seller,
     is_through_other_site,
+    list_door_deliveries,
 )
+from coopnode.shop.shipping.delivery_days import load_schedules
 
 POLICY_KIND = "payment"
 DEFAULT_METHODS = tuple(
@@ -84,9 +88,10 @@ def save_payment_methods(tx: Transaction, context: NodeContext, methods: Sequenc
         terms = {name: getattr(method, name) for name in ("name", "currency", "due_days", "members_only")}
         if method.kind == CHECK:
             terms |= {"method": PaymentKind.TRANSFER.value, "check": True}
-        policies[b"%b%02d" % (_POLICY_PREFIX, position)] = omit_empty(
-            {"kind": POLICY_KIND, "method": method.kind, **terms}
-        )
+        policy = omit_empty({"kind": POLICY_KIND, "method": method.kind, **terms})
+        if method.kind == DOOR:
+            policy |= {"method": PaymentKind.INVOICE.value, "at_door": list(method.shipping_methods)}
+        policies[b"%b%02d" % (_POLICY_PREFIX, position)] = policy
     own_records.publish_records(tx, context, [(POLICY, key, policy) for key, policy in policies.items()])
 
 
@@ -151,6 +156,7 @@ def validate_payment_method(
         raise InvalidInputError("Enter the address of your payment page, starting with https://.").for_field("url")
     if not 0 <= (method.due_days or 0) <= 365:
         raise InvalidInputError("Enter 0 to {limit} days.", limit=365).for_field("due_days")
+    _check_deliveries(SellerTerms(tx, context, context.member_id), method)
     offer = build_offer(tx, context, method)
     lacks_account = method.kind == PaymentKind.TRANSFER and not signed_accounts.read_account(offer)
     if lacks_account or ((method.bic or method.account_holder) and not account):
@@ -159,6 +165,18 @@ def validate_payment_method(
     with checking_input():
         events.PAYMENT_METHOD(offer, method.kind)
     return method
+
+
+def _check_deliveries(terms: SellerTerms, method: PaymentMethodSettings) -> None:
+    if method.shipping_methods and method.kind != DOOR:
+        raise InvalidInputError("Only payment at the door can be limited to shipping methods.")
+    names = [shipping.name for shipping in terms.list_shipping_methods()]
+    if unknown := set(method.shipping_methods) - set(names):
+        raise InvalidInputError(
+            "'{name}' is not an available shipping method: {choices}.",
+            name=truncate_input(min(unknown)),
+            choices=", ".join(names),
+        )
 
 
 def _write_check_instructions(tx: Transaction, context: NodeContext, method: PaymentMethodSettings) -> str:
@@ -212,6 +230,9 @@ def build_offer(tx: Transaction, context: NodeContext, method: PaymentMethodSett
     offer = cast("QuotedPayment", fields)
     if method.kind == CHECK:
         return offer | {"kind": PaymentKind.TRANSFER.value, "check": True}
+    if method.kind == DOOR:
+        offer.setdefault("text", PAY_AT_DOOR)  # Release 0.3 shows only this, and calls the method an invoice.
+        return offer | {"kind": PaymentKind.INVOICE.value, "at_door": list(method.shipping_methods)}
     if method.kind not in _KINDS_WITH_ACCOUNT:
         return offer
     settings = load_invoice_settings(tx)
@@ -268,13 +289,29 @@ def list_staff_methods(tx: Transaction) -> list[PaymentMethodSettings]:
     """Return the methods for an order that staff enter. They can always take the money in person or send an invoice."""
     methods = [method for method in load_payment_methods(tx) if not method.members_only]
     kinds = {method.kind for method in methods}
-    return [*methods, *(method for method in DEFAULT_METHODS if method.kind not in kinds)][:MAX_PAYMENT_METHODS]
+    always = (*DEFAULT_METHODS, PaymentMethodSettings(DOOR, DOOR))
+    return [*methods, *(method for method in always if method.kind not in kinds)][:MAX_PAYMENT_METHODS]
 
 
 def list_offer_methods(tx: Transaction) -> list[PaymentMethodSettings]:
     """Return the methods that a negotiated offer can name."""
     methods = load_payment_methods(tx)
-    return [*methods, *(method for method in list_staff_methods(tx) if method not in methods)]
+    methods += [method for method in list_staff_methods(tx) if method not in methods]
+    return [method for method in methods if method.kind != DOOR]
+
+
+def _add_door_payment(methods: Sequence[PaymentMethodSettings], terms: SellerTerms) -> Sequence[PaymentMethodSettings]:
+    """Let a shop that is only paid in person take the money on its local rounds, which nobody could order otherwise."""
+    if any(method.kind != PaymentKind.PICKUP for method in methods):
+        return methods
+    schedules = load_schedules(terms)
+    local = tuple(
+        shipping.name
+        for shipping in terms.list_shipping_methods()
+        if shipping.name in schedules or shipping.postcodes or shipping.within_m
+    )
+    door = replace(methods[0], kind=DOOR, name=DOOR, text="", shipping_methods=local)
+    return [*methods, door][:MAX_PAYMENT_METHODS] if local else methods
 
 
 def build_quote_fields(
@@ -290,11 +327,13 @@ def build_quote_fields(
     if agreed:
         methods = [method for method in list_offer_methods(tx) if method.name == agreed["name"]] or methods
     methods = filter_methods(
-        methods,
+        _add_door_payment(methods, SellerTerms(tx, context, context.member_id)),
         quote["currency"],
         is_guest=is_guest_party(order.buyer),
         can_collect=any(method["kind"] == ShippingKind.PICKUP for method in quote["shipping_methods"]),
     )
+    if all(method["kind"] != ShippingKind.SHIP for method in quote["shipping_methods"]):
+        methods = [method for method in methods if method.kind != DOOR]
     offers = [
         build_confirmed_offer(tx, context, method) for method in apply_trade_terms(methods, account, quote["currency"])
     ]
@@ -317,6 +356,22 @@ def is_still_offered(tx: Transaction, context: NodeContext, order: OrderState) -
         return True
     chosen = signed_accounts.remove_fallback(chosen)
     return any(build_confirmed_offer(tx, context, method) == chosen for method in load_payment_methods(tx))
+
+
+def can_collect_payment(order: OrderState) -> bool:
+    """Return False for payment at the door on a delivery that does not take it, which sites on 0.3 allow."""
+    chosen = order.payment_method
+    if chosen is None or get_method_kind(chosen) != DOOR or order.quote is None or order.placement is None:
+        return True
+    return payments.is_collected_in_person(order.quote, order.placement) or _suits(chosen, order.quote, order.placement)
+
+
+def _suits(method: QuotedPayment, quote: QuoteBody, placement: EventBody) -> bool:
+    shipping = quote["shipping_methods"][placement["shipping_method"]]
+    option = PaymentOptionSchema(
+        name=method["name"], kind=get_method_kind(method), shipping_methods=list_door_deliveries(method)
+    )
+    return option.suits(ShippingKind.HUB if "collector" in placement else shipping["kind"], shipping["name"])
 
 
 def filter_methods(
@@ -360,16 +415,17 @@ def list_announced_methods(terms: SellerTerms) -> Sequence[PaymentMethodSettings
     """Return a seller's methods as far as their catalog describes them."""
     methods = [
         PaymentMethodSettings(
-            get_method_kind({"kind": policy["method"], "check": policy.get("check")}),
+            get_method_kind({"kind": policy["method"], "check": policy.get("check"), "at_door": policy.get("at_door")}),
             policy["name"],
             policy.get("due_days"),
             currency=policy.get("currency", ""),
             members_only=policy.get("members_only", False),
+            shipping_methods=list_door_deliveries({"at_door": policy.get("at_door")}),
         )
         for policy in terms.list_policies(POLICY_KIND)
         if "name" in policy and policy.get("method") in set(PaymentKind)
     ]
-    return methods[:MAX_PAYMENT_METHODS] or DEFAULT_METHODS
+    return _add_door_payment(methods[:MAX_PAYMENT_METHODS] or DEFAULT_METHODS, terms)
 
 
 def choose_payment_method(quote: QuoteBody, placement: EventBody, name: str) -> EventBody:
@@ -380,12 +436,11 @@ def choose_payment_method(quote: QuoteBody, placement: EventBody, name: str) -> 
     """
     if "payment_methods" not in quote:
         return {}
-    can_collect = payments.is_collected_in_person(quote, placement)
     usable = {
-        index: method
-        for index, method in enumerate(quote["payment_methods"])
-        if can_collect or method["kind"] != PaymentKind.PICKUP
+        index: method for index, method in enumerate(quote["payment_methods"]) if _suits(method, quote, placement)
     }
+    if not usable and DOOR in map(get_method_kind, quote["payment_methods"]):
+        raise InvalidInputError("This shop takes payment only in person. Choose another delivery method.")
     if not usable:
         raise InvalidInputError("This shop takes payment only at pickup. Choose pickup as the delivery method.")
     if "payment_method" in placement:

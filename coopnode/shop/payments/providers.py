@@ -14,7 +14,7 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.orders.events import PaymentKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.payments.rpc_schemas import PaymentMethodSettings, StripeOrderStatus
-from coopnode.shop.payments.status import CHECK, get_payment_kind, is_test_page, list_payment_links
+from coopnode.shop.payments.status import CHECK, DOOR, get_payment_kind, is_test_page, list_payment_links
 
 RETURN_PATH = "/order/return"
 """Where buyers come back from the provider's page."""
@@ -44,7 +44,12 @@ PROVIDERS = Providers[PaymentProvider]("payment_provider")
 
 def list_payment_kinds() -> list[str]:
     """Return the kinds of payment methods that this node can offer."""
-    return [*(kind.value for kind in PaymentKind if kind is not PaymentKind.STRIPE), CHECK, *PROVIDERS.list_names()]
+    return [
+        *(kind.value for kind in PaymentKind if kind is not PaymentKind.STRIPE),
+        CHECK,
+        DOOR,
+        *PROVIDERS.list_names(),
+    ]
 
 
 def is_test_method(tx: Transaction, context: NodeContext, method: PaymentMethodSettings) -> bool:

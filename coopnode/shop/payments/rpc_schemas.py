@@ -19,7 +19,7 @@ class PaymentMethodSettings(NationalFields, frozen=True):
     """One of this member's payment methods."""
 
     kind: str
-    """One of pickup, invoice, transfer, link, check and stripe."""
+    """One of pickup, door, invoice, transfer, link, check and stripe."""
     name: Annotated[str, Input("Name (optional)", max_length=100)] = ""
     """Defaults to the kind, which buyers see translated."""
     due_days: Annotated[int | None, Input("Days to pay", max_length=3)] = None
@@ -35,6 +35,8 @@ class PaymentMethodSettings(NationalFields, frozen=True):
     currency: Annotated[str, Input("Currency", "currency")] = ""
     """Restricts the method to orders in this currency."""
     members_only: bool = False
+    shipping_methods: tuple[str, ...] = ()
+    """For door: the shipping methods that it goes with; empty for all."""
 
 
 class StripeProblem(Struct):

@@ -12,7 +12,7 @@ from coopnode.node.catalog.schemas import PriceSchema
 PaymentMethodName = Annotated[
     str, Meta(max_length=120, description="Name or kind of the payment method; empty selects the seller's first.")
 ]
-PaymentKindName = Literal["pickup", "invoice", "transfer", "link", "check", "stripe"]
+PaymentKindName = Literal["pickup", "door", "invoice", "transfer", "link", "check", "stripe"]
 PaymentStatusName = Literal["", "unpaid", "partly_paid", "overdue", "paid", "refund_due", "refunded"]
 PaymentLinkStatus = Literal["", "preparing", "delayed", "ready", "expired"]
 
@@ -25,11 +25,19 @@ class PaymentOptionSchema(ApiResponse, frozen=True, kw_only=True):
         PaymentKindName,
         describe_field(
             "pickup: in person. invoice: after an invoice. transfer: bank transfer in advance. link: on a fixed page "
-            "of a payment provider. check: in advance. stripe: by card or wallet on a page created for the order."
+            "of a payment provider. check: in advance. stripe: by card or wallet on a page created for the order. "
+            "door: on delivery."
         ),
     ]
     due_days: Annotated[int | None, describe_field("Days to pay, from the invoice or else from acceptance.")] = None
     text: Annotated[str, describe_field("The seller's instructions.")] = ""
+    shipping_methods: Annotated[tuple[str, ...], describe_field("For door: only with these; empty for all.")] = ()
+
+    def suits(self, shipping_kind: str, shipping_name: str) -> bool:
+        """Return whether it goes with a shipping method. Goods that another member collects have the kind hub."""
+        if self.kind == "door":
+            return shipping_kind == "ship" and (not self.shipping_methods or shipping_name in self.shipping_methods)
+        return self.kind != "pickup" or shipping_kind == "pickup"
 
 
 class BankAccountSchema(ApiResponse, frozen=True, kw_only=True):

@@ -21,6 +21,8 @@ from coopnode.shop.payments.schemas import PaymentKindName, PaymentStatusName
 _StatusT = TypeVar("_StatusT", bound=str)
 CHECK: Final = "check"
 """A kind of payment method. Release 0.3 rejects unknown kinds, so it is sent as a `transfer` with the flag `check`."""
+DOOR: Final = "door"
+"""Payment to whoever delivers. For the same reason, it is sent as an `invoice` with the field `at_door`."""
 PREPAID_KINDS = frozenset({CHECK, PaymentKind.TRANSFER, PaymentKind.LINK, PaymentKind.STRIPE})
 ON_ACCOUNT = "on_account"
 """The name of the payment method under a trade account. Its kind is `invoice`."""
@@ -52,9 +54,22 @@ def get_payment_kind(order: OrderState) -> PaymentKind | None:
 
 
 def get_method_kind(method: QuotedPayment) -> PaymentKindName:
-    """Return the kind of a quoted method as people know it, which may be `CHECK`."""
+    """Return the kind of a quoted method as people know it, which may be `CHECK` or `DOOR`."""
     kind = PaymentKind(method["kind"])
+    if kind is PaymentKind.INVOICE and isinstance(method.get("at_door"), list):
+        return DOOR
     return CHECK if kind is PaymentKind.TRANSFER and method.get("check") is True else kind.value
+
+
+def list_door_deliveries(method: QuotedPayment) -> tuple[str, ...]:
+    """Return the names of the shipping methods to which payment at the door is limited; () if it is not."""
+    names = method.get("at_door")
+    return tuple(name for name in names if isinstance(name, str)) if isinstance(names, list) else ()
+
+
+def is_paid_in_person(order: OrderState) -> bool:
+    """Return whether the buyer has chosen to pay when they get the goods."""
+    return order.payment_method is not None and get_method_kind(order.payment_method) in (DOOR, "pickup")
 
 
 def get_payment_status(order: OrderState) -> PaymentStatusName:

@@ -80,6 +80,7 @@ def build_payment_option(method: QuotedPayment) -> schemas.PaymentOptionSchema:
         kind=status.get_method_kind(method),
         due_days=method.get("due_days"),
         text=translate_text(signed_accounts.remove_fallback(method).get("text", "")),
+        shipping_methods=status.list_door_deliveries(method),
     )
 
 
@@ -216,6 +217,7 @@ def get_kind_label(kind: str) -> str:
         PaymentKind.TRANSFER: _("Bank transfer in advance"),
         PaymentKind.LINK: _("Payment link"),
         PaymentKind.STRIPE: _("Card or wallet"),
+        status.DOOR: _("Pay at the door"),
         status.CHECK: _("Pay by check"),
         status.ON_ACCOUNT: _("On account"),
         status.PREPAID_CREDIT: _("Prepaid credit"),
@@ -226,7 +228,7 @@ def get_kind_label(kind: str) -> str:
 def describe_payment_method(name: str, kind: str, due_days: int | None) -> str:
     """Return a method's name with its kind and terms, such as "Invoice, due in 14 days"."""
     label = get_kind_label(name) if name in (kind, status.ON_ACCOUNT) else f"{name} ({get_kind_label(kind)})"
-    if not due_days or kind == PaymentKind.PICKUP:
+    if not due_days or kind in (PaymentKind.PICKUP, status.DOOR):
         return label
     return f"{label}, " + ngettext("due in {number} day", "due in {number} days", due_days)
 

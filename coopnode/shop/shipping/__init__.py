@@ -18,5 +18,6 @@ MANIFEST = Manifest(
     menu=[
         MenuEntry("delivery", Message("Shipping"), "/admin/shipping", "settings:read", position=10),
         MenuEntry("delivery", Message("Delivery days"), "/admin/delivery-days", "settings:read", position=20),
+        MenuEntry("delivery", Message("Holiday"), "/admin/shipping/holiday", "settings:read", position=25),
     ],
 )

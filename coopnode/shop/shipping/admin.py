@@ -76,6 +76,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.action("/pickup", rpc_schemas.SetPickup, SAVED, refill=False)
     yield page.button("/remove", rpc_schemas.RemoveShippingMethod, REMOVED)
     yield from _create_day_routes(admin)
+    holiday = AdminPage(admin, f"{PATH}/holiday", "admin/holiday.html", rpc_schemas.GetHoliday, rpc_schemas.SetHoliday)
+    yield holiday.route(rpc_schemas.GetHoliday)
+    yield holiday.action("", rpc_schemas.SetHoliday, SAVED)
+    yield holiday.button("/remove", rpc_schemas.RemoveHoliday, REMOVED)
 
 
 def _to_form_values(method: rpc_schemas.ShippingTermsView) -> Form:

@@ -21,8 +21,9 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.orders.bodies import QuoteBody
-from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderEvent, OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import limits
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.shipping.schedules import DeliverySchedule
@@ -34,6 +35,15 @@ _WITHOUT_PLACE = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.REJECTE
 
 
 def load_schedules(terms: SellerTerms) -> dict[str, DeliverySchedule]:
+    """Like `load_published_schedules`, but closed during the seller's holiday."""
+    published = load_published_schedules(terms)
+    if terms.holiday is None or terms.holiday.until_ms <= terms.now_ms:
+        return published
+    period = (terms.holiday.first_day, terms.holiday.last_day)
+    return {name: replace(schedule, closed=(*schedule.closed, period)) for name, schedule in published.items()}
+
+
+def load_published_schedules(terms: SellerTerms) -> dict[str, DeliverySchedule]:
     """Return a seller's valid schedules by the name of their shipping method."""
     schedules = {}
     for record in terms.list_policies(DELIVERY_DAYS_KIND):
@@ -66,11 +76,23 @@ def get_quoted_days(quote: QuoteBody | None, method_index: int) -> DeliveryDaysS
 
 
 def get_delivery_day(order: OrderState) -> tuple[str, str]:
-    """Return the agreed day as YYYY-MM-DD and its hours; both are empty if there is none."""
+    """Return the day as YYYY-MM-DD, as agreed or since moved, and its hours; both are empty if there is none."""
     placement = order.placement or {}
     days = get_quoted_days(order.quote, placement.get("shipping_method", -1))
+    if order.number and (moved := next(filter(None, map(get_new_day, reversed(order.history))), "")):
+        return moved, days.hours if days else ""
     day = placement.get("delivery_date")
     return (str(day), days.hours) if days is not None and day in days.dates else ("", "")
+
+
+def get_new_day(event: OrderEvent) -> str:
+    """Return the day to which the seller moved an order with this event, or ""."""
+    if event.kind is OrderEventKind.COMMENT and event.side is OrderSide.SELLER and event.reason is None:
+        day = str(event.body.get("delivery_date"))
+        with suppress(ValueError):  # Release 0.3 accepts any value here, so a bad one must not void the comment.
+            if str(date.fromisoformat(day)) == day:
+                return day
+    return ""
 
 
 # The buyer
@@ -161,10 +183,10 @@ def publish_full_days(tx: Transaction, context: NodeContext, order: OrderState) 
     """After a change to an order with fixed days, publish which days are fully booked."""
     if "delivery_dates" in (order.quote or {}):
         terms = SellerTerms(tx, context, context.member_id)
-        published = load_schedules(terms)
+        published = load_published_schedules(terms)
         for name, schedule in _load_current_schedules(tx, terms).items():
             if schedule.full != published[name].full:
-                publish_schedule(tx, context, name, schedule)
+                publish_schedule(tx, context, name, published[name])
 
 
 def publish_schedule(tx: Transaction, context: NodeContext, method: str, schedule: DeliverySchedule | None) -> None:

@@ -7,11 +7,13 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from datetime import date
 
-from msgspec import convert
-from msgspec.structs import asdict
+from msgspec import convert, to_builtins
+from msgspec.structs import asdict, replace
 
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.i18n import find_zone
+from coopnode.common.inputs import parse_date, parse_period_ms
 from coopnode.node.catalog import shipping_terms
 from coopnode.node.catalog.models import SearchLocation
 from coopnode.node.catalog.publication_status import get_publication_status
@@ -27,8 +29,10 @@ from coopnode.protocol.catalog.records import POLICY
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders.addresses import parse_postcode
 from coopnode.shop.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shop.orders.tables.orders import OrderTable
 from coopnode.shop.shipping import delivery_days, schedules
 from coopnode.shop.shipping import rpc_schemas as schemas
+from coopnode.shop.shipping.holidays import HOLIDAY_KIND, MAX_MESSAGE_CHARS, ShopHoliday
 from coopnode.shop.shipping.schedules import DeliverySchedule
 from coopnode.shop.shipping.tables import DeliveryBookingTable
 
@@ -157,6 +161,7 @@ def list_delivery_days(
 ) -> schemas.DeliveryDaysList:
     """Return the schedules with the orders booked on each coming day."""
     terms = SellerTerms(tx, context, context.member_id)
+    published = delivery_days.load_published_schedules(terms)
     views = []
     for method, schedule in sorted(delivery_days.load_schedules(terms).items()):
         counts = tx.table(DeliveryBookingTable).count_by_day(method, str(schedule.get_today(terms.now_ms)))
@@ -170,7 +175,7 @@ def list_delivery_days(
                 time_zone=schedule.time_zone,
                 hours=schedule.hours,
                 capacity=schedule.capacity,
-                closed=tuple("..".join(map(str, dict.fromkeys(period))) for period in schedule.closed),
+                closed=tuple("..".join(map(str, dict.fromkeys(period))) for period in published[method].closed),
                 days=[schemas.BookedDay(str(day), counts.get(str(day), 0), schedule.is_closed(day)) for day in days],
             )
         )
@@ -212,7 +217,51 @@ def _parse_periods(texts: Iterable[str]) -> tuple[tuple[date, date], ...]:
     return tuple(sorted(periods))
 
 
+# Holidays
+
+
+def get_holiday(tx: Transaction, context: NodeContext, _request: object = None) -> schemas.HolidayView:
+    """Return the holiday unless it is over."""
+    holiday = SellerTerms(tx, context, context.member_id).holiday
+    if holiday is None or holiday.until_ms <= context.env.now_ms():
+        return schemas.HolidayView(get_publication_status(tx, context), None, [])
+    days = {row.date for row in tx.table(OrderTable).count_open_by_day()}
+    booked = sorted(day for day in days if str(holiday.first_day) <= day <= str(holiday.last_day))
+    return schemas.HolidayView(get_publication_status(tx, context), holiday, booked)
+
+
+def set_holiday(tx: Transaction, context: NodeContext, request: schemas.SetHoliday) -> schemas.HolidayView:
+    """Publish a holiday in place of any other. Existing orders keep their days."""
+    first_day = parse_date(request.first_day, "first_day")
+    last_day = parse_date(request.last_day, "last_day")
+    message = " ".join(request.message.split())
+    if len(message) > MAX_MESSAGE_CHARS:
+        raise InvalidInputError("Shorten your note to {limit} characters.", limit=MAX_MESSAGE_CHARS)
+    zone_name = context.config.time_zone or get_default_zone(SellerTerms(tx, context, context.member_id))
+    zone = find_zone(zone_name) or context.config.zone
+    from_ms, until_ms = parse_period_ms(request.first_day, request.last_day, zone, context.env.now_ms())
+    return _publish_holiday(tx, context, ShopHoliday(first_day, last_day, from_ms, until_ms, message))
+
+
+def remove_holiday(tx: Transaction, context: NodeContext, _request: schemas.RemoveHoliday) -> schemas.HolidayView:
+    """Take orders again."""
+    terms = SellerTerms(tx, context, context.member_id)
+    if terms.holiday is None or terms.now_ms < terms.holiday.from_ms:
+        return _publish_holiday(tx, context, None)
+    # One that has begun is cut short, because it still keeps unpaid orders from expiring at once.
+    return _publish_holiday(tx, context, replace(terms.holiday, until_ms=min(terms.holiday.until_ms, terms.now_ms)))
+
+
+def _publish_holiday(tx: Transaction, context: NodeContext, holiday: ShopHoliday | None) -> schemas.HolidayView:
+    record = None if holiday is None else {"kind": HOLIDAY_KIND, HOLIDAY_KIND: to_builtins(holiday)}
+    own_records.publish_records(tx, context, [(POLICY, HOLIDAY_KIND.encode(), record)])
+    return get_holiday(tx, context)
+
+
 OPERATIONS = (
+    query(schemas.GetHoliday, get_holiday),
+    mutation(schemas.SetHoliday, set_holiday),
+    mutation(schemas.RemoveHoliday, remove_holiday),
     mutation(schemas.SetShippingMethod, set_shipping_method),
     mutation(schemas.RemoveShippingMethod, remove_shipping_method),
     mutation(schemas.SetPickup, set_pickup),

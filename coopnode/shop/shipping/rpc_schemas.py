@@ -10,6 +10,7 @@ from coopnode.common.inputs import Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.node.catalog.rpc_schemas import PublishResult
+from coopnode.shop.shipping.holidays import MAX_MESSAGE_CHARS, ShopHoliday
 
 
 class ShippingTermsView(Struct):
@@ -151,3 +152,34 @@ class RemoveDeliveryDays(RpcRequest[PublishResult], tag="delivery_days.remove"):
 
     permission = Permission.SETTINGS_WRITE
     method: str
+
+
+class HolidayView(PublishResult):
+    """The shop's current or coming holiday."""
+
+    holiday: ShopHoliday | None
+    booked_days: list[str]
+    """Its days that still have open orders."""
+
+
+class GetHoliday(RpcRequest[HolidayView], tag="shipping.holiday"):
+    """Show when your shop is closed."""
+
+    permission = Permission.SETTINGS_READ
+
+
+class SetHoliday(RpcRequest[HolidayView], tag="shipping.close"):
+    """Close your shop for a holiday, on every member's site. It reopens by itself."""
+
+    permission = Permission.SETTINGS_WRITE
+    first_day: Annotated[str, Input("First day", "date")]
+    last_day: Annotated[str, Input("Last day", "date")]
+    message: Annotated[
+        str, Input("Message to buyers (optional)", max_length=MAX_MESSAGE_CHARS), Option("Shown to buyers.")
+    ] = ""
+
+
+class RemoveHoliday(RpcRequest[HolidayView], tag="shipping.reopen"):
+    """End or cancel your holiday."""
+
+    permission = Permission.SETTINGS_WRITE

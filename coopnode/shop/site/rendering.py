@@ -41,11 +41,13 @@ from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.shop.buyers import sign_in
+from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts.pricing import open_catalog
 from coopnode.shop.invoices.tax_ids import get_tax_number_label, get_vat_id_label
 from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
 from coopnode.shop.products import result_lists
+from coopnode.shop.shipping.holidays import ShopHoliday
 from coopnode.shop.site import audit_descriptions, colors, filters
 from coopnode.shop.site.flash import get_flash_message
 from coopnode.shop.site.frames import get_referral
@@ -282,6 +284,7 @@ async def render_page(
             "can": can,
             "shows_eu_features": node.context.config.eu_features or has_eu_rules(i18n.get_country()),
             "follows_eu_law": partial(_follows_eu_law, tx, node, catalog),
+            "find_holiday": partial(_find_holiday, tx, node, catalog),
             "panel_page": panel_page,
             "menu_links": partial(list_menu_links, tx),
             "current_user": None if current is None else users.build_user_view(tx, current.user),
@@ -319,6 +322,13 @@ def _follows_eu_law(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, 
         return True
     compute = partial(legal_texts.follows_eu_law, tx, node.context, member_id)
     return catalog.get_or_compute(f"follows_eu_law {member_id.hex()}", compute)
+
+
+def _find_holiday(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, member: str) -> ShopHoliday | None:
+    """Return the current or imminent holiday of a member in hex."""
+    terms = SellerTerms(tx, node.context, bytes.fromhex(member))
+    holiday = catalog.get_or_compute(f"holiday {member}", lambda: terms.holiday)
+    return holiday if holiday and holiday.is_announced(terms.now_ms) else None
 
 
 def render_standalone_page(

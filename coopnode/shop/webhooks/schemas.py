@@ -36,6 +36,7 @@ class AdminOrder(ApiResponse, frozen=True, kw_only=True):
     discounts: list[order_schemas.OrderDiscountSchema]
     shipping_method: ShippingOptionSchema | None
     delivery_date: Annotated[str, describe_field("The agreed delivery or pickup day as YYYY-MM-DD, or empty.")]
+    note: Annotated[str, describe_field("What the buyer wrote when ordering.")]
     net: PriceSchema | None
     tax_rates: list[rpc_schemas.TaxRateTotal]
     taxes: tuple[TaxSchema, ...]

@@ -24,8 +24,9 @@ from coopnode.shop.buyers import order_history
 from coopnode.shop.cart import checkout, estimate
 from coopnode.shop.cart.checkout import SellerOrderDraft
 from coopnode.shop.cart.models import CartItem, ShoppingCart
+from coopnode.shop.orders.batches.rpc_schemas import GetPickList
 from coopnode.shop.orders.buyer_automation import PriceLimit
-from coopnode.shop.orders.rpc_schemas import GetOrder, GetPickList, ListOrders, SubmitOrderAction
+from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders, SubmitOrderAction
 from coopnode.shop.shipping.rpc_schemas import SetShippingMethod
 from tests.node.p2p.messaging.fake_transport import FakeTransport
 from tests.support.companies import get_user

@@ -11,11 +11,14 @@ from coopnode.node.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.shop.cart.checkout import SellerOrderDraft, check_out
 from coopnode.shop.discounts.rpc_schemas import SetDiscountCode
 from coopnode.shop.legal.rpc_schemas import SetLegalText
+from coopnode.shop.orders.batches.rpc_schemas import GetPickList
 from coopnode.shop.orders.buyer_automation import PriceLimit
-from coopnode.shop.orders.rpc_schemas import GetPickList, ListOrders
+from coopnode.shop.orders.rpc_schemas import GetOrder, ListOrders
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, SetDeliveryDays, SetPickup, SetShippingMethod
 from tests.shop.cart.guest_shop import MILL
 from tests.shop.cart.guest_shop import shop as shop
+from tests.support.admin_session import log_in_admin
 from tests.support.guest_browser import CUSTOMER, GuestBrowser, hidden_fields, input_elements, member_ids
 from tests.support.html_pages import HtmlPage, parse_page
 from tests.support.rpc import rpc
@@ -221,3 +224,39 @@ async def test_form_submitted_twice_acts_once(shop: RunningNode) -> None:
     assert page.text.count("Ring twice") == 1
     await guest.post(path, form | {"page_id": hidden_fields(page)["page_id"]})
     assert (await guest.page(path)).text.count("Ring twice") == 2, "a form from a new page is meant"
+
+
+async def test_payment_at_the_door_goes_only_with_its_deliveries(shop: RunningNode) -> None:
+    for name in ("van", "post"):
+        await shop.perform(rpc(SetShippingMethod), name=name, fee_minor=0, currency="EUR", countries=["CH"])
+    await shop.perform(rpc(AddPaymentMethod), method={"kind": "door", "shipping_methods": ["van"]})
+    guest, form = await open_checkout(shop, ("w1", 2))
+    mill = shop.node.context.member_id.hex()
+    for name in ("post", "pick-up", "van"):
+        form |= {"shipping_method0": f"{mill}:{name}", f"note_{mill}": "Gate 12\r\nMind the dog"}
+        page = parse_page(await guest.post(PATH, form | {"update": "1"}))
+        assert ("Pay at the door" in page.text) == (name == "van")
+    await guest.post(PATH, form | hidden_fields(page) | {"payment_method0": "door"})
+    order = await shop.perform(rpc(GetOrder), order=(await shop.node.execute(ListOrders())).orders[0].id)
+    assert (order["next_action"], order["payment"]["method"]["kind"]) == ("shipment", "door")
+    assert order["note"] == "Gate 12\nMind the dog"
+
+
+async def test_holiday_that_begins_during_the_checkout_stops_it(shop: RunningNode) -> None:
+    guest, form = await open_checkout(shop, ("w1", 2))
+    admin = await log_in_admin(shop)
+    await admin.post_form("/admin/shipping/holiday", first_day="2020-01-01", last_day="2099-01-01", message="At sea")
+    assert "End the holiday" in parse_page(await admin.get("/admin/shipping/holiday")).text
+    assert "through Thu, 1 Jan 2099. At sea" in (await expect_review(guest, form)).text
+    product = await guest.get(f"/listing/{shop.node.context.member_id.hex()}/w1")
+    assert ("At sea" in product.text, 'id="quantity"' in product.text) == (True, False)
+
+
+async def test_page_for_several_shops_starts_with_a_summary(shop: RunningNode) -> None:
+    listings = (await shop.json("/api/v1/listings?q=flour"))["listings"]
+    skus = {listing["member"]: listing["sku"] for listing in listings} | {shop.node.context.member_id.hex(): "w1"}
+    guest = GuestBrowser(shop)
+    page = await guest.page(await guest.buy(*((member, sku, 1) for member, sku in skus.items())))
+    references = {str(order_id)[:8].upper() for order_id in page.attribute_values("section", "id") if order_id}
+    assert len(references) > 1
+    assert references <= set(page.text[: page.text.index("Total so far")].split())

@@ -241,6 +241,17 @@ async def test_bulk_actions_name_the_orders_that_fail(anna: AdminSession, orders
     assert "Order 'ffff' does not exist." in sheets.text
 
 
+async def test_bulk_action_on_all_pages_names_its_orders_first(anna: AdminSession, orders: list[str]) -> None:
+    path = f"{ORDERS}/bulk/move"
+    page = parse_page(await anna.post_form(path, all="1", list="status=accepted"))
+    assert set(orders) & set(page.attribute_values("input", "value")) == {orders[1]}
+    refused = await anna.post_form(path, order=orders[1], confirmed="1", new_date="2020-01-01", text="Snow")
+    assert (refused.status, 'id="new_date-error"' in refused.text, "Snow" in refused.text) == (400, True, True)
+    for printout in ("labels", "packing-slips", "delivery-list"):
+        redirect = await anna.post_form(f"{ORDERS}/bulk/print", order=orders[1], printout=printout)
+        assert "Mill Lane 3" in parse_page(await anna.get(redirect.headers["Location"])).text
+
+
 async def test_dashboard_sums_sales_by_period_and_currency(anna: AdminSession, orders: list[str]) -> None:
     now_ms = anna.node.node.context.env.now_ms()
     day_ms = 86_400_000

@@ -33,13 +33,13 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
 from coopnode.shop.discounts.rpc_schemas import ListDiscountCodes, SetDiscount, SetDiscountCode
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder
+from coopnode.shop.orders.batches.rpc_schemas import GetPickList
 from coopnode.shop.orders.buyer_automation import PriceLimit
 from coopnode.shop.orders.loading import load_guest_contact
 from coopnode.shop.orders.rpc_schemas import (
     CorrectCustomer,
     CreateOrder,
     EraseCustomerData,
-    GetPickList,
     ListCustomers,
     SubmitOrderAction,
 )

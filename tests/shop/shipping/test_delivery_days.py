@@ -6,17 +6,21 @@ from collections.abc import Iterator
 from datetime import date
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.shop.cart.pricing_inputs import SellerTerms
-from coopnode.shop.orders.rpc_schemas import GetPickList
+from coopnode.shop.orders import automatic_texts, buyer_automation
+from coopnode.shop.orders.batches.rpc_schemas import GetPickList
+from coopnode.shop.orders.rpc_schemas import CreateOrder
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
 from coopnode.shop.shipping import delivery_days
-from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, RemoveDeliveryDays
+from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays, RemoveDeliveryDays, RemoveHoliday, SetHoliday
 from coopnode.shop.shipping.schedules import DeliverySchedule
 from tests.shop.shipping.schedules import set_days, set_time, to_ms
-from tests.support.order_environment import OrderEnvironment, create_environment
+from tests.support.order_environment import OrderEnvironment, create_environment, run
 from tests.support.rpc import rpc
 
 TUESDAY = "2027-03-02"
@@ -139,3 +143,20 @@ def test_unpaid_orders_cannot_take_the_only_place_of_every_day(shop: OrderEnviro
     days = shop.view_order("bert", shop.buy(price_limit=None))["quote"]["shipping_methods"][0]["delivery_days"]["dates"]
     statuses = [shop.view_order("bert", shop.buy(("flour", 1)))["status"] for _ in days]
     assert statuses.count("accepted") == (len(days) + 1) // 2
+
+
+def test_holiday_closes_its_days_and_then_the_shop_on_every_site(shop: OrderEnvironment) -> None:
+    run(shop, AddPaymentMethod, method={"kind": "transfer", "iban": "DE89370400440532013000"})
+    unpaid = shop.buy(data={"delivery_date": FRIDAY})
+    assert run(shop, SetHoliday, first_day="2027-03-03", last_day="2027-03-11")["booked_days"] == [FRIDAY]
+    assert list_published_days(shop) == (TUESDAY, "2027-03-12")
+    set_time(shop, "2027-03-02 23:00Z")  # midnight in Berlin
+    with pytest.raises(NodeError, match="closed from Wed, 3 Mar 2027 through Thu, 11 Mar 2027"):
+        shop.buy()
+    with patch.object(buyer_automation, "_require_open"):  # as on release 0.3
+        assert shop.view_order("bert", shop.buy())["history"][-1]["text"] == automatic_texts.ON_HOLIDAY
+    assert run(shop, CreateOrder, items=[{"sku": "salt", "quantity": 1}])["status"] == "accepted"
+    set_time(shop, "2027-03-08 12:00Z")
+    assert run(shop, RemoveHoliday)["holiday"] is None
+    assert list_published_days(shop)[0] == NEXT_TUESDAY
+    assert shop.view_order("anna", unpaid)["expires_at_ms"] >= to_ms("2027-03-15 12:00Z")

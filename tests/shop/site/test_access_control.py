@@ -80,6 +80,13 @@ ACCESS = {
     "/admin/orders/{order}/refund": ("", "OMA"),
     "/admin/orders/{order}/invoice": ("", "OMA"),
     "/admin/orders/{order}/new-invoice": ("OMA", "OMA"),
+    "/admin/orders/shortage": ("OMF", "OMF"),
+    "/admin/orders/bulk": ("OMF", "OMF"),
+    "/admin/orders/bulk/confirm-payment": ("OMA", "OMA"),
+    "/admin/orders/bulk/credit": ("OMA", "OMA"),
+    "/admin/orders/bulk/invoice": ("OMA", "OMA"),
+    "/admin/orders/bulk/refund": ("OMA", "OMA"),
+    "/admin/orders/bulk/remind": ("OMA", "OMA"),
     "/admin/orders/bulk/print": ("OMFA", "OMFA"),
     # Money
     "/admin/payments": ("OMA", "O!"),

@@ -23,9 +23,13 @@ from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.payments import is_collected_in_person
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.shop.buyers.guests import limits
+from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.orders import automatic_texts
 from coopnode.shop.payments.status import PREPAID_KINDS, get_payment_kind, is_entered_by_seller, iter_events
 from coopnode.shop.shipping import delivery_days, schedules
+
+AFTER_HOLIDAY_MS = 7 * DAY_MS
+"""Time to collect goods and to record payments once a shop has reopened."""
 
 
 class OrderExpiry(Struct, frozen=True):
@@ -47,6 +51,9 @@ def get_expiry(tx: Transaction, context: NodeContext, order: OrderState) -> Orde
     at_ms = grace_period.get_grace_end_ms(tx, now_ms) or expiry.at_ms
     if grace_period.may_be_outdated(tx, context.publisher, now_ms):
         at_ms = max(at_ms, now_ms + grace_period.COMPARISON_MS)
+    holiday = SellerTerms(tx, context, context.member_id).holiday
+    if holiday is not None and holiday.from_ms <= expiry.at_ms:
+        at_ms = max(at_ms, holiday.until_ms + AFTER_HOLIDAY_MS)
     return OrderExpiry(at_ms, expiry.message)
 
 

@@ -249,7 +249,13 @@ class _CheckoutPage:
         for extension in state.extensions:
             await self._node.read(extension.check)
         orders = [
-            to_seller_order(replace(order, payment_method=form.get(f"payment_method{index}", "")[:MAX_NAME_BYTES]))
+            to_seller_order(
+                replace(
+                    order,
+                    payment_method=form.get(f"payment_method{index}", "")[:MAX_NAME_BYTES],
+                    note=form.get(f"note_{order.member}", ""),
+                )
+            )
             for index, order in enumerate(review.build_orders())
         ]
         scheme = "https" if csrf.is_https(request, self._node.context.config.public_url) else "http"

@@ -1,4 +1,4 @@
-"""Admin pages for sales orders and their amendments, purchases, the pick list and saved replies.
+"""Admin pages for sales orders and their amendments, purchases and saved replies.
 
 All pages work on phones and without JavaScript.
 
@@ -27,7 +27,9 @@ from coopnode.shop.invoices.rpc_schemas import INCOMPLETE_INVOICE
 from coopnode.shop.orders import descriptions as order_descriptions
 from coopnode.shop.orders import rpc_schemas, saved_replies
 from coopnode.shop.orders.admin import staff_orders
+from coopnode.shop.orders.admin.order_query import parse_order_query, read_parameters
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
+from coopnode.shop.orders.batches.rpc_schemas import BulkStep, ListOrderDays, UpdateOrders
 from coopnode.shop.orders.rpc_schemas import GetOrder
 from coopnode.shop.orders.web_operations import ShowPurchases, SubmitOrderForm
 from coopnode.shop.payments.rpc_schemas import RefundCardPayment
@@ -42,8 +44,6 @@ PATH = "/admin/orders"
 EXPORT_BATCH_SIZE = 200
 MAX_COUNTED_ORDERS = 1_000
 """How far the list counts ahead of the current page."""
-NEEDS_ACTION = "needs_action"
-"""Value of the `status` filter that selects the orders waiting for this member's action."""
 _REFUND_REQUESTED = flash("refund_requested", "Refund requested. It is recorded here as soon as Stripe confirms it.")
 QUANTITY_PREFIX = "quantity"
 """Followed by the line number, names the quantity field of an order line."""
@@ -66,20 +66,27 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the order management routes."""
 
     async def list_orders(request: web.Request) -> web.StreamResponse:
-        """List orders. Query parameters: `side`, `status`, `payment`, `days`, `q`, `sort`, `page`."""
+        """List orders. Takes the order query and `page`."""
         filters = await _parse_filters(admin, request)
         page = lists.parse_page(request)
-        query = {
-            name: request.query.get(name, "") for name in ("side", "status", "payment", "days", "sort", "customer")
-        }
+        form = read_parameters(request.query)
         offset = (page - 1) * lists.PAGE_SIZE
         max_total = offset + MAX_COUNTED_ORDERS
         values = {
             "max_total": max_total,
             "order_list": await admin.execute(
-                request, replace(filters, limit=lists.PAGE_SIZE, offset=offset, max_total=max_total)
+                request,
+                filters.to_request(
+                    rpc_schemas.ListOrders,
+                    sort=form["sort"] or "-date",
+                    limit=lists.PAGE_SIZE,
+                    offset=offset,
+                    max_total=max_total,
+                ),
             ),
-            "form": query | {"q": filters.query},
+            "form": form,
+            "order_days": (await admin.execute(request, ListOrderDays())).days,
+            "steps": [step for step in BulkStep if admin.can(request, *UpdateOrders(action=step).list_permissions())],
             "page": page,
             "page_size": lists.PAGE_SIZE,
         }
@@ -131,26 +138,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await page.render(request, form, errors)
         return see_other(f"{PATH}/{order}", side=form.get("side", ""), done=ORDER_UPDATED)
 
-    async def show_pick_list(request: web.Request) -> web.StreamResponse:
-        """Show the outstanding quantities of all accepted orders, by product."""
-        day = request.query.get("date", "")
-        pick_list = await admin.execute(request, rpc_schemas.GetPickList(day))
-        return await admin.render_page(request, "admin/pick_list.html", {"pick_list": pick_list, "selected_date": day})
-
     async def export_orders(request: web.Request) -> web.StreamResponse:
         """Download orders as CSV, one row per line item. Takes the list's filters."""
         filters = await _parse_filters(admin, request)
         offset = 0
-        export = rpc_schemas.ExportOrders(
-            filters.side,
-            filters.status,
-            filters.query,
-            EXPORT_BATCH_SIZE,
-            needs_action=filters.needs_action,
-            payment=filters.payment,
-            created_since_ms=filters.created_since_ms,
-            customer=filters.customer,
-        )
+        export = filters.to_request(rpc_schemas.ExportOrders, limit=EXPORT_BATCH_SIZE)
         batch = await admin.execute(request, export)  # invalid filters must fail before streaming starts
         response = await start_download(request, "orders.csv", "text/csv")
         while batch.csv:
@@ -170,7 +162,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return {"replies": replies, "draft": draft}
 
     yield admin.page_route(PATH, list_orders, rpc_schemas.ListOrders)
-    yield admin.page_route(f"{PATH}/pick-list", show_pick_list, rpc_schemas.GetPickList)
     yield admin.page_route(f"{PATH}/export", export_orders, rpc_schemas.ExportOrders)
     yield from staff_orders.create_routes(admin)
     replies = AdminPage(admin, f"{PATH}/replies", "admin/saved_replies.html", load_replies)
@@ -199,21 +190,10 @@ def _get_side(request: web.Request) -> str:
     return request.query.get("side", "")
 
 
-async def _parse_filters(admin: AdminAuth, request: web.Request) -> rpc_schemas.ListOrders:
+async def _parse_filters(admin: AdminAuth, request: web.Request) -> rpc_schemas.OrderQuery:
     """Return the order filters from the query string."""
     require_read_access(admin, request, _get_side(request))
-    status = request.query.get("status") or "placed"
-    days = request.query.get("days", "")
-    return rpc_schemas.ListOrders(
-        side=_get_side(request) or OrderSide.SELLER.value,
-        needs_action=status == NEEDS_ACTION,
-        status="all" if status == NEEDS_ACTION else status,
-        query=catalog.parse_search_text(request).strip(),
-        payment=request.query.get("payment", ""),
-        created_since_ms=(await lists.get_period_starts(admin.node)).get(days) if days else None,
-        sort=request.query.get("sort") or "-date",
-        customer=request.query.get("customer", ""),
-    )
+    return await parse_order_query(admin.node, {**request.query, "q": catalog.parse_search_text(request)})
 
 
 def require_read_access(admin: AdminAuth, request: web.Request, side: str) -> None:

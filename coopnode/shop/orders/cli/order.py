@@ -1,12 +1,12 @@
 """The `coopnode order` commands for viewing, placing and amending orders, and `coopnode outbox`.
 
-Other commands that add events to an existing order are in `order_actions`.
+Other commands that add events to an existing order are in `order_actions`, and those for many orders in
+`order_batches`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from datetime import datetime
 from pathlib import Path
 
 import click
@@ -22,7 +22,8 @@ from coopnode.protocol.decimals import Quantity
 from coopnode.shop.invoices.rpc_schemas import ExportOrderDocument
 from coopnode.shop.orders import rpc_schemas
 from coopnode.shop.orders.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
-from coopnode.shop.orders.cli.order_actions import address_options, order, parse_address_options, parse_sku_quantity
+from coopnode.shop.orders.cli.order_actions import address_options, parse_address_options, parse_sku_quantity
+from coopnode.shop.orders.cli.order_batches import order
 from coopnode.shop.orders.cli.order_output import (
     BUYER,
     SELLER,
@@ -34,89 +35,7 @@ from coopnode.shop.orders.cli.order_output import (
 from coopnode.shop.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.shop.orders.schemas import AmendmentSchema, OrderItemInput, PostalAddress
 
-ORDER_FILTERS = ("all", "placed", "open", "closed", "quotes", "unpaid", "partly_paid", "overdue", "paid", "refund_due")
-
-
 # Viewing
-
-
-@add_command(order, "list", "--needs-action", "--purchases --search mill")
-@click.option("--purchases", is_flag=True, help="Show purchases instead of sales.")
-@click.option("--needs-action", is_flag=True, help="Only orders that need your action.")
-@click.option("--status", type=click.Choice(ORDER_FILTERS), help="Default: placed sales, or all purchases.")
-@click.option("--search", "query", default="", help="Search by order number, name or product.")
-@click.option("--customer", default="", help="Only the orders of this ID from `coopnode order customers`.")
-@click.option("--limit", type=click.IntRange(1, 1_000), default=50, show_default=True, help="Maximum number of orders.")
-def list_orders(
-    state: CliContext, *, purchases: bool, needs_action: bool, status: str | None, query: str, customer: str, limit: int
-) -> None:
-    """List orders, starting with those that need your action."""
-    side = "buyer" if purchases else "seller"
-    # Most quotes of a seller are abandoned carts, whereas a buyer is waiting for each of theirs.
-    status = status or ("all" if purchases else "placed")
-    response = state.execute(rpc_schemas.ListOrders(side, needs_action, status, query, limit, customer=customer))
-    output.exit_if_json(response)
-    if not response.orders:
-        hint = "" if purchases else " For what you have bought, add --purchases."
-        output.print_line(("No orders need your action." if needs_action else "No orders found.") + hint)
-        return
-    from coopnode.shop.orders import descriptions as order_descriptions
-
-    rows = [
-        (
-            entry.number or entry.id[:SHORT_ID_LENGTH],
-            order_descriptions.get_status_label(entry.display_status),
-            entry.payment_status.replace("_", " "),
-            order_descriptions.get_next_action_label(entry.next_action),
-            entry.customer_name
-            or (f"guest of {entry.member_name}" if entry.for_guest and not purchases else entry.member_name),
-            "" if entry.total is None else entry.total.text,
-            output.format_time(entry.updated_at_ms)[:16],
-        )
-        for entry in response.orders
-    ]
-    output.print_table(
-        ("order", "status", "payment", "next action", "seller" if purchases else "buyer", ">total", "updated"), rows
-    )
-    if response.total > len(rows):
-        output.print_note(f"{response.total - len(rows):,} more. Raise --limit to see them.")
-
-
-@add_command(order, "pick-list")
-@click.option("--date", type=click.DateTime(["%Y-%m-%d"]), help="Only orders for this delivery or pickup day.")
-def show_pick_list(state: CliContext, *, date: datetime | None) -> None:
-    """Show the pick list for all accepted orders."""
-    response = state.execute(rpc_schemas.GetPickList("" if date is None else str(date.date())))
-    output.exit_if_json(response)
-
-    def describe(demand: rpc_schemas.PickListOrder) -> str:
-        text = f"{demand.quantity} for {demand.number} {demand.delivery_date}".rstrip()
-        return f"{text} (awaiting payment)" if demand.is_awaiting_payment else text
-
-    rows = [(item.quantity, item.sku, item.title, ", ".join(map(describe, item.orders))) for item in response.items]
-    output.print_table((">quantity", "sku", "product", "orders"), rows, empty="Nothing to pick.")
-
-
-@add_command(order, "export", "orders.csv --status closed")
-@click.argument("file", type=click.Path(path_type=Path, dir_okay=False, writable=True))
-@click.option("--purchases", is_flag=True, help="Export purchases instead of sales.")
-@click.option(
-    "--status", type=click.Choice(ORDER_FILTERS), default="placed", show_default=True, help="Filter by status."
-)
-@click.option("--search", "query", default="", help="Search by order number, name or product.")
-def export_orders(state: CliContext, file: Path, *, purchases: bool, status: str, query: str) -> None:
-    """Export orders to FILE as CSV, one row per order line. For accounting, use `coopnode books export`."""
-    side = "buyer" if purchases else "seller"
-    written = 0
-    with state.open_client() as client, file.open("w", encoding="utf-8", newline="") as stream:
-        while True:
-            batch = client.execute(rpc_schemas.ExportOrders(side, status, query, offset=written))
-            stream.write(batch.csv)
-            written += batch.order_count
-            if not batch.order_count:
-                break
-    output.exit_if_json({"file": str(file), "orders": written})
-    output.print_line(f"Exported {output.pluralize(written, 'order')} to {file}.")
 
 
 @add_command(order, "document", "2027-00012 invoice --file invoice.pdf", "2027-00012 packing-slip --number 2")
@@ -195,6 +114,7 @@ def _parse_customer(details: Mapping[str, str]) -> rpc_schemas.CustomerDetails:
 @click.option("--shipping", default="", help="Shipping method. Default: pickup.")
 @click.option("--payment", default="", help="Payment method. Default: in person at pickup, or else your first.")
 @click.option("--date", default="", help="Delivery or pickup day as YYYY-MM-DD. Default: the earliest.")
+@click.option("--note", default="", help="The customer's wishes, for whoever packs and delivers.")
 @click.option("--code", default="", help="Discount code.")
 @click.option("--certificate", default="", help="Number of the customer's tax exemption certificate.")
 @click.option("--exempt-tax", default="", help="The one tax that it covers, such as PST.")
@@ -217,6 +137,7 @@ def create_order(
             handed_over,
             certificate=details["certificate"],
             exempt_tax=details["exempt_tax"],
+            note=details["note"],
         )
     )
     output.exit_if_json(view)
@@ -262,6 +183,7 @@ def _print_customers(page: rpc_schemas.CustomerPage) -> None:
 @click.option("--date", default="", help="Delivery or pickup day as YYYY-MM-DD. Default: the earliest.")
 @_customer_options
 @click.option("--payment", "payment_method", default="", help="Payment method. Default: the seller's first.")
+@click.option("--note", default="", help="A note for the seller.")
 def buy_items(
     state: CliContext,
     /,
@@ -294,6 +216,7 @@ def buy_items(
             customer,
             price_limit,
             payment_method,
+            details["note"],
         )
     )
     output.exit_if_json(response)

@@ -61,6 +61,8 @@ def print_order(view: rpc_schemas.OrderView) -> None:
             output.print_line(f"{label}: {', '.join(filter(None, map(str.strip, parts)))}")
     if view.delivery_date:
         output.print_line(f"Delivery or pickup day: {view.delivery_date} {view.delivery_hours}".rstrip())
+    if view.note:
+        output.print_line(f"Note: {view.note}")
     for stop in view.pickups:
         goods = ", ".join(f"{quantity} x {title}" for title, quantity in stop.goods)
         details = (stop.member_name, stop.address, f"order {stop.number}", stop.status, stop.date, goods)

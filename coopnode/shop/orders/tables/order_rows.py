@@ -8,6 +8,7 @@ from coopnode.shop.orders.tables.orders import OrderTable
 
 _THREAD_TABLES = (
     "orders",  # with the count of events that were notified, so that nobody is told twice
+    "sale_index",
     "issued_invoices",
     "stock_reservations",
     "price_limits",

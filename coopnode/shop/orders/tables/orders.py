@@ -15,7 +15,7 @@ from msgspec.structs import astuple, replace
 
 from coopnode.node.storage.feature_table import FeatureTable
 from coopnode.node.storage.rows import StoredIn
-from coopnode.node.storage.table import SEARCH_CONDITION, to_search_pattern
+from coopnode.node.storage.table import SEARCH_CONDITION, to_placeholders, to_search_pattern
 
 _THREAD_HEX_LENGTH = 32
 _THREAD_PREFIX = re.compile(r"[0-9a-fA-F]{1,32}")
@@ -128,6 +128,34 @@ class OrderFilter(Struct, frozen=True):
     created_before_ms: int | None = None
     contact: str = ""
     updated_since_ms: int | None = None
+    thread_ids: tuple[bytes, ...] = ()
+    day: str = ""
+    """This and the following criteria apply to sales; see `SaleIndexRow`."""
+    method: str = ""
+    place: str = ""
+    """The start of a postal code, or of a word of the city."""
+    sku: str = ""
+
+
+@StoredIn("sale_index", key="thread", renamed={"thread_id": "thread"})
+class SaleIndexRow(Struct, frozen=True):
+    """When, how and where a placed sale is handed over, and what it contains."""
+
+    thread_id: bytes
+    day: str = ""
+    method: str = ""
+    place: str = ""
+    """Case-folded, with a space before each word. Erased with the customer."""
+    skus: str = ""
+    """Case-folded, each between line feeds."""
+
+
+class OrderDayRow(Struct, frozen=True):
+    """The number of open sales with one day, which may be empty, and one shipping method."""
+
+    date: str
+    method: str
+    order_count: int
 
 
 class ReservationRow(Struct, frozen=True):
@@ -208,6 +236,36 @@ class OrderTable(FeatureTable):
         values += updated_at_ms, updated_at_ms, thread_id
         return self._select_where(f"{condition} ORDER BY updated_at_ms, thread LIMIT ?", *values, limit)
 
+    def save_sale_index(self, row: SaleIndexRow) -> None:
+        """Insert or update what a sale is filtered by."""
+        self._save(row)
+
+    def get_sale_index(self, thread_ids: Sequence[bytes]) -> dict[bytes, SaleIndexRow]:
+        """Return the index rows that these orders have, by order ID."""
+        if not thread_ids:
+            return {}
+        rows = self._select(SaleIndexRow, f"WHERE thread IN ({to_placeholders(thread_ids)})", thread_ids)
+        return {row.thread_id: row for row in rows}
+
+    def list_unindexed_sales(self, limit: int) -> list[OrderRow]:
+        """Return placed sales without an index row, starting with the open ones."""
+        return self._select_where(
+            "side = 'seller' AND status NOT IN ('new', 'requested', 'quoted')"
+            " AND NOT EXISTS (SELECT 1 FROM sale_index WHERE sale_index.thread = orders.thread)"
+            f" ORDER BY {_IS_OPEN} DESC, created_at_ms DESC LIMIT ?",
+            limit,
+        )
+
+    def count_open_by_day(self) -> list[OrderDayRow]:
+        """Count the open sales by day and shipping method, earliest first."""
+        return self._list(
+            OrderDayRow,
+            "SELECT day, method, count(*) FROM sale_index"
+            f" WHERE thread IN (SELECT thread FROM orders WHERE {_IS_OPEN} AND side || '' = 'seller')"
+            " GROUP BY day, method ORDER BY day = '', day, method",
+            (),
+        )
+
     def get_sale_by_number(self, number: str) -> OrderRow | None:
         """Return the sale with an order number, or None unless there is exactly one."""
         rows = self.list_sales_by_number(number)
@@ -285,6 +343,7 @@ class OrderTable(FeatureTable):
     def erase_customer(self, thread_id: bytes) -> None:
         """Erase the customer's name from an order, and the record of emails to them."""
         self._execute("DELETE FROM payment_emails WHERE thread = ?", (thread_id,))
+        self._execute("UPDATE sale_index SET place = '' WHERE thread = ?", (thread_id,))
         for row in self._select_where("thread = ?", thread_id):
             self.save(replace(row, customer="", contact="", search_terms=""))
 
@@ -525,7 +584,11 @@ def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
         values += [*map(to_search_pattern, words), *order_filter.members]
     if order_filter.needs_action:
         conditions.append("next_action <> ''")
-    for column, choices in (("status", order_filter.statuses), ("payment_status", order_filter.payment_statuses)):
+    for column, choices in (
+        ("status", order_filter.statuses),
+        ("payment_status", order_filter.payment_statuses),
+        ("thread", order_filter.thread_ids),
+    ):
         if choices:
             conditions.append(f"{column} IN ({', '.join('?' * len(choices))})")
             values += choices
@@ -539,4 +602,18 @@ def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
         if value is not None:
             conditions.append(condition)
             values.append(value)
+    if criteria := _build_sale_criteria(order_filter):
+        conditions.append(f"thread IN (SELECT thread FROM sale_index WHERE {' AND '.join(criteria)})")
+        values += criteria.values()
     return " AND ".join(conditions), values
+
+
+def _build_sale_criteria(order_filter: OrderFilter) -> dict[str, str]:
+    """Return the conditions on `sale_index`, each with its parameter."""
+    criteria = {
+        "day = ?": order_filter.day,
+        "lower(method) = lower(?)": order_filter.method,
+        "place LIKE ? ESCAPE '!'": order_filter.place and to_search_pattern(f" {order_filter.place}"),
+        "skus LIKE ? ESCAPE '!'": order_filter.sku and to_search_pattern(f"\n{order_filter.sku}\n"),
+    }
+    return {condition: value for condition, value in criteria.items() if value}

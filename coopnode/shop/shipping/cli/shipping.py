@@ -138,6 +138,16 @@ def _parse_days(text: str) -> tuple[int, int]:
     return int(min_days), int(max_days or min_days)
 
 
+def _print_holiday(view: rpc_schemas.HolidayView) -> None:
+    output.print_line(str(view.holiday.describe("Your shop")) if view.holiday else "Your shop is open.")
+    for day in view.booked_days:
+        output.print_line(f"{day} still has orders. Move them with `coopnode order bulk move --date {day} --to DAY`.")
+    output.print_publication_status(view.publication)
+
+
+add_operation(shipping, rpc_schemas.GetHoliday, _print_holiday)
+add_operation(shipping, rpc_schemas.SetHoliday, _print_holiday, "2027-08-02 2027-08-15")
+add_operation(shipping, rpc_schemas.RemoveHoliday, _print_holiday)
 add_operation(shipping, rpc_schemas.ListShippingMethods, _print_shipping_methods)
 add_operation(shipping, rpc_schemas.RemoveShippingMethod, "Removed '{name}'.", "parcel")
 add_operation(shipping, rpc_schemas.SetPickup, "Saved.", "--off", "--on")

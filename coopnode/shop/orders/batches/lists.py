@@ -1,0 +1,163 @@
+"""What to take from the shelves for some orders, and where to bring it."""
+
+from __future__ import annotations
+
+import csv
+import io
+from collections import Counter
+from collections.abc import Iterable, Iterator
+
+from coopnode.common.money import format_amount, format_number
+from coopnode.common.text import escape_csv_formula
+from coopnode.common.units import get_unit_symbol
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.schemas import PriceSchema
+from coopnode.node.catalog.unit_prices import get_measure_unit
+from coopnode.node.p2p.messaging.send_receive import load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import query
+from coopnode.node.storage import Transaction
+from coopnode.protocol.decimals import decode_decimal
+from coopnode.protocol.orders.events import ShipmentStatus
+from coopnode.protocol.orders.models import OrderShipment, OrderState
+from coopnode.protocol.orders.totals import is_deposit
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.shop.orders import loading
+from coopnode.shop.orders.batches import rpc_schemas as schemas
+from coopnode.shop.orders.exports import UTF8_BOM
+from coopnode.shop.orders.operations import select_sales
+from coopnode.shop.orders.quotes import is_physical
+from coopnode.shop.orders.schemas import PostalAddress
+from coopnode.shop.orders.tables.orders import OrderRow, OrderTable
+from coopnode.shop.payments.status import is_awaiting_payment, is_paid_in_person
+from coopnode.shop.shipping.delivery_days import get_delivery_day
+
+DELIVERY_COLUMNS = (
+    *("order", "status", "date", "method", "name", "street", "postcode", "city", "region", "country"),
+    *("phone", "email", "goods", "note", "to_collect", "currency"),
+)
+
+
+def list_order_days(tx: Transaction, _context: NodeContext, _request: schemas.ListOrderDays) -> schemas.OrderDayList:
+    """Count the open sales by day and shipping method."""
+    rows = tx.table(OrderTable).count_open_by_day()
+    return schemas.OrderDayList([schemas.OrderDay(row.date, row.method, row.order_count) for row in rows])
+
+
+def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPickList) -> schemas.PickList:
+    """Return the quantity of each product still to be shipped, with the orders that need it, oldest first."""
+    catalog = CatalogReader(tx, context)
+    items: dict[str, schemas.PickListItem] = {}
+    order_count = 0
+    for row, order in iter_orders(tx, select_sales(tx, context, request, [OrderStatus.ACCEPTED])):
+        if loading.is_pickup_route(order):
+            continue
+        order_count += 1
+        day, _hours = get_delivery_day(order)
+        buyer = row.customer or catalog.get_member_name(row.member_id)
+        is_unpaid = is_awaiting_payment(order)
+        note = loading.load_note(tx, order)
+        for line in order.lines:
+            if line.unfulfilled > 0 and not is_deposit(line.quoted):
+                sku = line.quoted["sku"]
+                item = items.setdefault(sku, schemas.PickListItem(sku, line.quoted["title"], 0, []))
+                item.quantity = decode_decimal(item.quantity + line.unfulfilled)
+                item.orders.append(
+                    schemas.PickListOrder(
+                        row.thread_id.hex(), row.number, buyer, line.unfulfilled, day, is_unpaid, note
+                    )
+                )
+    dates = sorted({group.date for group in tx.table(OrderTable).count_open_by_day() if group.date})
+    by_title = sorted(items.values(), key=lambda item: (item.title.casefold(), item.sku))
+    return schemas.PickList(order_count, by_title, dates)
+
+
+def get_delivery_list(tx: Transaction, context: NodeContext, request: schemas.GetDeliveryList) -> schemas.DeliveryList:
+    """Return the orders whose goods have yet to reach the buyer."""
+    catalog = CatalogReader(tx, context)
+    rows = select_sales(tx, context, request, [OrderStatus.ACCEPTED, OrderStatus.SHIPPED])
+    candidates = (_build_stop(tx, catalog, row, order) for row, order in iter_orders(tx, rows))
+    stops = sorted((stop for stop in candidates if stop.goods), key=_get_route_position)
+    totals = Counter[str]()
+    for stop in stops:
+        if stop.to_collect:
+            totals[stop.to_collect.currency] += stop.to_collect.minor
+    to_collect = [PriceSchema.from_minor(minor, currency) for currency, minor in totals.items()]
+    return schemas.DeliveryList(stops, to_collect, _write_csv(stops))
+
+
+def iter_orders(tx: Transaction, rows: Iterable[OrderRow]) -> Iterator[tuple[OrderRow, OrderState]]:
+    """Yield each row with its order, unless the order's messages are still being recovered."""
+    for row in rows:
+        if (order := loading.reduce_thread(load_thread(tx, row.thread_id))) is not None:
+            yield row, order
+
+
+def list_open_shipments(order: OrderState) -> list[OrderShipment]:
+    """Return the shipments that are ready or on their way."""
+    return [
+        shipment
+        for shipment in order.shipments
+        if not shipment.received
+        and shipment.status is not ShipmentStatus.DELIVERED
+        and any(order.lines[number].in_transit for number, _quantity in shipment.lines)
+    ]
+
+
+def _build_stop(tx: Transaction, catalog: CatalogReader, row: OrderRow, order: OrderState) -> schemas.DeliveryStop:
+    customer = loading.load_customer_details(tx, order)
+    address = customer.shipping_address
+    has_to_pay = is_paid_in_person(order) and order.balance_due_minor > 0
+    return schemas.DeliveryStop(
+        id=row.thread_id.hex(),
+        number=order.number,
+        display_status=row.display_status,
+        date=get_delivery_day(order)[0],
+        method=(order.shipping_method or {})["name"],
+        name=(address and address.name) or customer.name or catalog.get_member_name(row.member_id),
+        address=address,
+        phone=customer.phone,
+        email=customer.email,
+        goods=list(_describe_goods(order)),
+        note=loading.load_note(tx, order),
+        to_collect=PriceSchema.from_minor(order.balance_due_minor, order.currency) if has_to_pay else None,
+    )
+
+
+def _describe_goods(order: OrderState) -> Iterator[str]:
+    packed = [dict(shipment.lines) for shipment in list_open_shipments(order)]
+    for number, line in enumerate(order.lines):
+        quantity = line.unfulfilled + min(line.in_transit, sum(contents.get(number, 0) for contents in packed))
+        if quantity and is_physical(line.quoted):
+            unit = get_unit_symbol(get_measure_unit(line.quoted)) or "×"
+            yield f"{format_number(quantity)} {unit} {line.quoted['title']}"
+
+
+def _get_route_position(stop: schemas.DeliveryStop) -> tuple[str, ...]:
+    address = stop.address or PostalAddress()
+    street = address.street.casefold().lstrip("0123456789 ")  # where the house number comes first
+    return stop.date, stop.method, address.postcode, street, stop.name.casefold()
+
+
+def _write_csv(stops: Iterable[schemas.DeliveryStop]) -> str:
+    output = io.StringIO()
+    writer = csv.writer(output, lineterminator="\r\n")
+    writer.writerow(DELIVERY_COLUMNS)
+    for stop in stops:
+        address = stop.address or PostalAddress()
+        due = stop.to_collect
+        cells = (
+            *(stop.number, stop.display_status, stop.date, stop.method, stop.name),
+            *(", ".join(address.street.splitlines()), address.postcode, address.city, address.region, address.country),
+            *(stop.phone, stop.email, "; ".join(stop.goods), stop.note),
+            *((format_amount(due.minor, due.currency), due.currency) if due else ("", "")),
+        )
+        writer.writerow(map(escape_csv_formula, cells))
+    return UTF8_BOM + output.getvalue()
+
+
+OPERATIONS = (
+    query(schemas.ListOrderDays, list_order_days),
+    query(schemas.GetPickList, get_pick_list),
+    query(schemas.GetDeliveryList, get_delivery_list),
+)

@@ -1,0 +1,151 @@
+"""Bulk actions and shortages. An order that cannot be changed is left as it was, and does not stop the others."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+from coopnode.common import i18n
+from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
+from coopnode.common.i18n import _
+from coopnode.common.inputs import parse_date
+from coopnode.common.money import parse_quantity_input
+from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.unit_prices import get_quantity_step
+from coopnode.node.inventory.operations import change_stock
+from coopnode.node.inventory.rpc_schemas import ChangeStock, StockChange
+from coopnode.node.state.context import NodeContext
+from coopnode.node.state.rpc import mutation
+from coopnode.node.storage import Transaction
+from coopnode.protocol import validation
+from coopnode.protocol.decimals import Quantity, encode_decimal
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.totals import is_deposit
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders import loading, sending
+from coopnode.shop.orders.batches import rpc_schemas as schemas
+from coopnode.shop.orders.batches.lists import iter_orders
+from coopnode.shop.orders.batches.rpc_schemas import MAX_BULK_ORDERS, BulkOrder, BulkResult, BulkStep
+from coopnode.shop.orders.batches.steps import STEPS, BulkSale
+from coopnode.shop.orders.email_status import get_email_status
+from coopnode.shop.orders.operations import STATUS_FILTERS, find_order, load_order, select_sales
+from coopnode.shop.orders.rpc_schemas import OrderQuery
+from coopnode.shop.orders.tables.orders import OrderRow
+
+MAX_REASON_BYTES = 400
+"""With a standard sentence before it, this fits the `reason` of an event."""
+MAX_MESSAGE_BYTES = 4_000
+
+
+def update_orders(tx: Transaction, context: NodeContext, request: schemas.UpdateOrders) -> BulkResult:
+    """Take one step on each matching sale. Raises InvalidInputError if the request fits none of them."""
+    step = request.action
+    text = _parse_text(request.text, is_reason=step is BulkStep.CANCEL)
+    if not text and step in (BulkStep.COMMENT, BulkStep.CANCEL):
+        raise InvalidInputError("Enter a message.").for_field("text")
+    new_date = _parse_new_date(context, request.new_date) if step is BulkStep.MOVE else ""
+    result = BulkResult([], [], [])
+    known = []
+    for name in request.orders:
+        try:
+            known.append(find_order(tx, name, OrderSide.SELLER).thread_id.hex())
+        except NodeError as error:
+            result.skipped.append(BulkOrder("", truncate_input(name), "", reason=error.message))
+    if request.orders and not known:
+        return result
+    statuses = tuple(OrderStatus) if known else STATUS_FILTERS["placed"]
+    for row in select_sales(tx, context, request.to_request(OrderQuery, orders=known), statuses, MAX_BULK_ORDERS):
+        sale = BulkSale(tx, context, row.thread_id, load_order(tx, row.thread_id), text, new_date)
+        _try_step(STEPS[step], sale, row, result, must_tell=step in schemas.STEPS_WITH_TEXT)
+    return result
+
+
+def report_shortage(tx: Transaction, context: NodeContext, request: schemas.ReportShortage) -> BulkResult:
+    """Cancel what cannot be supplied of a product. Repeating it changes nothing. Raises InvalidInputError."""
+    text = _parse_text(request.text, is_reason=True)
+    left = parse_quantity_input(str(request.available))
+    rows = select_sales(tx, context, request, [OrderStatus.ORDERED, OrderStatus.ACCEPTED], MAX_BULK_ORDERS)
+    orders = list(iter_orders(tx, rows))
+    if not any(line.quoted["sku"] == request.sku for _row, order in orders for line in order.lines):
+        raise InvalidInputError("No open order needs '{sku}'. Check the pick list.", sku=truncate_input(request.sku))
+    terms = SellerTerms(tx, context, context.member_id)
+    listing = terms.get_listing(request.sku)
+    stock_milli = terms.get_stock(request.sku).get("quantity_milli")
+    quantity_step = get_quantity_step(listing or {})
+    result = BulkResult([], [], [])
+    for row, order in orders:
+        missing = {}
+        for number, line in enumerate(order.lines):
+            if line.quoted["sku"] == request.sku and not is_deposit(line.quoted):
+                share = line.unfulfilled if line.unfulfilled <= left else left // quantity_step * quantity_step
+                left -= share
+                if share < line.unfulfilled:
+                    missing[number] = line.unfulfilled - share
+        if missing or not order.number:
+            sale = BulkSale(tx, context, row.thread_id, order, text)
+            _try_step(partial(_cancel_missing, missing), sale, row, result, must_tell=True)
+    if listing is not None and (result.updated or not left):
+        _correct_stock(tx, context, request, stock_milli)
+    return result
+
+
+def _cancel_missing(missing: dict[int, Quantity], sale: BulkSale) -> None:
+    if not sale.order.number:
+        raise InvalidInputError("It is not accepted yet. Open the order to accept what you can supply.")
+    with i18n.use_locale(sale.buyer_locale):
+        apology = _("Sorry, we have run short.")
+    lines = [[number, encode_decimal(quantity)] for number, quantity in missing.items()]
+    sale.send(OrderEventKind.CANCEL, lines=lines, reason=f"{apology} {sale.text}".strip())
+
+
+def _correct_stock(
+    tx: Transaction, context: NodeContext, request: schemas.ReportShortage, previous_milli: int | None
+) -> None:
+    """Keep the canceled goods from being sold again. They went back into stock, but do not exist."""
+    if previous_milli is not None:
+        change = StockChange(request.sku, quantity_milli=previous_milli if request.keep_selling else 0)
+    elif request.keep_selling:
+        return
+    else:
+        change = StockChange(request.sku, available=False)
+    change_stock(tx, context, ChangeStock([change]))
+
+
+def _try_step(
+    step: Callable[[BulkSale], None], sale: BulkSale, row: OrderRow, result: BulkResult, *, must_tell: bool
+) -> None:
+    """Take a step completely or not at all, and add the order to *result*."""
+    with sale.context.isolate(sale.tx) as outcome:
+        step(sale)
+    customer = loading.load_customer_details(sale.tx, sale.order)
+    buyer = customer.name or CatalogReader(sale.tx, sale.context).get_member_name(row.member_id)
+    entry = BulkOrder(row.thread_id.hex(), row.number, buyer, customer.phone)
+    if outcome.error is None:
+        result.updated.append(entry)
+        email = get_email_status(sale.tx, sale.context, sale.order, customer.email) if must_tell else None
+        if email is not None and not email.is_told:
+            entry.reason = email.description
+            result.untold.append(entry)
+    elif isinstance(outcome.error, NodeError):
+        entry.reason = outcome.error.message
+        result.skipped.append(entry)
+    else:
+        raise outcome.error
+
+
+def _parse_text(text: str, *, is_reason: bool) -> str:
+    text = " ".join(text.split()) if is_reason else text.replace("\r\n", "\n").strip()
+    with sending.checking_input():
+        validation.text(0, MAX_REASON_BYTES if is_reason else MAX_MESSAGE_BYTES, multiline=True)(text, "text")
+    return text
+
+
+def _parse_new_date(context: NodeContext, text: str) -> str:
+    day = parse_date(text, "new_date")
+    if not 0 <= (day - i18n.to_date(context.env.now_ms(), context.config.zone)).days <= 366:
+        raise InvalidInputError("Choose a day from today to a year ahead.").for_field("new_date")
+    return str(day)
+
+
+OPERATIONS = (mutation(schemas.UpdateOrders, update_orders), mutation(schemas.ReportShortage, report_shortage))

@@ -1,0 +1,203 @@
+"""The steps of bulk actions, on one sale. Each raises InvalidInputError where a person has to look at the order."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from msgspec import Struct
+
+from coopnode.common import i18n
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import _
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind, ShipmentStatus, ShippingKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.shop.orders import descriptions, handlers, operations, seller_automation, sending
+from coopnode.shop.orders.batches.lists import list_open_shipments
+from coopnode.shop.orders.batches.rpc_schemas import BulkStep
+from coopnode.shop.payments import status as payment_status
+from coopnode.shop.shipping.delivery_days import get_delivery_day
+
+
+class BulkSale(Struct, frozen=True):
+    """One sale as it was before the step, with what the user entered for all of them."""
+
+    tx: Transaction
+    context: NodeContext
+    thread_id: bytes
+    order: OrderState
+    text: str = ""
+    new_date: str = ""
+
+    @property
+    def buyer_locale(self) -> str:
+        """The locale in which to write to the buyer."""
+        return i18n.parse_locale((self.order.request or {}).get("language", ""), self.context.config.language)
+
+    def send(self, kind: OrderEventKind, **fields: object) -> None:
+        """Send an event as the seller, without its empty fields. Raises InvalidInputError."""
+        filled = {name: value for name, value in fields.items() if value}
+        operations.send_order_event(MessageBox(self.tx, self.context), self.thread_id, OrderSide.SELLER, kind, filled)
+
+
+def _take_next_step(sale: BulkSale) -> None:
+    if sale.order.status is OrderStatus.ORDERED:
+        _accept(sale)
+    elif sale.order.status is OrderStatus.ACCEPTED:
+        _ship(sale)
+    elif sale.order.status is OrderStatus.SHIPPED and list_open_shipments(sale.order):
+        _deliver(sale)
+    else:
+        _complete(sale)
+
+
+def _accept(sale: BulkSale) -> None:
+    if sale.order.status is not OrderStatus.ORDERED:
+        raise InvalidInputError("It is not waiting to be accepted. Status: {label}.", label=_get_label(sale.order))
+    if sale.order.exemption_category:
+        raise InvalidInputError("No tax is charged on it. Open the order to check the exemption first.")
+    sale.send(OrderEventKind.ACCEPT)
+
+
+def _ship(sale: BulkSale) -> None:
+    _fulfill(sale, ShipmentStatus.READY if _is_pickup(sale.order) else ShipmentStatus.SHIPPED)
+
+
+def _mark_ready(sale: BulkSale) -> None:
+    if not _is_pickup(sale.order):
+        raise InvalidInputError("It is not picked up. Mark it as shipped instead.")
+    _fulfill(sale, ShipmentStatus.READY)
+
+
+def _deliver(sale: BulkSale) -> None:
+    shipments = list_open_shipments(sale.order)
+    for shipment in shipments:
+        sale.send(OrderEventKind.SHIPMENT, shipment=shipment.number, status=ShipmentStatus.DELIVERED.value)
+    if not shipments:
+        _fulfill(sale, ShipmentStatus.DELIVERED)
+
+
+def _fulfill(sale: BulkSale, status: ShipmentStatus) -> None:
+    _require_acceptance(sale.order)
+    goods = [line.quoted for line in sale.order.lines if line.unfulfilled]
+    if not goods:
+        raise InvalidInputError("It has nothing to ship. Status: {label}.", label=_get_label(sale.order))
+    if any("fulfillment" in line for line in goods):
+        raise InvalidInputError("It has a digital product or a service. Open the order to deliver it.")
+    if _lacks_weights(sale.order):
+        raise InvalidInputError("It is billed by final weight. Open the order to enter the weights.")
+    operations.require_payment(sale.order)
+    sale.send(OrderEventKind.SHIPMENT, status=status.value)
+
+
+def _lacks_weights(order: OrderState) -> bool:
+    return any(
+        line.unfulfilled and "weight_tolerance_bp" in line.quoted and line.accepted == line.ordered
+        for line in order.lines
+    )
+
+
+def _confirm_payment(sale: BulkSale) -> None:
+    order = sale.order
+    due_minor = payment_status.get_amount_due_minor(order)
+    if not due_minor:
+        raise InvalidInputError("The customer owes nothing on this order.")
+    _refuse_card(order)
+    reported_minor = max(order.reported_paid_minor - order.paid_minor, 0)
+    if reported_minor not in (0, due_minor) or due_minor != order.balance_due_minor:
+        raise InvalidInputError("Another amount was reported or invoiced. Open the order to enter what you received.")
+    sale.send(OrderEventKind.CONFIRM_PAYMENT, amount_minor=due_minor)
+
+
+def _refund(sale: BulkSale) -> None:
+    if sale.order.balance_due_minor >= 0:
+        raise InvalidInputError("No refund is due on it.")
+    _refuse_card(sale.order)
+    sale.send(OrderEventKind.REFUND)
+
+
+def _refuse_card(order: OrderState) -> None:
+    if payment_status.get_payment_kind(order) is PaymentKind.STRIPE:
+        raise InvalidInputError("It is paid by card. Open the order to check or refund the payment.")
+
+
+def _complete(sale: BulkSale) -> None:
+    order = sale.order
+    _require_status(order, OrderStatus.SHIPPED, OrderStatus.RECEIVED)
+    if payment_status.is_paid_in_person(order) and order.balance_due_minor > 0:
+        raise InvalidInputError("Record its payment first.")
+    if order.dispute or any(line.returning for line in order.lines):
+        raise InvalidInputError("It has an open complaint or return. Open the order to answer it.")
+    sale.send(OrderEventKind.COMPLETE)
+
+
+def _move(sale: BulkSale) -> None:
+    order = sale.order
+    _require_acceptance(order)
+    if order.status is not OrderStatus.SHIPPED or not list_open_shipments(order):
+        _require_status(order, OrderStatus.ACCEPTED)
+    if get_delivery_day(order)[0] == sale.new_date:
+        raise InvalidInputError("It is already on that day.")
+    with i18n.use_locale(sale.buyer_locale):
+        notice = _("Your order has been moved to {day}.", day=i18n.format_day(sale.new_date))
+    mailbox = MessageBox(sale.tx, sale.context)
+    seller_automation.require_recovered(mailbox, sale.thread_id)
+    body = {
+        "event": OrderEventKind.COMMENT.value,
+        "text": f"{notice} {sale.text}".strip(),
+        "delivery_date": sale.new_date,
+    }
+    with sending.checking_event():
+        sending.send_event(mailbox, order, OrderSide.SELLER, body)
+
+
+def _cancel(sale: BulkSale) -> None:
+    _require_status(sale.order, OrderStatus.ORDERED, OrderStatus.ACCEPTED)
+    sale.send(OrderEventKind.CANCEL if sale.order.number else OrderEventKind.REJECT, reason=sale.text)
+
+
+def _invoice(sale: BulkSale) -> None:
+    _require_acceptance(sale.order)
+    if payment_status.is_invoiced_monthly(sale.order):
+        raise InvalidInputError("It goes on the customer's monthly invoice.")
+    sale.send(OrderEventKind.INVOICE)
+
+
+def _require_acceptance(order: OrderState) -> None:
+    if order.status is OrderStatus.ORDERED:
+        raise InvalidInputError("Accept it first.")
+
+
+def _require_status(order: OrderState, *statuses: OrderStatus) -> None:
+    if order.status not in statuses:
+        raise InvalidInputError("This step does not apply to it. Status: {label}.", label=_get_label(order))
+
+
+def _is_pickup(order: OrderState) -> bool:
+    return (order.shipping_method or {}).get("kind") == ShippingKind.PICKUP
+
+
+def _get_label(order: OrderState) -> str:
+    return descriptions.get_status_label(handlers.get_display_status(order))
+
+
+STEPS: dict[BulkStep, Callable[[BulkSale], None]] = {
+    BulkStep.NEXT: _take_next_step,
+    BulkStep.ACCEPT: _accept,
+    BulkStep.SHIP: _ship,
+    BulkStep.READY: _mark_ready,
+    BulkStep.DELIVER: _deliver,
+    BulkStep.CONFIRM_PAYMENT: _confirm_payment,
+    BulkStep.COMPLETE: _complete,
+    BulkStep.INVOICE: _invoice,
+    BulkStep.REMIND: lambda sale: sale.send(OrderEventKind.PAYMENT_REMINDER, text=sale.text),
+    BulkStep.COMMENT: lambda sale: sale.send(OrderEventKind.COMMENT, text=sale.text),
+    BulkStep.MOVE: _move,
+    BulkStep.CANCEL: _cancel,
+    BulkStep.RECEIVE_RETURN: lambda sale: sale.send(OrderEventKind.RECEIVE_RETURN),
+    BulkStep.CREDIT: lambda sale: sale.send(OrderEventKind.CREDIT_NOTE),
+    BulkStep.REFUND: _refund,
+}

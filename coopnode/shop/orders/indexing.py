@@ -1,0 +1,78 @@
+"""Derive what orders are searched and filtered by."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from weakref import WeakSet
+
+from msgspec.structs import replace
+
+from coopnode.common.money import format_amount
+from coopnode.common.unicode import normalize_unicode
+from coopnode.node.p2p.messaging.send_receive import load_thread
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.models import OrderState
+from coopnode.shop.orders import loading
+from coopnode.shop.orders.rpc_schemas import CustomerDetails
+from coopnode.shop.orders.tables.orders import OrderTable, SaleIndexRow
+from coopnode.shop.shipping.delivery_days import get_delivery_day
+
+BACKFILL_BATCH_SIZE = 300
+_DIAERESIS = "\N{COMBINING DIAERESIS}"
+_FULLY_INDEXED: WeakSet[NodeContext] = WeakSet()
+
+
+def build_sale_index(thread_id: bytes, order: OrderState, customer: CustomerDetails) -> SaleIndexRow:
+    """Return what a sale is filtered by. Its place is that of its shipping address, or else of the pickup."""
+    method = order.shipping_method or {}
+    address = customer.shipping_address
+    place = f"{address.postcode} {address.city}" if address else method.get("location", "")
+    return SaleIndexRow(
+        thread_id,
+        day=get_delivery_day(order)[0],
+        method=method.get("name", ""),
+        place="".join(f" {word}" for word in place.casefold().split()),
+        skus="\n".join(["", *(line.quoted["sku"].casefold() for line in order.lines), ""]),
+    )
+
+
+def index_earlier_sales(tx: Transaction, context: NodeContext) -> None:
+    """Index a batch of the sales that release 0.3 has stored. Once none is left, do nothing until the next start."""
+    if context in _FULLY_INDEXED:
+        return
+    table = tx.table(OrderTable)
+    rows = table.list_unindexed_sales(BACKFILL_BATCH_SIZE)
+    if not rows:
+        _FULLY_INDEXED.add(context)
+    for row in rows:
+        order = loading.reduce_thread(load_thread(tx, row.thread_id))
+        if order is None:
+            table.save_sale_index(SaleIndexRow(row.thread_id))
+            continue
+        customer = loading.load_customer_details(tx, order)
+        table.save_sale_index(build_sale_index(row.thread_id, order, customer))
+        table.save(replace(row, search_terms=build_search_terms(order, customer)))
+
+
+def build_search_terms(order: OrderState, customer: CustomerDetails) -> str:
+    """Return the value of `OrderRow.search_terms`."""
+    return "\n".join(dict.fromkeys(filter(None, _iter_search_terms(order, customer))))
+
+
+def _iter_search_terms(order: OrderState, customer: CustomerDetails) -> Iterator[str]:
+    """Yield what a buyer, a bank or a carrier may quote, besides the columns of the order list."""
+    yield from (customer.email, customer.phone, "".join(filter(str.isdigit, customer.phone)))
+    yield from (order.purchase_order_number, (order.quote or {}).get("discount_code", ""))
+    if not (name := customer.name.casefold()).isascii():  # as banks write it: "mueller" or "muller"
+        decomposed = normalize_unicode("NFD", name)
+        yield f"{decomposed} {decomposed.replace(_DIAERESIS, 'e')}".encode("ascii", "ignore").decode()
+    for address in filter(None, (customer.shipping_address, customer.billing_address)):
+        yield f"{address.name} {address.street} {address.postcode} {address.city}"
+    yield from (document.number for document in (*order.invoices, *order.credit_notes))
+    yield from (shipment.details.get("tracking_number", "") for shipment in order.shipments)
+    for line in order.lines:
+        yield from (line.quoted["sku"], line.quoted["title"], line.quoted.get("gtin", ""))
+    if order.currency:
+        total = format_amount(order.total.total_minor, order.currency)
+        yield f"{total} {total.replace('.', ',')} {order.currency}"

@@ -1,0 +1,9 @@
+-- What sales are filtered by. A table of its own, because release 0.3 cannot write to `orders` with further columns.
+CREATE TABLE sale_index (
+    thread BLOB NOT NULL PRIMARY KEY,
+    day TEXT NOT NULL,
+    method TEXT NOT NULL,
+    place TEXT NOT NULL,
+    skus TEXT NOT NULL
+) STRICT;
+CREATE INDEX sale_index_by_day ON sale_index (day, method);

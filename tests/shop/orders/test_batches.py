@@ -1,0 +1,137 @@
+"""A day's orders together: the order query, its lists, bulk actions, moved days and shortages."""
+
+from __future__ import annotations
+
+import csv
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.node.p2p.messaging.send_receive import MessageBox
+from coopnode.node.state.context import NodeContext
+from coopnode.node.storage import Transaction
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders import indexing, sending
+from coopnode.shop.orders.batches.rpc_schemas import GetDeliveryList, ReportShortage, UpdateOrders
+from coopnode.shop.orders.operations import load_order
+from coopnode.shop.orders.rpc_schemas import EraseCustomerData
+from coopnode.shop.payments.rpc_schemas import AddPaymentMethod
+from coopnode.shop.shipping.rpc_schemas import ListDeliveryDays
+from tests.shop.shipping.schedules import set_days, set_time
+from tests.support.offline_cli import open_offline_cli
+from tests.support.order_environment import OrderEnvironment, create_environment, run
+
+TUESDAY = "2027-03-02"
+FRIDAY = "2027-03-05"
+SATURDAY = "2027-03-06"
+
+
+@pytest.fixture
+def shop(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    environment = create_environment(tmp_path)
+    set_time(environment, "2027-03-01 10:00Z")
+    set_days(environment)
+    run(environment, AddPaymentMethod, method={"kind": "pickup"})
+    yield environment
+    environment.net.close()
+
+
+@pytest.fixture
+def orders(shop: OrderEnvironment) -> list[str]:
+    """Deliveries on Tuesday and Friday, and a pickup."""
+    first = shop.buy(("flour", 3), note="=Ring twice")
+    shop.net.clock.tick()
+    second = shop.buy(("flour", 4), ("salt", 1), data={"delivery_date": FRIDAY})
+    shop.net.clock.tick()
+    limit = {"max_total_minor": 500, "currency": "EUR", "shipping_method": "pick-up"}
+    return [first, second, shop.buy(("flour", 2), price_limit=limit)]
+
+
+def find(shop: OrderEnvironment, **query: Any) -> list[str]:
+    return [order["id"] for order in shop.list_orders("anna", sort="date", **query)["orders"]]
+
+
+def update(shop: OrderEnvironment, action: str, **fields: Any) -> list[str]:
+    return [order["id"] for order in run(shop, UpdateOrders, action=action, **fields)["updated"]]
+
+
+def test_query_finds_orders_of_an_earlier_release_and_forgets_erased_places(
+    shop: OrderEnvironment, orders: list[str]
+) -> None:
+    shop.net["anna"].context.database.write(lambda tx: tx.connection.execute("DELETE FROM sale_index"))
+    indexing._FULLY_INDEXED.clear()
+    shop.net.run_operation("anna", indexing.index_earlier_sales)
+    assert find(shop, date=FRIDAY) == find(shop, sku="salt") == find(shop, query=orders[1][:8].upper()) == [orders[1]]
+    assert find(shop, method="Parcel") == find(shop, place="LUCERNE") == find(shop, place="60") == orders[:2]
+    assert find(shop, place="00") == find(shop, sku="sal") == find(shop, date=FRIDAY, method="pickup") == []
+    run(shop, EraseCustomerData, order=orders[0], force=True)
+    assert find(shop, place="60") == [orders[1]]
+    assert shop.view_order("anna", orders[0])["note"] == ""
+
+
+def test_each_order_takes_its_own_next_step(shop: OrderEnvironment, orders: list[str]) -> None:
+    assert update(shop, "ship", date=TUESDAY) == orders[:1]
+    assert update(shop, "next") == orders
+    assert [shop.view_order("bert", order)["display_status"] for order in orders] == ["delivered", "shipped", "ready"]
+    assert {stop["id"] for stop in run(shop, GetDeliveryList)["stops"]} == set(orders[1:])
+    assert update(shop, "next") == orders[1:], "it never records money"
+    assert update(shop, "confirm-payment", method="parcel") == orders[:2]
+    assert update(shop, "confirm-payment") == orders[2:]
+    assert update(shop, "next") == orders
+    assert [shop.view_order("bert", order)["paid"]["minor"] for order in orders] == [750, 1_100, 500]
+    assert update(shop, "cancel", orders=["nonsense"], text="No") == update(shop, "cancel", text="No") == []
+    shop.send_event("bert", orders[0], "request_return", lines=[[0, 1]])
+    assert update(shop, "receive-return") == update(shop, "refund") == orders[:1]
+    assert shop.view_order("bert", orders[0])["refunded"]["minor"] == 250
+
+
+def test_only_the_seller_moves_an_order(shop: OrderEnvironment, orders: list[str]) -> None:
+    def comment(tx: Transaction, context: NodeContext, side: OrderSide, day: object) -> None:
+        body = {"event": "comment", "text": "Hello", "delivery_date": day}
+        sending.send_event(MessageBox(tx, context), load_order(tx, bytes.fromhex(orders[1])), side, body)
+
+    assert update(shop, "move", date=FRIDAY, new_date=SATURDAY, text="Snow.") == [orders[1]]
+    assert shop.view_order("bert", orders[1])["history"][-1]["text"].endswith("Sat, 6 Mar 2027. Snow.")
+    shop.post.execute("bert", comment, side=OrderSide.BUYER, day=TUESDAY)
+    for malformed in (20270307, "2027-02-30", [FRIDAY]):
+        shop.post.execute("anna", comment, side=OrderSide.SELLER, day=malformed)
+    assert shop.view_order("bert", orders[1])["delivery_date"] == SATURDAY
+    assert (find(shop, date=FRIDAY), find(shop, date=SATURDAY)) == ([], [orders[1]])
+    days = run(shop, ListDeliveryDays)["schedules"][0]["days"]
+    assert [day["date"] for day in days if day["order_count"]] == [TUESDAY, SATURDAY]
+
+
+@pytest.mark.parametrize(("keep_selling", "stock_milli"), [(False, 0), (True, 41_000)])
+def test_shortage_serves_the_earliest_orders_and_restocks_nothing(
+    shop: OrderEnvironment, orders: list[str], keep_selling: bool, stock_milli: int
+) -> None:
+    for expected in (2, 0):
+        result = run(shop, ReportShortage, sku="flour", available="4.5", keep_selling=keep_selling)
+        assert len(result["updated"]) == expected
+    assert [shop.view_order("bert", order)["total"]["minor"] for order in orders] == [750, 350, 0]
+    context = shop.net["anna"].context
+    stock = context.database.read(lambda tx: SellerTerms(tx, context, context.member_id).get_stock("flour"))
+    assert stock["quantity_milli"] == stock_milli
+    for sku, available in (("", 0), ("flour", -1)):
+        with pytest.raises(InvalidInputError):
+            run(shop, ReportShortage, sku=sku, available=available)
+
+
+def test_commands_share_the_query(shop: OrderEnvironment, orders: list[str], tmp_path: Path) -> None:
+    anna = open_offline_cli(shop.net, "anna")
+    assert FRIDAY in anna.invoke("order", "days").stdout
+    assert "Note on 2027-00001: =Ring twice" in anna.invoke("order", "pick-list", "--date", TUESDAY).stdout
+    assert "To collect: 5.00 EUR" in anna.invoke("order", "delivery-list", "--method", "pick-up").stdout
+    anna.invoke("order", "delivery-list", "--date", TUESDAY, "--csv", str(tmp_path / "van.csv"))
+    (row,) = csv.DictReader((tmp_path / "van.csv").read_text("utf-8-sig").splitlines())
+    assert (row["street"], row["note"], row["to_collect"]) == ("Mill Lane 3", "'=Ring twice", "7.50")
+    anna.invoke("order", "packing-slips", str(tmp_path / "slips"), "--method", "parcel")
+    assert len(list((tmp_path / "slips").glob("*.pdf"))) == 2
+    assert "Updated 1 order." in anna.invoke("order", "shortage", "salt", "0").stdout
+    assert anna.invoke("order", "bulk", "ready").exit_code != 0, "it asks first"
+    lines = anna.invoke("order", "bulk", "ready", "--yes").stdout.splitlines()
+    assert lines[:2] == ["Updated 1 order.", "Skipped 2027-00001: It is not picked up. Mark it as shipped instead."]
