@@ -48,3 +48,11 @@ def parse_branding(text: str) -> CoopBranding:
                 text=setting,
             )
     return read_branding(" ".join(settings))
+
+
+def parse_color(text: str) -> int:
+    """Parse a hex color such as #12654a. Raises InvalidInputError."""
+    match = re.fullmatch("#?([0-9a-fA-F]{6})", text.strip())
+    if match is None:
+        raise InvalidInputError("Enter the color as # followed by six hex digits, such as #12654a.")
+    return int(match[1], 16)

@@ -87,7 +87,7 @@ def parse_page(response: HttpResponse, status: int = 200) -> HtmlPage:
     # No third-party resources.
     loads = (
         page.attribute_values("img", "src")
-        + page.attribute_values("link", "href")
+        + [link["href"] or "" for tag, link in page.tags if tag == "link" and link["rel"] != "canonical"]
         + page.attribute_values("form", "action")
     )
     assert all(url.startswith("/") and not url.startswith("//") for url in loads)

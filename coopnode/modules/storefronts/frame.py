@@ -9,6 +9,7 @@ from coopnode.node.storage import Transaction
 from coopnode.shop.cart.models import StorefrontReferral
 from coopnode.shop.site import hooks
 from coopnode.shop.site.frames import PageFrame
+from coopnode.shop.site.identity import get_identity
 from coopnode.shop.site.panels import PanelPage
 
 
@@ -21,12 +22,18 @@ def page_frame(tx: Transaction, page: PanelPage, referral: StorefrontReferral) -
         storefront = views.get_storefront(tx, context, referral.member_id, referral.storefront)
     except NotFoundError:
         return None
+    color = storefront.color
+    logo_url = f"{storefront.path}/logo?v={storefront.logo[:12]}" if storefront.logo else ""
+    identity = get_identity(tx, page.catalog, referral.member_id)
+    if storefront.key == identity.storefront_key:
+        color = color or identity.color
+        logo_url = logo_url or identity.logo_url
     return PageFrame(
         referral,
         storefront.name,
-        page.catalog.get_member_name(referral.member_id),
+        identity.name,
         storefront.path,
-        storefront.color,
-        logo_url=f"{storefront.path}/logo?v={storefront.logo[:12]}" if storefront.logo else "",
+        color,
+        logo_url,
         is_own_domain=referral == StorefrontReferral(context.member_id, domain_key),
     )

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 
 from msgspec import convert
 
+from coopnode.common.branding import parse_color
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.text import slugify
 from coopnode.modules.storefronts import rpc_schemas as schemas
@@ -28,8 +28,6 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.treasury.models import to_month
-
-_HEX_COLOR = re.compile(r"#?([0-9a-fA-F]{6})")
 
 
 def set_storefront(tx: Transaction, context: NodeContext, request: schemas.SetStorefront) -> schemas.SavedKey:
@@ -131,14 +129,6 @@ def require_own_storefront(tx: Transaction, context: NodeContext, key: str) -> N
     """Raise NotFoundError if this member has no such storefront."""
     if not key or own_records.get_own_record(tx, context, STOREFRONT, key.encode(errors="replace")) is None:
         raise NotFoundError("Storefront not found.")
-
-
-def parse_color(text: str) -> int:
-    """Parse a hex color such as #12654a. Raises InvalidInputError."""
-    match = _HEX_COLOR.fullmatch(text.strip())
-    if match is None:
-        raise InvalidInputError("Enter the color as # followed by six hex digits, such as #12654a.")
-    return int(match[1], 16)
 
 
 OPERATIONS = (

@@ -376,6 +376,16 @@ class CatalogReader:
             )
         return member
 
+    def get_profile(self, member_id: bytes) -> Json:
+        """Return only the profile of `get_member`."""
+        is_shown = self.visibility.shows_member(member_id)
+        return self._get_member_summary(member_id).data["profile"] if is_shown else {}
+
+    def has_records(self, member_id: bytes, collection: str) -> bool:
+        """Return whether a member is shown and has records of a collection here. It saves a query for none."""
+        seller = self._get_seller(member_id)
+        return seller is not None and collection in seller.state.local_summaries
+
     def list_badges(self, member_id: bytes) -> list[Json]:
         """Return the membership criteria that a member meets, with who attested them and until when."""
         if self._context.coop is None:
@@ -535,7 +545,7 @@ class CatalogReader:
         return None if listing is None else self._add_ages(listing)
 
     def _decode_profile(self, member_id: bytes, value: bytes | None) -> Json:
-        profile = _select_fields(try_decode_record(PROFILE, PROFILE_KEY, value) or {}, PROFILE_FIELDS)
+        profile = format_profile(try_decode_record(PROFILE, PROFILE_KEY, value) or {})
         if "name" in profile:
             profile["name"] = self._context.get_trading_names(self._tx).screen_name(profile["name"], member_id)
         return profile
@@ -561,9 +571,17 @@ def _select_fields(record: Mapping[str, Any], names: Iterable[str]) -> Json:
     selected = {name: record[name] for name in names if name in record}
     if "images" in selected:
         selected["images"] = [digest.hex() for digest in selected["images"]]
-    if "logo" in selected:
-        selected["logo"] = selected["logo"].hex()
     return selected
+
+
+def format_profile(record: Mapping[str, Any]) -> Json:
+    """Return the fields of a record that `ProfileSchema` has, with its images and color in hex."""
+    profile = _select_fields(record, PROFILE_FIELDS)
+    for name in profile.keys() & {"logo", "cover"}:
+        profile[name] = profile[name].hex()
+    if "color" in profile:
+        profile["color"] = f"{profile['color']:06x}"
+    return profile
 
 
 def parse_sku(key: bytes) -> str | None:

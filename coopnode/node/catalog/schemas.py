@@ -213,6 +213,10 @@ class CoordinatesSchema(ApiResponse, frozen=True, kw_only=True):
     lon_e7: int
 
 
+MAX_SHOP_PAGES = 8
+"""How many pages of its own a shop can add to its profile. All of them are in its menu."""
+
+
 class ProfileSchema(ApiResponse, frozen=True, kw_only=True):
     """A member's public profile."""
 
@@ -226,6 +230,8 @@ class ProfileSchema(ApiResponse, frozen=True, kw_only=True):
     languages: tuple[str, ...] = ()
     opening_hours: Annotated[str, describe_field("In OpenStreetMap format: Mo-Fr 08:00-18:00; Sa 08:00-12:00.")] = ""
     logo: Annotated[HexHash | None, describe_field("SHA-256 hash of the logo, served at /logo/{member}/{hash}.")] = None
+    cover: Annotated[HexHash | None, describe_field("SHA-256 hash of the cover picture, served like the logo.")] = None
+    color: Annotated[str, describe_field("Six-digit hex RGB color; empty for the co-op's.")] = ""
     place: CoordinatesSchema | None = None
 
 

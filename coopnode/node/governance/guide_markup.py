@@ -1,4 +1,4 @@
-"""Render the Markdown of guides, storefronts and legal texts. See protocol/spec/catalog.md, section 1.10.2.
+"""Render the Markdown of descriptions, pages, proposals and guides. See protocol/spec/catalog.md, section 1.10.2.
 
 The text is another member's, so HTML in it is escaped, links are checked, and images are served by this node.
 """
@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator
 from functools import cache
 from html import escape
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -47,6 +48,15 @@ def render_markdown(text: str, image_path: str = "", level: int = 2, *, has_emph
     return "".join(parts)
 
 
+def extract_paragraphs(text: str) -> list[str]:
+    """Return the words of each paragraph and list item without markup. Headings and tables are left out."""
+    return [
+        "".join(" " if child.tag == "br" else child.content for child in token.children or ())
+        for previous, token in pairwise(_parse(text))
+        if previous.type == "paragraph_open"
+    ]
+
+
 def extract_images(text: str) -> dict[str, str]:
     """Return the source URLs of a text's images, keyed by the names under which this node serves them."""
     urls = (_get_image_url(child) for token in _parse(text) for child in token.children or ())
@@ -61,7 +71,25 @@ def get_image_name(url: str) -> str:
 def _parse(text: str, *, has_emphasis: bool = True) -> list[Token]:
     lines = text.splitlines()
     has_tables = len(lines) * max((line.count("|") for line in lines), default=0) <= MAX_TABLE_CELLS
-    return _get_parser(*["emphasis", "backticks"] * has_emphasis, *["table"] * has_tables).parse(text)
+    tokens = _get_parser(*["emphasis", "backticks"] * has_emphasis, *["table"] * has_tables).parse(text)
+    for token in tokens:
+        _restore_asterisks(token.children or [])
+    return tokens
+
+
+def _restore_asterisks(tokens: list[Token]) -> None:
+    """Undo emphasis that starts inside a word, or a size of 8*20*3 would read as 8203."""
+    literal_by_depth = []
+    last_char = ""
+    for token in tokens:
+        if token.tag in ("em", "strong"):
+            if token.nesting > 0:
+                literal_by_depth.append(last_char.isalnum())
+            is_literal = literal_by_depth[-1] if token.nesting > 0 else literal_by_depth.pop()
+            if is_literal:
+                token.tag = ""
+                token.content = token.markup
+        last_char = token.content[-1:]
 
 
 @cache

@@ -7,12 +7,14 @@ from itertools import chain
 import msgspec
 
 from coopnode.common import regions
-from coopnode.common.errors import NodeError
+from coopnode.common.branding import parse_color
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import Message, _
+from coopnode.common.text import slugify
 from coopnode.node.catalog import publication_status
-from coopnode.node.catalog.queries import CatalogReader
+from coopnode.node.catalog.queries import CatalogReader, format_profile
 from coopnode.node.catalog.rpc_schemas import PublishResult
-from coopnode.node.catalog.schemas import CoverageSchema, MemberSchema, ProfileSchema
+from coopnode.node.catalog.schemas import MAX_SHOP_PAGES, CoverageSchema, MemberSchema, ProfileSchema
 from coopnode.node.governance.ballot_status import list_unconfirmed_ballots
 from coopnode.node.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.node.governance.views import GovernanceView
@@ -29,7 +31,7 @@ from coopnode.node.state.context import NodeContext
 from coopnode.node.state.hooks import list_warnings
 from coopnode.node.state.rpc import mutation, query
 from coopnode.node.storage import Transaction
-from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, decode_record
+from coopnode.protocol.catalog.records import PAGE, PROFILE, PROFILE_KEY, decode_record
 from coopnode.protocol.governance.state import DORMANT
 
 
@@ -124,7 +126,7 @@ def get_profile(tx: Transaction, context: NodeContext, request: rpc_schemas.GetP
     if value is None:
         return ProfileSchema(name=context.config.name)
     record = decode_record(PROFILE, PROFILE_KEY, value)
-    return msgspec.convert({**record, "logo": record.get("logo", b"").hex() or None}, ProfileSchema)
+    return msgspec.convert(format_profile(record), ProfileSchema)
 
 
 def set_profile(tx: Transaction, context: NodeContext, request: rpc_schemas.SetProfile) -> PublishResult:
@@ -137,11 +139,36 @@ def set_profile(tx: Transaction, context: NodeContext, request: rpc_schemas.SetP
         record["opening_hours"] = opening_hours.parse_opening_hours(request.profile.opening_hours)
     if request.profile.logo:
         record["logo"] = bytes.fromhex(request.profile.logo)
+    if request.profile.cover:
+        record["cover"] = bytes.fromhex(request.profile.cover)
+    if request.profile.color is not None:
+        record["color"] = parse_color(request.profile.color)
     if country := request.profile.country or context.config.country:
         record["country"] = regions.parse_country(country)
     if request.profile.languages:
         record["languages"] = list(dict.fromkeys(map(regions.parse_language, request.profile.languages)))
     own_records.publish_records(tx, context, [(PROFILE, PROFILE_KEY, record)])
+    return PublishResult(publication_status.get_publication_status(tx, context))
+
+
+def set_shop_page(tx: Transaction, context: NodeContext, request: rpc_schemas.SetShopPage) -> PublishResult:
+    """Publish one of the shop's own pages. Raises InvalidInputError."""
+    key = slugify(request.page or request.name).encode()
+    if not key:
+        raise InvalidInputError("Enter a title with letters or digits.")
+    if len({key, *own_records.get_own_records(tx, context, PAGE)}) > MAX_SHOP_PAGES:
+        raise InvalidInputError("A shop can have {limit} pages. Remove one first.", limit=MAX_SHOP_PAGES)
+    record = {"name": request.name.strip(), "text": request.text.strip().replace("\r\n", "\n")}
+    own_records.publish_records(tx, context, [(PAGE, key, record)])
+    return PublishResult(publication_status.get_publication_status(tx, context))
+
+
+def remove_shop_page(tx: Transaction, context: NodeContext, request: rpc_schemas.RemoveShopPage) -> PublishResult:
+    """Delete one of the shop's own pages. Raises NotFoundError."""
+    key = slugify(request.page).encode()
+    if key not in own_records.get_own_records(tx, context, PAGE):
+        raise NotFoundError("This shop has no such page.")
+    own_records.publish_records(tx, context, [(PAGE, key, None)])
     return PublishResult(publication_status.get_publication_status(tx, context))
 
 
@@ -160,6 +187,8 @@ OPERATIONS = (
     mutation(rpc_schemas.TakeOverPublishing, take_over_publishing),
     query(rpc_schemas.GetProfile, get_profile),
     mutation(rpc_schemas.SetProfile, set_profile),
+    mutation(rpc_schemas.SetShopPage, set_shop_page),
+    mutation(rpc_schemas.RemoveShopPage, remove_shop_page),
     query(rpc_schemas.CopyShop, copy_shop),
     query(rpc_schemas.ExportHeldBackup, holder.find_held),
 )

@@ -7,7 +7,7 @@ from typing import Annotated, ClassVar
 from msgspec import Struct
 
 from coopnode.common.i18n import Message
-from coopnode.common.inputs import Argument
+from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import HexHash
@@ -267,7 +267,27 @@ class ProfileInput(Struct, forbid_unknown_fields=True, omit_defaults=True):
     opening_hours: str | None = None
     logo: HexHash | None = None
     """The SHA-256 of an image in this node's image store."""
+    cover: HexHash | None = None
+    """Likewise."""
+    color: str | None = None
+    """Written as #12654a."""
     place: schemas.CoordinatesSchema | None = None
+
+
+class SetShopPage(RpcRequest[PublishResult], tag="profile.set_page"):
+    """Add the page NAME to your shop, or replace it. TEXT is Markdown."""
+
+    permission = Permission.SETTINGS_WRITE
+    name: str
+    text: str
+    page: Annotated[str, Option("To rename a page: the last part of its address.")] = ""
+
+
+class RemoveShopPage(RpcRequest[PublishResult], tag="profile.remove_page"):
+    """Remove a page from your shop."""
+
+    permission = Permission.SETTINGS_WRITE
+    page: str
 
 
 class GetProfile(RpcRequest[schemas.ProfileSchema], tag="profile.show"):

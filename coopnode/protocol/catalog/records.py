@@ -26,6 +26,7 @@ from coopnode.protocol.fields import validate_region as validate_region
 LISTING = "listing"
 STOCK = "stock"
 PROFILE = "profile"
+PAGE = "page"
 STOREFRONT = "storefront"
 LOCAL_TAX = "local-tax"
 POLICY = "policy"
@@ -344,7 +345,9 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
         {"name": _NAME},
         {
             "address": validation.text(1, 500, multiline=True),
+            "color": validation.integer(0, 0xFFFFFF),
             "country": validation.text(2, 2),
+            "cover": validation.binary(32),
             "email": _SHORT,
             "languages": validation.array(validation.text(2, 35), 1, 16),
             "logo": validation.binary(32),
@@ -355,6 +358,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "url": validate_url,
         },
     ),
+    PAGE: ({"name": _NAME, "text": _TEXT}, {}),
     CATEGORY: ({"category": validation.array(_LABEL, 1, 8), "maps_to": validation.array(_LABEL, 1, 8)}, {}),
     LEGAL: ({"text": validation.text(1, limits.MAX_LEGAL_PART_BYTES, multiline=True)}, {}),
     STOREFRONT: (

@@ -6,7 +6,7 @@ from coopnode.common.i18n import Message
 MANIFEST = Manifest(
     __name__,
     routes={
-        "pages.catalog": ["/$", "/category", "/listing", "/product"],
+        "pages.catalog": ["/$", "/category", "/listing", "/market", "/product"],
         "pages.members": ["/members"],
         "pages.sitemap": ["/opensearch.xml", "/robots.txt", "/sitemap"],
         "image_proxy": ["/image", "/logo"],

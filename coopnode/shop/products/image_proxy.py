@@ -32,6 +32,7 @@ from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
 from coopnode.node.storage.image_store import MB, ImageStore
 from coopnode.protocol.durations import HOUR_S
+from coopnode.shop.site.identity import get_identity
 
 SIZES = {"small": THUMBNAIL_SIZE_PX, "medium": CARD_SIZE_PX, "large": LARGE_SIZE_PX}
 MAX_CONCURRENT_RESIZES = 2
@@ -125,18 +126,21 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         return await images.respond(member_id, source, size_px, max_age_s)
 
     async def get_logo(request: web.Request) -> web.Response:
-        """Return a member's logo, or an image on the member's node that is the co-op's logo or is proposed as such."""
+        """Return a member's logo or cover picture, or their image that is the co-op's logo or proposed as such."""
         member_id = parse_member_id(request.match_info["member"])
         digest = request.match_info["hash"]
+        name = f"{member_id.hex()}/{digest}"
 
-        def is_logo(tx: Transaction) -> bool:
+        def find_size_px(tx: Transaction) -> int | None:
             reader = node.open_catalog(tx)
             reader.require_shown_member(member_id)
-            return bool(reader.get_member(member_id)["profile"].get("logo") == digest)
+            identity = get_identity(tx, reader, member_id)
+            return {identity.logo_url: THUMBNAIL_SIZE_PX, identity.cover_url: LARGE_SIZE_PX}.get(f"/logo/{name}")
 
-        if f"{member_id.hex()}/{digest}" not in node.context.list_branding_logos() and not await node.read(is_logo):
+        size_px = THUMBNAIL_SIZE_PX if name in node.context.list_branding_logos() else await node.read(find_size_px)
+        if size_px is None:
             raise NotFoundError(NOT_FOUND_MESSAGE)
-        return await images.respond(member_id, digest, THUMBNAIL_SIZE_PX, YEAR_S)
+        return await images.respond(member_id, digest, size_px, YEAR_S)
 
     yield web.get("/image/{member}/{sku:.*}", get_listing_image)
     yield web.get("/logo/{member}/{hash}", get_logo)

@@ -18,6 +18,7 @@ from coopnode.common.money import format_money
 from coopnode.common.schemas import Json
 from coopnode.node.catalog.listing_views import ListingView, ProductCard
 from coopnode.node.catalog.variants import is_sold_out
+from coopnode.shop.products.placeholders import render_product_placeholder
 from coopnode.shop.site import filters
 
 if TYPE_CHECKING:
@@ -54,9 +55,7 @@ def render_product_grid(
     label = _escape(_("Add to cart"))
     cards = []
     for index, item in enumerate(items):
-        card = _render_card(
-            item, _render_image(item if images else None, "medium", index >= eager_count), rank, single_seller
-        )
+        card = _render_card(item, _render_image(item, images, "medium", index >= eager_count), rank, single_seller)
         cards.append(f"<li>{card}{_render_add_button(item, index, label) if return_path else ''}</li>\n")
     html = f'<ul class="product-grid">{"".join(cards)}</ul>'
     if return_path:
@@ -75,8 +74,8 @@ def render_product_card(item: ProductCard, images: bool, rank: int, *, single_se
 def render_product_image(
     listing: ListingView | None, images: bool, size: str = "medium", *, is_lazy: bool = True
 ) -> Markup:
-    """Render a square image. The placeholder behind it shows if the image is missing or fails to load."""
-    return Markup(_render_image(listing if images else None, size, is_lazy))  # noqa: S704
+    """Render a product's photo, with a box behind it in case it fails to load, or else a placeholder."""
+    return Markup(_render_image(listing, images, size, is_lazy))  # noqa: S704
 
 
 def render_filter_links(links: Iterable[FilterLink]) -> Markup:
@@ -89,8 +88,11 @@ def render_filter_links(links: Iterable[FilterLink]) -> Markup:
     return Markup("".join(items))  # noqa: S704
 
 
-def _render_image(listing: ListingView | None, size: str, is_lazy: bool) -> str:
-    path = filters.get_image_path(listing, size) if listing else ""
+def _render_image(listing: ListingView | None, images: bool, size: str, is_lazy: bool) -> str:
+    path = filters.get_image_path(listing, size) if listing and images else ""
+    if listing and not path:
+        category = tuple(listing.get("category", ()))
+        return render_product_placeholder(listing["title"], category, listing.get("language", ""))
     loading = ' loading="lazy"' if is_lazy else ""
     image = f'<img src="{_escape(path)}" alt=""{loading}>' if path else ""
     return f'<div class="media">{_PLACEHOLDER}{image}</div>'

@@ -394,12 +394,24 @@ def format_clock_time(moment: datetime) -> str:
     return f"{moment:%H:%M}"
 
 
+@lru_cache(maxsize=32)
 def render_markdown(text: str, image_path: str = "", level: int = 2, *, has_emphasis: bool = True) -> Markup:
     """Render a member's Markdown. See `guide_markup.render_markdown`."""
     from coopnode.node.governance import guide_markup  # Few pages need it.
 
     html = guide_markup.render_markdown(text, image_path, level, has_emphasis=has_emphasis)
     return Markup(sanitize_text(html))  # noqa: S704
+
+
+@lru_cache(maxsize=128)
+def summarize_markdown(text: str, max_chars: int = 160) -> str:
+    """Return the first paragraph of a member's Markdown as plain text, shortened if necessary."""
+    if not text:
+        return ""
+    from coopnode.node.governance import guide_markup
+
+    summary = next(iter(guide_markup.extract_paragraphs(text[: 3 * max_chars])), "")
+    return summary if len(summary) <= max_chars else summary[:max_chars].rsplit(" ", 1)[0] + "…"
 
 
 FILTERS: dict[str, Callable[..., Any]] = {
@@ -450,6 +462,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "shipment_status": order_descriptions.get_shipment_status_label,
     "stacked_bar": layout_stacked_bar,
     "stock": format_stock,
+    "summary": summarize_markdown,
     "time": format_clock_time,
     "time_until": format_time_until,
     "translate": i18n.translate_message,

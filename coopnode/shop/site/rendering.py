@@ -46,12 +46,13 @@ from coopnode.shop.discounts.pricing import open_catalog
 from coopnode.shop.invoices.tax_ids import get_tax_number_label, get_vat_id_label
 from coopnode.shop.legal import texts as legal_texts
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
-from coopnode.shop.products import result_lists
+from coopnode.shop.products import placeholders, result_lists
 from coopnode.shop.shipping.holidays import ShopHoliday
 from coopnode.shop.site import audit_descriptions, colors, filters
 from coopnode.shop.site.flash import get_flash_message
 from coopnode.shop.site.frames import get_referral
 from coopnode.shop.site.hooks import page_frame
+from coopnode.shop.site.identity import get_identity
 from coopnode.shop.site.menu import list_menu_links
 from coopnode.shop.site.panels import PanelPage, render_panels
 from coopnode.shop.site.redirects import see_other
@@ -176,6 +177,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         product_grid=result_lists.render_product_grid,
         product_card=result_lists.render_product_card,
         product_image=result_lists.render_product_image,
+        category_image=placeholders.render_category_placeholder,
         filter_links=result_lists.render_filter_links,
         read_branding=read_branding,
         theme_url=colors.get_theme_url,
@@ -264,6 +266,7 @@ async def render_page(
         common = {
             "coop": node.context.config.name if coop is None else coop.state.name,
             "branding": read_branding(coop and coop.state.policy.get(BRANDING_PARAMETER)),
+            "identity": get_identity(tx, catalog, node.context.member_id),
             "node": node.context.config.name,
             "site": node.context.config.public_url.rstrip("/") or node.url,
             "done": get_flash_message(request.query.get("done", "")) if is_logged_in else "",
@@ -301,7 +304,7 @@ async def render_page(
         frame = referral and page_frame.run_until_result(tx, panel_page, referral)
         if frame and not template.startswith("admin/"):
             common |= {"frame": frame, "site_name": frame.name}
-        page = _render_html(visitor, status, template, **{"site_name": common["coop"], **common, **values})
+        page = _render_html(visitor, status, template, **{"site_name": common["node"], **common, **values})
         if is_logged_in or not cacheable:
             mark_forms(page, node.context.env.random_bytes(16).hex())
         if is_logged_in or catalog.customer_id:  # any page can then show confidential data
@@ -354,6 +357,7 @@ def _render_error_page(status: int, sentence: str, _language: str) -> web.Respon
 def _render_html(visitor: PageVisitor, status: int, template: str, **values: Any) -> web.Response:
     common: Json = {
         "branding": CoopBranding(),
+        "identity": None,
         "frame": None,
         "nav_section": "",
         "panel_page": None,

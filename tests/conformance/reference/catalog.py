@@ -141,7 +141,9 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
         {"name": text_field(1, 120)},
         {
             "address": text_field(1, 500, multiline=True),
+            "color": integer(0, 2**24 - 1),
             "country": text_field(2, 2),
+            "cover": KEY,
             "email": text_field(1, 500),
             "languages": array_of(1, 16, text_field(2, 35)),
             "logo": KEY,
@@ -154,6 +156,7 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "url": URL,
         },
     ),
+    "page": ({"name": text_field(1, 120), "text": LONG_TEXT}, {}),
     "storefront": (
         {"name": text_field(1, 120)},
         {

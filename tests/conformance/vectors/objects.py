@@ -958,6 +958,12 @@ def build_record_vectors() -> list[Vector]:
         "url": "https://anna.example",
     }
     add_case("profile", "every field", "profile", b"self", profile)
+    look = {"name": "Anna's Bread", "color": 0xFFFFFF, "cover": bytes(32)}
+    add_case("profile with a look", "color and cover", "profile", b"self", look)
+    add_case("profile, color", "color is bad", "profile", b"self", {**look, "color": 2**24}, "record_value")
+    add_case("profile, cover", "cover is bad", "profile", b"self", {**look, "cover": bytes(31)}, "record_value")
+    add_case("page", "every field", "page", b"visit", {"name": "Visit us", "text": "By the *harbor*."})
+    add_case("page without text", "both are required", "page", b"visit", {"name": "Visit us"}, "record_value")
     add_case("profile under another key", "there is one", "profile", b"me", profile, "record_key")
     for field, value in {
         "name": "",

@@ -57,7 +57,7 @@ async def test_branding_applies_on_every_site_once_the_vote_passes(tmp_path: Pat
         assert 'value="#ffe9b0"' in rejected.text
         proposal_path = (await upload(member, "/admin/branding", draw_logo(), **look)).headers["Location"]
         (logo,) = await list_logos(node, proposal_path)
-        assert await list_logos(node, "/") == set()
+        assert await list_logos(node, "/market") == set()
         # The test charter's voting period of two seconds is too short to rely on, so vote on a copy of the proposal.
         effect = (await node.json(proposal_path.replace("/votes/", "/api/v1/proposals/").partition("?")[0]))["effect"]
         proposal = await node.node.execute(
@@ -72,7 +72,7 @@ async def test_branding_applies_on_every_site_once_the_vote_passes(tmp_path: Pat
         coop.clock.ahead_ms += HOUR_MS
         coop.advance_time(15)
     async with running_node(bert) as node:
-        assert await list_logos(node, "/") == {logo}
+        assert await list_logos(node, "/market") == {logo}
         assert "/theme/a14a2c-ffe9b0.css" in parse_page(await node.get("/cart")).attribute_values("link", "href")
         assert "--banner: #ffe9b0; --on-banner: #000000" in (await node.get("/theme/a14a2c-ffe9b0.css")).text
     coop.close()

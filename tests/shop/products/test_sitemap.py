@@ -45,7 +45,7 @@ async def test_sitemaps_list_every_page(node: RunningNode, monkeypatch: pytest.M
     assert len(maps) == 1 + {40_000: 1, 10: 16, 1: 256}[max_urls]
     paths = [path for sitemap in maps for path in await sitemap_paths(node, sitemap)]
     assert len(paths) == len(set(paths)) == 60 + 6 + 1
-    for path in (paths[0], paths[-1], *(candidate for candidate in paths if candidate.startswith("/members/"))):
+    for path in (paths[0], paths[-1], "/market"):
         assert (await node.get(path)).status == 200
     member = node.node.context.member_id.hex()
     for invalid in (f"{member}/xyz", f"{member}/abcdef", f"{'00' * 20}/all"):

@@ -31,7 +31,7 @@ from coopnode.node.cli.context import (
 from coopnode.node.cli.operations import add_operation
 from coopnode.node.cli.option_types import COUNTRY, CURRENCY, LANGUAGE
 from coopnode.node.governance.members.rpc_schemas import RecoverySheet
-from coopnode.node.runtime.rpc_schemas import GetProfile, ProfileInput, SetProfile
+from coopnode.node.runtime.rpc_schemas import GetProfile, ProfileInput, RemoveShopPage, SetProfile, SetShopPage
 
 sheet_option = click.option(
     "--sheet", type=click.Path(path_type=Path, dir_okay=False), help="Write the new recovery key to a printable file."
@@ -197,6 +197,8 @@ def profile() -> None:
 @click.option("--opening-hours", help="Opening hours: 'Mo-Fr 8-18, Sa 8-12'.")
 @click.option("--location", help="Latitude and longitude in degrees: 52.5163,13.3777.")
 @click.option("--logo", type=click.File("rb"), help="Image file with your logo: JPEG, PNG, WebP or GIF.")
+@click.option("--cover", type=click.File("rb"), help="Image file with a wide picture for your home page.")
+@click.option("--color", help="The color of your site, such as '#8a5a10'.")
 @click.option("--replace", is_flag=True, help="Drop the details that are not given.")
 def set_profile(
     state: CliContext,
@@ -205,6 +207,7 @@ def set_profile(
     name: str | None,
     location: str | None,
     logo: BinaryIO | None,
+    cover: BinaryIO | None,
     replace: bool,
     languages: tuple[str, ...],
     **texts: str | None,
@@ -212,11 +215,15 @@ def set_profile(
     """Change some details of your public profile. An empty text removes one."""
     from coopnode.node.storage.image_store import ImageStore
 
+    def store(image: BinaryIO | None) -> str | None:
+        return None if image is None else ImageStore(state.data_dir.images).add_own_image(image.read()).hex()
+
     new_profile = ProfileInput(
         name=state.load_config().name if name is None else name,
         languages=list(languages) or None,
         place=None if location is None else _parse_coordinates(location),
-        logo=None if logo is None else ImageStore(state.data_dir.images).add_own_image(logo.read()).hex(),
+        logo=store(logo),
+        cover=store(cover),
         **texts,
     )
     fields = {} if replace else msgspec.to_builtins(state.execute(GetProfile()))
@@ -238,6 +245,7 @@ def _print_profile(current: ProfileSchema) -> None:
             "Email": current.email,
             "Phone": current.phone,
             "Website": current.url,
+            "Color": current.color and f"#{current.color}",
             "Languages": ", ".join(current.languages),
             "Opening hours": current.opening_hours,
             "Location": "" if place is None else f"{place.lat_e7 / 1e7},{place.lon_e7 / 1e7}",
@@ -277,3 +285,5 @@ def write_recovery_sheet(file: Path, sheet: RecoverySheet) -> None:
 
 
 add_operation(profile, GetProfile, _print_profile)
+add_operation(profile, SetShopPage, "Page saved.", "'Our farm' 'Organic since **1987**.'", name="set-page")
+add_operation(profile, RemoveShopPage, "Page removed.", "our-farm", name="remove-page")

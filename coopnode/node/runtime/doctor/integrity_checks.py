@@ -73,7 +73,7 @@ def _image_hashes(collection: str, key: bytes, value: bytes) -> list[bytes]:
         fields = records.decode_record(collection, key, value)
     except ProtocolError:
         return []
-    return [*fields.get("images", ()), *([fields["logo"]] if "logo" in fields else [])]
+    return [*fields.get("images", ()), *(fields[name] for name in ("logo", "cover") if name in fields)]
 
 
 def iter_corrupt_rows(

@@ -33,9 +33,9 @@ class ImageUploader:
         async with self._lock:
             return await asyncio.to_thread(self._store, file)
 
-    async def store_form_file(self, request: web.Request) -> bytes | None:
-        """Like `store`, for the form field `file`. Returns None if no file was chosen."""
-        upload = (await read_posted_form(request)).get_file("file")
+    async def store_form_file(self, request: web.Request, name: str = "file") -> bytes | None:
+        """Like `store`, for a form field. Returns None if no file was chosen."""
+        upload = (await read_posted_form(request)).get_file(name)
         if not isinstance(upload, web.FileField):
             return None
         with upload.file:

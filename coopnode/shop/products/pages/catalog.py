@@ -5,18 +5,20 @@ Images are never loaded from sellers' servers, which would reveal visitors to th
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import starmap
 from typing import cast
 from urllib.parse import urlencode
 
 from aiohttp import web
+from msgspec.structs import replace
 
 from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import _
 from coopnode.common.schemas import MAX_ROW_OFFSET, Json
-from coopnode.node.catalog import product_details, shipping_terms, variants
+from coopnode.node.catalog import product_details, shipping_terms, testimonials, variants
 from coopnode.node.catalog.listing_views import ListingView, ProductCard
 from coopnode.node.catalog.models import (
     OfferComparison,
@@ -40,11 +42,13 @@ from coopnode.shop.cart.models import CartItem, ShoppingCart
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts.pricing import include_contract_offers
 from coopnode.shop.products import maps
+from coopnode.shop.products.home_sites import get_home_site
 from coopnode.shop.products.locations import look_up_location
 from coopnode.shop.products.search_urls import WITHIN_KM, SearchParams, is_member_id, list_result_categories, to_link
 from coopnode.shop.site.filters import get_gross_price_minor, get_image_path
 from coopnode.shop.site.frames import get_referral
 from coopnode.shop.site.hooks import HOME_PAGES
+from coopnode.shop.site.identity import get_identity
 from coopnode.shop.site.rendering import render_page
 from coopnode.shop.taxes.models import REGIONAL_TAX_COUNTRIES
 
@@ -57,9 +61,12 @@ MAX_ALTERNATIVE_LOOKUPS = 5
 HOME_CATEGORIES = 8
 HOME_FEATURED = 8
 HOME_MEMBERS = 6
+SHOP_FEATURED = 12
 
 CATEGORY_SAMPLES = 3
 """Listings that are tried for the picture of a category."""
+_TRACKING_PARAMETER = re.compile("utm_.*|.*clid")
+"""What newsletters and social networks append to a shared link."""
 
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:
@@ -70,27 +77,24 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         """Show the home page, or search results if there is a query string."""
         if HOME_PAGE_KEY in request and (show_page := HOME_PAGES.find(request[HOME_PAGE_KEY])):
             return await show_page(node, request)
-        if request.query_string:
+        if not all(map(_TRACKING_PARAMETER.fullmatch, request.query)):
             return await show_search(request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            query = SearchQuery(group_variants=True, attribute_facet=False, limit=HOME_FEATURED)
-            featured = services.search.search(tx, query)
-            cards = format_products(catalog, featured)
-            members = catalog.list_largest_members(HOME_MEMBERS)
-            return {
-                "total": featured.total,
-                "has_listings": any(member["listings"] for member in members),
-                "categories": [
-                    (category, _find_pictured_listing(services.search, tx, catalog, category.id, cards))
-                    for category in list_result_categories(catalog.categories, featured)[:HOME_CATEGORIES]
-                ],
-                "featured": cards,
-                "members": members,
-                "member_count": len(catalog.list_member_ids()),
-            }
+            # A member who only buys or hosts has no products to show first.
+            if not catalog.get_member(node.context.member_id)["listings"]:
+                return build_market(tx, catalog)
+            return build_shop_page(services, tx, catalog, node.context.member_id) | _list_sellers(catalog)
 
         return await render_page(node, request, "shop/home.html", build, cacheable=True)
+
+    async def show_market(request: web.Request) -> web.Response:
+        """Show the whole co-op, on which this site's operator has no better place than any other member."""
+        return await render_page(node, request, "shop/market.html", build_market, cacheable=True)
+
+    def build_market(tx: Transaction, catalog: CatalogReader) -> Json:
+        query = SearchQuery(group_variants=True, attribute_facet=False, limit=HOME_FEATURED)
+        return _build_showcase(services.search, tx, catalog, query) | _list_sellers(catalog)
 
     async def show_search(request: web.Request) -> web.Response:
         catalog_api.parse_search_text(request)
@@ -209,6 +213,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             "other_offers": offers[1:],
             "offer_count": comparison.total if comparison and comparison.total > OFFERS_PER_PAGE else len(offers),
             "offers_per_page": OFFERS_PER_PAGE,
+            "home_site": get_home_site(tx, node, catalog, member_id),
             "seller": catalog.get_member(member_id),
             "sellers": _get_seller_details(tx, catalog, offers, distances),
             "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
@@ -237,6 +242,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
     return [
         web.get("/", show_home),
+        web.get("/market", show_market),
         web.get("/category/{category:.+}", show_search),
         web.get("/product/{product_id}", show_product),
         web.get("/listing/{member}/{sku:.*}", show_listing),
@@ -277,16 +283,45 @@ def _filter_in_stock(listings: Iterable[ListingView]) -> list[ListingView]:
     ]
 
 
-def get_seller_showcase(
-    search_service: SearchService, tx: Transaction, catalog: CatalogReader, member_id: bytes, limit: int
-) -> Json:
-    """Return a sample of a member's products, and their categories."""
-    query = SearchQuery(seller=member_id, grouping=ProductGrouping.NONE, group_variants=True, limit=limit)
+def build_shop_page(services: WebServices, tx: Transaction, catalog: CatalogReader, member_id: bytes) -> Json:
+    """Return the values of `shop/member.html`, which is also the home page of that member's own site."""
+    context = services.node.context
+    query = SearchQuery(
+        seller=member_id, grouping=ProductGrouping.NONE, group_variants=True, attribute_facet=False, limit=SHOP_FEATURED
+    )
+    return _build_showcase(services.search, tx, catalog, query) | {
+        "member": catalog.get_member(member_id),
+        "shop": get_identity(tx, catalog, member_id),
+        "home_site": get_home_site(tx, services.node, catalog, member_id),
+        "testimonials": testimonials.serialize_published_testimonials(tx, context, catalog, member_id),
+        "membership": context.require_state().members[member_id],
+        "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
+    }
+
+
+def _list_sellers(catalog: CatalogReader) -> Json:
+    return {"members": catalog.list_largest_members(HOME_MEMBERS), "member_count": len(catalog.list_member_ids())}
+
+
+def _build_showcase(search_service: SearchService, tx: Transaction, catalog: CatalogReader, query: SearchQuery) -> Json:
+    """Return a sample of the products that match a query, and their categories with a pictured listing each."""
     results = search_service.search(tx, query)
+    cards = format_products(catalog, results)
+    categories = list_result_categories(catalog.categories, results)
+    if query.seller and categories and categories[0].count > max(query.limit, results.total // 2):
+        # A farm shop would otherwise have little more than the tile "Groceries".
+        narrowed = search_service.search(tx, replace(query, category=(categories[0].id,), limit=1))
+        categories[:1] = list_result_categories(catalog.categories, narrowed) or categories[:1]
+
+    def find_picture(category: str) -> ListingView | None:
+        # The samples of a category may be any seller's.
+        return None if query.seller else _find_pictured_listing(search_service, tx, catalog, category, cards)
+
     return {
-        "products": format_products(catalog, results),
-        "product_count": results.total if results.is_exact else None,
-        "categories": list_result_categories(catalog.categories, results),
+        "featured": cards,
+        "total": results.total,
+        "is_total_exact": results.is_exact,
+        "categories": [(category, find_picture(category.id)) for category in categories[:HOME_CATEGORIES]],
     }
 
 

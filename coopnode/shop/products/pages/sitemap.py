@@ -1,7 +1,7 @@
 """robots.txt, sitemaps and the OpenSearch description.
 
-Only public pages are listed. Each member's listings have their own sitemap, which is split into several files if needed
-to stay within the limit of 50,000 URLs.
+Only the sellers who are at home on this site are listed; see `home_sites`. Each has their own sitemap, which is split
+if needed to stay within the limit of 50,000 URLs.
 """
 
 from __future__ import annotations
@@ -14,13 +14,16 @@ from aiohttp import web
 
 from coopnode.common.errors import NotFoundError
 from coopnode.common.schemas import Json
+from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.search_service import SearchService
 from coopnode.node.server.api.catalog import get_site_url, require_coop
 from coopnode.node.server.api.json_ld import get_listing_url
 from coopnode.node.server.services.container import WebServices
 from coopnode.node.state.rpc import parse_member_id
 from coopnode.node.storage import Transaction
+from coopnode.shop.products.home_sites import get_home_site
 from coopnode.shop.products.search_urls import get_category_path
+from coopnode.shop.site.identity import get_identity
 
 MAX_URLS_PER_SHARD = 40_000
 """Leaves a margin below the limit of 50,000, since shards are uneven."""
@@ -28,12 +31,19 @@ HEX_DIGITS = "0123456789abcdef"
 _XML_DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n'
 _SITEMAP_NAMESPACE = 'xmlns="http://www.sitemaps.org/schemas/sitemap/0.9"'
 PRIVATE_PATHS = ("/api/", "/coop/", "/cart", "/account", "/order/", "/room/", "/report", "/email/", "/calendar/")
-STATIC_PAGES = ("/", "/members", "/about", "/votes", "/policy", "/minutes")
+STATIC_PAGES = ("/", "/market", "/members", "/about", "/votes", "/policy", "/minutes")
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the sitemap routes."""
     node = services.node
+
+    def list_local_sellers(tx: Transaction, catalog: CatalogReader) -> list[Json]:
+        own_id = node.context.member_id.hex()
+        member_ids = catalog.list_member_ids()
+        return catalog.get_members(
+            [member_id for member_id in member_ids if get_home_site(tx, node, catalog, member_id).operator == own_id]
+        )
 
     async def get_robots_txt(_: web.Request) -> web.Response:
         """Return robots.txt."""
@@ -43,7 +53,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def get_sitemap_index(_: web.Request) -> web.Response:
         """Return the sitemap index, which links to the sitemaps of the co-op's pages and of each member's listings."""
-        members = await node.read(lambda tx: node.open_catalog(tx).list_members())
+        members = await node.read(lambda tx: list_local_sellers(tx, node.open_catalog(tx)))
         site_url = get_site_url(node)
         entries = [f"<sitemap><loc>{site_url}/sitemap/pages.xml</loc></sitemap>"]
         for member in members:
@@ -57,8 +67,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         def list_paths(tx: Transaction) -> list[str]:
             catalog = node.open_catalog(tx)
             categories = SearchService(node.indexer, node.context).count_by_category(tx, catalog.categories)
-            members = (f"/members/{member_id.hex()}" for member_id in catalog.list_member_ids())
-            return [*STATIC_PAGES, *map(get_category_path, categories), *members]
+            paths = [*STATIC_PAGES, *map(get_category_path, categories)]
+            for seller in list_local_sellers(tx, catalog):
+                seller_id = bytes.fromhex(seller["member"])
+                if seller_id != node.context.member_id:
+                    paths.append(f"/members/{seller['member']}")
+                paths += (page.path for page in get_identity(tx, catalog, seller_id).pages)
+            return paths
 
         paths = await node.read(list_paths)
         return _xml_response("urlset", [_format_url_entry(get_site_url(node) + path) for path in paths])

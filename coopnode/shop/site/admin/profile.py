@@ -16,11 +16,16 @@ from coopnode.node.catalog.geocoding import DEGREE_E7, parse_coordinates
 from coopnode.node.catalog.opening_hours import DAYS
 from coopnode.node.catalog.queries import CatalogReader
 from coopnode.node.catalog.schemas import CoordinatesSchema
-from coopnode.node.runtime.rpc_schemas import GetProfile, ProfileInput, SetProfile
+from coopnode.node.runtime.rpc_schemas import GetProfile, ProfileInput, RemoveShopPage, SetProfile, SetShopPage
+from coopnode.node.state import own_records
 from coopnode.node.storage import Transaction
+from coopnode.protocol.catalog.records import PAGE
 from coopnode.shop.products.admin.images import MAX_UPLOAD_BYTES, ImageUploader
 from coopnode.shop.site.admin.auth import AdminAuth, Form
 from coopnode.shop.site.admin.pages import AdminPage, PageValues
+from coopnode.shop.site.colors import DEFAULT_ACCENT
+from coopnode.shop.site.flash import REMOVED, SAVED
+from coopnode.shop.site.identity import decode_pages
 from coopnode.shop.site.redirects import see_other
 
 _DAY = f"({'|'.join(DAYS)})"
@@ -43,6 +48,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "profile": {name: values.get(name, "") for name in (*TEXT_FIELDS, "languages", "place")},
                 "form": values,
                 "logo": member["profile"].get("logo"),
+                "cover": member["profile"].get("cover"),
+                "default_color": DEFAULT_ACCENT,
                 "shop_name": admin.node.settings.load_saved().name,
             }
 
@@ -51,16 +58,31 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def save_profile(request: web.Request, form: Form) -> web.StreamResponse:
         """Save the shop's profile."""
         profile = _parse_form(form, admin.node.settings.load_saved().name)
-        if digest := await uploader.store_form_file(request):
-            profile.logo = digest.hex()
-        elif "remove_logo" not in form:
-            profile.logo = (await admin.execute(request, GetProfile())).logo
+        current = await admin.execute(request, GetProfile())
+        profile.logo = await choose_image(request, "file", None if "remove_logo" in form else current.logo)
+        profile.cover = await choose_image(request, "cover", None if "remove_cover" in form else current.cover)
+        # A color input always has a value, so only a changed one is a choice.
+        is_color_changed = form.get("color") != form.get("original-color")
+        profile.color = (form.get("color") if is_color_changed else current.color) or None
         await admin.execute(request, SetProfile(profile))
         return see_other(f"/members/{admin.node.context.member_id.hex()}")
 
+    async def choose_image(request: web.Request, field: str, current: str | None) -> str | None:
+        digest = await uploader.store_form_file(request, field)
+        return digest.hex() if digest else current
+
+    async def load_pages(_request: web.Request, _form: Form) -> PageValues:
+        """Show the shop's own pages, including unpublished changes."""
+        records = await admin.node.read(own_records.get_own_records, admin.node.context, PAGE)
+        return {"pages": decode_pages(admin.node.context.member_id, records.items())}
+
+    pages = AdminPage(admin, "/admin/pages", "admin/shop_pages.html", load_pages)
+    yield pages.route(GetProfile)
+    yield pages.action("", SetShopPage, SAVED)
+    yield pages.button("/remove", RemoveShopPage, REMOVED)
     page = AdminPage(admin, "/admin/profile", "admin/profile.html", load)
     yield page.route(GetProfile)
-    yield page.form("", save_profile, SetProfile, max_bytes=MAX_UPLOAD_BYTES)
+    yield page.form("", save_profile, SetProfile, max_bytes=2 * MAX_UPLOAD_BYTES)
 
 
 async def update_profile(admin: AdminAuth, request: web.Request, **changes: object) -> None:
