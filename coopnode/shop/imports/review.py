@@ -21,6 +21,7 @@ from coopnode.common import money, units
 from coopnode.common.country_defaults import has_net_prices
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message
+from coopnode.common.unit_names import get_unit_name
 from coopnode.node.inventory.price_schedules import PRICE_FIELDS
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.shop.imports import column_mapping, models, pipeline, reader
@@ -261,7 +262,7 @@ def _describe_offer(row: models.ImportedListing, country: str) -> Iterator[Messa
         price = _format_price(listing, listing["price_minor"])
         amount = money.format_milli(listing.get("pack_milli", 1_000))
         unit = listing.get("unit", "C62")
-        symbol = units.get_unit_symbol(unit) or (Message("pc.") if unit in ("C62", "H87") else unit)
+        symbol = units.get_unit_symbol(unit) or (Message("pc.") if unit in ("C62", "H87") else get_unit_name(unit))
         yield Message("{price} for {amount} {unit}", price=price, amount=amount, unit=symbol)
         if regular := row.replaced_price:
             yield Message("sale price, instead of {price}", price=_format_price(regular, regular["price_minor"]))

@@ -21,6 +21,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.image_processing import list_image_sources
 from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
+from coopnode.common.unit_names import find_unit_code, get_unit_name
 from coopnode.node.catalog.variants import MAX_OPTIONS, get_value_sort_key, split_title
 from coopnode.node.inventory import fields
 from coopnode.node.inventory.detail_fields import DETAIL_FIELDS
@@ -52,7 +53,7 @@ _SHARED_FIELDS: dict[str, tuple[str, Callable[[str], Any], Callable[[Any], str]]
     "text": ("text", str, str),
     "category": ("category", fields.parse_category_path, " > ".join),
     "brand": ("brand", str, str),
-    "unit": ("unit", fields.parse_unit_code, str),
+    "unit": ("unit", fields.parse_unit_code, get_unit_name),
     "pack": ("pack_milli", money.parse_quantity, money.format_milli),
     "tax": ("tax_bp", fields.parse_tax_bp, money.format_tax_rate),
     "min_quantity": ("min_quantity", fields.parse_integer, str),
@@ -268,7 +269,8 @@ class ProductForm:
             text = self.values[name]
             with errors.catch(name):
                 if name == "unit" and text:
-                    text = fields.format_unit_code(fields.parse_unit_name(text, is_us=self.has_us_gallons))
+                    code = find_unit_code(text) or fields.parse_unit_name(text, is_us=self.has_us_gallons)
+                    text = fields.format_unit_code(code)
                 if name in _SHARED_FIELDS:
                     key = _SHARED_FIELDS[name][0]
                     value = _SHARED_FIELDS[name][1](text) if text else None
