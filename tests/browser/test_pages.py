@@ -176,6 +176,8 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-import": "/admin/stock/import",
         "own-feeds": "/admin/feeds",
         "own-feed": "/admin/feeds/till",
+        "own-pages": "/admin/pages",
+        "own-sales": "/admin/sales",
         "own-profile": "/admin/profile",
         "own-shops": "/admin/storefronts",
         "own-shop": f"/admin/storefronts/{front['key']}",

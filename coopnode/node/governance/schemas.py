@@ -209,6 +209,7 @@ class BallotSchema(ApiResponse, frozen=True, kw_only=True):
     proxy_holder: Annotated[
         str | None, describe_field("If the member voted by proxy: the name of the member whose choice counts for them.")
     ] = None
+    value: Annotated[int | None, describe_field("The choice in a numeric poll, unless the member abstained.")] = None
 
 
 class ProposalCommentSchema(ApiResponse, frozen=True, kw_only=True):

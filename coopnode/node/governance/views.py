@@ -10,7 +10,7 @@ from functools import cached_property, partial
 from operator import attrgetter
 from typing import Any, cast
 
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from coopnode.common.errors import NotFoundError
 from coopnode.node.catalog.queries import CatalogReader
@@ -423,6 +423,7 @@ class GovernanceView:
             return ()
         fields = self.get_fields(proposal)
         get_name = self.get_member_name
+        is_numeric = fields["method"] == effects.MEDIAN
         cast_ballots = [item for item in items if item.kind == statements.BALLOT and "election" not in item.fields]
         ballots = [
             schemas.BallotSchema(
@@ -430,14 +431,15 @@ class GovernanceView:
                 name=get_name(ballot.member_id),
                 choice=labels.format_choice(ballot.fields["choice"], fields),
                 reason=ballot.fields.get("reason", ""),
+                value=ballot.fields["choice"] if is_numeric and type(ballot.fields["choice"]) is int else None,
             )
             for ballot in cast_ballots
         ]
         by_member = {ballot.member: ballot for ballot in ballots}
         for giver_id, holder_id in self._get_represented(proposal.statement_id, cast_ballots).items():
             if holder := by_member.get(holder_id.hex()):  # This node may not have fetched every counted ballot.
-                giver = {"member": giver_id.hex(), "name": get_name(giver_id)}
-                ballots.append(schemas.BallotSchema(**giver, choice=holder.choice, reason="", proxy_holder=holder.name))
+                name = get_name(giver_id)
+                ballots.append(replace(holder, member=giver_id.hex(), name=name, reason="", proxy_holder=holder.name))
         return tuple(sorted(ballots, key=lambda ballot: (ballot.name.casefold(), ballot.member)))
 
     def _get_represented(self, poll_id: bytes, ballots: Iterable[SignedStatement]) -> dict[bytes, bytes]:

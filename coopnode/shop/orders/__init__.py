@@ -19,7 +19,11 @@ MANIFEST = Manifest(
         "outbox": Command("cli.order:show_outbox", "Network", "Show undelivered messages, which are being retried."),
     },
     routes={"pages": ["/cart", "/order"]},
-    admin_routes={"admin.order_batches": ["/admin/orders"], "admin.orders": ["/admin/orders"]},
+    admin_routes={
+        "admin.order_batches": ["/admin/orders"],
+        "admin.orders": ["/admin/orders"],
+        "admin.sales": ["/admin/sales"],
+    },
     admin_api=["rpc_schemas"],
     messages={"handlers": ["order"]},
     maintained_tables=[

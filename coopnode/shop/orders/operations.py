@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Mapping, Sequence
-from itertools import pairwise
 from typing import Any
 
 import msgspec
@@ -16,7 +14,6 @@ from coopnode.common.i18n import _
 from coopnode.common.inputs import parse_date
 from coopnode.node.catalog import member_names
 from coopnode.node.catalog.queries import CatalogReader
-from coopnode.node.catalog.schemas import PriceSchema
 from coopnode.node.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.node.p2p.messaging.send_receive import MessageBox, load_thread
 from coopnode.node.state import destinations
@@ -181,23 +178,6 @@ def select_sales(
 def _check_count(count: int, limit: int) -> None:
     if count > limit:
         raise InvalidInputError("More than {limit} orders match. Choose a day, a method or a place.", limit=limit)
-
-
-def get_sales_summary(tx: Transaction, _: NodeContext, request: schemas.GetSalesSummary) -> schemas.SalesSummary:
-    """Count the open orders, and sum the sales of each period by currency."""
-    sold = tuple(status.value for status in (ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED))
-    counts: Counter[str] = Counter()
-    totals: Counter[str] = Counter()
-    periods = []
-    for before_ms, since_ms in pairwise([None, *request.since_ms]):  # each period extends the one before
-        added = OrderFilter(OrderSide.SELLER, statuses=sold, created_since_ms=since_ms, created_before_ms=before_ms)
-        for currency, (count, total_minor) in tx.table(OrderTable).sum_totals(added).items():
-            counts[currency] += count
-            totals[currency] += total_minor
-        periods.append(
-            [schemas.SalesTotal(counts[code], PriceSchema.from_minor(totals[code], code)) for code in sorted(counts)]
-        )
-    return schemas.SalesSummary(tx.table(OrderTable).count_open_sales(), periods)
 
 
 def get_order(tx: Transaction, context: NodeContext, request: schemas.GetOrder) -> schemas.OrderView:
@@ -521,7 +501,6 @@ def _get_default_amount(order: OrderState, kind: OrderEventKind) -> int:
 
 OPERATIONS = (
     query(schemas.ListOrders, list_orders),
-    query(schemas.GetSalesSummary, get_sales_summary),
     query(schemas.GetOrder, get_order),
     mutation(schemas.BuyItems, buy_items),
     mutation(schemas.SubmitOrderAction, submit_order_action),

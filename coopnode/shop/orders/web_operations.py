@@ -22,3 +22,9 @@ class ShowPurchases(RpcRequest[None], tag="orders.show_purchases"):
     """Show orders in which this member is the buyer."""
 
     permission = Permission.PURCHASING_READ
+
+
+class ShowSales(RpcRequest[None], tag="sales.show_sales"):
+    """Show the sales by week and by product."""
+
+    permission = Permission.PAYMENTS_READ

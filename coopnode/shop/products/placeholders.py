@@ -11,7 +11,13 @@ from markupsafe import Markup
 from coopnode.node.catalog.categories.classifier import classify_listing
 from coopnode.shop.site.filters import get_initial
 
-HUE_COUNT = 8
+_ALL_HUES = range(8)
+_NATURAL_HUES = {
+    **dict.fromkeys(("leafy-green", "sprout", "bean", "apple"), (0, 6)),  # greens
+    **dict.fromkeys(("croissant", "wheat", "egg", "carrot", "cookie", "citrus", "banana", "amphora"), (2, 4)),  # ochers
+    **dict.fromkeys(("beef", "ham", "drumstick", "cherry", "wine"), (2, 5)),  # reds
+}
+"""The `.hue` classes of style.css that suit an icon, since nobody wants blue bread."""
 CATEGORY_ICONS = {
     "food": "shopping-basket",
     "food/produce": "leafy-green",
@@ -93,7 +99,8 @@ def _find_icon(category_id: str) -> str | None:
 
 def _render(label: str, icon: str | None) -> Markup:
     content = _render_icon(icon) if icon else Markup('<span data-initial="{}"></span>').format(get_initial(label))
-    hue = crc32(label.encode()) % HUE_COUNT
+    hues = _NATURAL_HUES.get(icon or "", _ALL_HUES)
+    hue = hues[crc32(label.encode()) % len(hues)]
     return Markup('<div class="media tinted hue{}" aria-hidden="true">{}</div>').format(hue, content)
 
 

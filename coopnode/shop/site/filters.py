@@ -35,6 +35,7 @@ from coopnode.protocol.orders.bodies import QuoteLine, select_fields
 from coopnode.protocol.orders.totals import compute_total
 from coopnode.shop.orders import descriptions as order_descriptions
 from coopnode.shop.shipping.delivered_price import estimate_delivered_price
+from coopnode.shop.site import charts
 
 _ = i18n._
 ngettext = i18n.ngettext
@@ -418,6 +419,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "age": format_age,
     "as_options": lambda values: [(value, value) for value in values],
     "avatar_class": get_avatar_class,
+    "axis_end": charts.get_axis_end,
     "base_price": format_base_price,
     "calendar_date": i18n.format_date,
     "date": format_date,
@@ -453,6 +455,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "order_status": order_descriptions.get_status_label,
     "percent": format_percent,
     "plain_amount": format_amount,
+    "place_on_ring": charts.place_on_ring,
     "policy_name": format_policy_name,
     "policy_value": format_policy_value,
     "price": format_price,

@@ -13,7 +13,7 @@ from coopnode.node.catalog.queries import CatalogReader, format_profile
 from coopnode.node.catalog.schemas import MAX_SHOP_PAGES
 from coopnode.node.storage import Transaction
 from coopnode.protocol.catalog.head import StreamId
-from coopnode.protocol.catalog.records import PAGE, STOREFRONT, try_decode_record
+from coopnode.protocol.catalog.records import LISTING, PAGE, STOREFRONT, try_decode_record
 from coopnode.protocol.limits import STREAM_PUBLIC
 
 _LOOK_FIELDS = frozenset({"color", "logo", "text"})
@@ -38,6 +38,7 @@ class ShopIdentity(Struct, frozen=True):
     logo_url: str
     cover_url: str
     pages: list[ShopPage]
+    has_products: bool
 
     @property
     def storefront_key(self) -> str:
@@ -82,4 +83,5 @@ def _load_identity(tx: Transaction, catalog: CatalogReader, member_id: bytes) ->
         logo_url=get_image_url("logo"),
         cover_url=get_image_url("cover"),
         pages=decode_pages(member_id, pages),
+        has_products=catalog.has_records(member_id, LISTING),
     )

@@ -90,6 +90,7 @@ ACCESS = {
     "/admin/orders/bulk/print": ("OMFA", "OMFA"),
     # Money
     "/admin/payments": ("OMA", "O!"),
+    "/admin/sales": ("OMA", ""),
     "/admin/bank": ("OMA", "OMA"),
     "/admin/bills": ("OMA", "OMA"),
     "/admin/books": ("OMA", "OMA"),
@@ -139,6 +140,7 @@ ACCESS = {
     "/admin/jobs": ("OM", "OM"),
     "/admin/jobs/discard": ("", "O"),
     "/admin/health": ("OM", "OM"),
+    "/admin/pages": ("OM", "OM"),
     "/admin/profile": ("OM", "OM"),
     "/admin/testimonials": ("", "OM"),
     "/admin/shipping": ("OM", "OM"),

@@ -236,7 +236,7 @@ async def test_category_without_a_featured_product_has_a_picture(
     for sku, title in (("pen", "Yellow pen"), ("flour", "Wheat flour")):
         shop.publish_records(product_records(sku, title, 199, images=[bytes(32)]))
     async with running_node(shop) as node:
-        (tiles,) = re.findall('class="category-tiles".*?</ul>', (await node.get("/")).text)
+        (tiles,) = re.findall('class="category-tiles".*?</ul>', (await node.get("/market")).text)
     assert tiles.count("<img") == 2
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
+from itertools import pairwise
 from typing import Any
 
 from msgspec import Struct
@@ -24,6 +25,7 @@ _FAR_FUTURE_MS = 2**60
 _OPEN_STATUSES = frozenset({"ordered", "accepted", "shipped"})
 _IS_OPEN = "status IN ('ordered', 'accepted', 'shipped')"
 """The statuses are literals, so that the partial index applies."""
+SOLD_STATUSES = ("ordered", "accepted", "shipped", "received", "completed")
 STAFF_CONTACT = "staff"
 """Marks the guest's side of an order that the seller has entered."""
 GUEST_SIDE = "guest"
@@ -158,6 +160,15 @@ class OrderDayRow(Struct, frozen=True):
     order_count: int
 
 
+class SalesRow(Struct, frozen=True):
+    """One period's sales in one currency."""
+
+    start_ms: int
+    currency: str
+    order_count: int
+    total_minor: int
+
+
 class ReservationRow(Struct, frozen=True):
     """Stock reserved for an order."""
 
@@ -220,12 +231,17 @@ class OrderTable(FeatureTable):
         page = f"SELECT rowid FROM orders WHERE {condition} ORDER BY {SORT_ORDERS[sort]} LIMIT ? OFFSET ?"
         return self._select_where(f"rowid IN ({page}) ORDER BY {SORT_ORDERS[sort]}", *values, limit, offset)
 
-    def sum_totals(self, order_filter: OrderFilter) -> dict[str, tuple[int, int]]:
-        """Return the number of matching orders and the sum of their totals in minor units, by currency."""
-        condition, values = _build_where(order_filter)
-        # Grouping by an expression keeps the planner on the index by date, which reads only the period.
-        sql = f"SELECT currency || '', count(*), sum(total_minor) FROM orders WHERE {condition} GROUP BY 1"
-        return {currency: (int(count), int(total)) for currency, count, total in self._execute(sql, values)}
+    def sum_sales(self, boundaries_ms: Sequence[int]) -> list[SalesRow]:
+        """Return the sales between each of at least two times and the next, by currency."""
+        periods = ", ".join(f"({start_ms:d}, {end_ms:d})" for start_ms, end_ms in pairwise(boundaries_ms))
+        # CROSS JOIN fixes SQLite's join order, so that it reads only each period from the index by date.
+        sql = (
+            f"WITH periods (start_ms, end_ms) AS (VALUES {periods})"
+            " SELECT start_ms, currency, count(*), CAST(sum(total_minor) AS BIGINT) FROM periods CROSS JOIN orders"
+            " WHERE side = 'seller' AND created_at_ms >= start_ms AND created_at_ms < end_ms"
+            f" AND status IN ({', '.join('?' * len(SOLD_STATUSES))}) GROUP BY start_ms, currency"
+        )
+        return self._list(SalesRow, sql, SOLD_STATUSES)
 
     def list_changed(
         self, order_filter: OrderFilter, updated_at_ms: int, thread_id: bytes, limit: int

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from datetime import timedelta
 
 from aiohttp import web
 
@@ -38,7 +39,8 @@ from coopnode.protocol.treasury.models import to_month
 from coopnode.shop.governance.admin import joining
 from coopnode.shop.moderation import decisions
 from coopnode.shop.orders import operations as order_operations
-from coopnode.shop.orders.rpc_schemas import GetSalesSummary, ListOrders
+from coopnode.shop.orders import sales_reports
+from coopnode.shop.orders.rpc_schemas import ListOrders
 from coopnode.shop.orders.tables.orders import OrderFilter, OrderTable
 from coopnode.shop.payments.methods import load_payment_methods
 from coopnode.shop.payments.providers import is_test_method
@@ -54,6 +56,7 @@ from coopnode.shop.site.web_operations import ShowOverview
 MAX_DASHBOARD_ITEMS = 5
 """Pending items shown on the dashboard. The rest are on their own pages."""
 MAX_STATEMENT_MONTHS = 3
+SALES_DAYS = 30
 _RECONNECTED = flash("reconnected", "A member answered there, and the address is saved.")
 
 
@@ -67,18 +70,23 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return see_other(joining.PATH)
         report = await connectivity.get_report(node)
         liveness_report = await liveness.get_report(node)
-        period_starts = await lists.get_period_starts(node)
+        zone = await lists.get_time_zone(node)
+        today = lists.get_today(node, zone)
+        periods = sales_reports.split_periods(today - timedelta(days=SALES_DAYS - 1), today, zone)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             governance = GovernanceView(tx, node.context, catalog)
             waiting = ListOrders(needs_action=True, limit=MAX_DASHBOARD_ITEMS)
-            periods = GetSalesSummary([*period_starts.values()])
             low_stock = ListInventory(MAX_DASHBOARD_ITEMS, stock="low", is_published=True, sort="stock")
             return {
                 "shop": catalog.get_member(node.context.member_id, include_hidden=True),
                 "moderation": decisions.get_tasks(tx, node.context),
                 "orders": order_operations.list_orders(tx, node.context, waiting),
-                "sales": order_operations.get_sales_summary(tx, node.context, periods),
+                "sales": sales_reports.sum_sales(tx, periods),
+                "sales_days": periods.first_days,
+                "today": today.isoformat(),
+                "order_days": tx.table(OrderTable).count_open_by_day(),
+                "open_count": tx.table(OrderTable).count_open_sales(),
                 "low_stock": inventory_operations.list_inventory(tx, node.context, low_stock),
                 "polls": [*governance.list_awaiting_ballot(), *governance.list_awaiting_second()],
                 "unconfirmed_ballots": list_unconfirmed_ballots(tx, node.context),
@@ -106,10 +114,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             restrictions = peer_status.format_restrictions(snapshot, node, catalog)
             connected = {member.member for member in report.members.connected}
             faulty = {fault.member for fault in status.faults}
+            current = {member.member for member in status.members if member.complete or member.remote_collections}
 
             def rank_problems_first(member: MemberSchema) -> tuple[bool, bool, bool]:
-                is_current = member.complete or bool(member.remote_collections)
-                return member.member not in faulty, is_current, member.member in connected
+                return member.member not in faulty, member.member in current, member.member in connected
 
             others = (member for member in status.members if member.member != status.member)
             return {
@@ -117,6 +125,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "page": lists.parse_page(request),
                 "page_size": lists.PAGE_SIZE,
                 "connected_members": connected,
+                "current_members": current - faulty,
                 "connectivity": report,
                 "publication": status.publication,
                 "warnings": [*unready_reasons, *status.warnings],

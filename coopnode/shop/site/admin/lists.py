@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime, timedelta, tzinfo
+from datetime import UTC, date, datetime, time, timedelta, tzinfo
 
 from aiohttp import web
 from yarl import URL
@@ -56,16 +56,23 @@ async def finish_bulk_action(
     return await admin.render_page(request, "admin/bulk_result.html", values)
 
 
-async def get_period_starts(node: NodeRuntime) -> dict[str, int]:
-    """Return when each period starts: at midnight in the shop's zone, or else at its coordinates, or else in UTC."""
+async def get_time_zone(node: NodeRuntime) -> tzinfo:
+    """Return the shop's time zone, or else that at its coordinates, or else UTC."""
 
-    def get_time_zone(reader: CatalogReader) -> tzinfo:
+    def look_up(reader: CatalogReader) -> tzinfo:
         place = reader.get_member(node.context.member_id, include_hidden=True)["profile"].get("place")
         return (place and opening_hours.get_time_zone(SearchLocation(place["lat_e7"], place["lon_e7"]))) or UTC
 
-    zone = find_zone(node.context.config.time_zone) or await node.read(
-        lambda tx: get_time_zone(CatalogReader(tx, node.context))
-    )
-    now = datetime.fromtimestamp(node.context.env.now_ms() // 1_000, zone)
-    midnight = now.replace(hour=0, minute=0, second=0)
+    return find_zone(node.context.config.time_zone) or await node.read(lambda tx: look_up(node.open_catalog(tx)))
+
+
+def get_today(node: NodeRuntime, zone: tzinfo) -> date:
+    """Return the current date in a time zone."""
+    return datetime.fromtimestamp(node.context.env.now_ms() // 1_000, zone).date()
+
+
+async def get_period_starts(node: NodeRuntime) -> dict[str, int]:
+    """Return when each period starts: at midnight in the shop's time zone."""
+    zone = await get_time_zone(node)
+    midnight = datetime.combine(get_today(node, zone), time(), zone)
     return {days: int((midnight - timedelta(days=int(days) - 1)).timestamp()) * 1_000 for days in PERIOD_DAYS}
