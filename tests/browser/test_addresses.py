@@ -44,8 +44,10 @@ async def test_reconnect_and_restore_from_a_holders_file(
 
     await asyncio.to_thread(move_anna)
     mover = await log_in(browser, anna)
+    status_line = mover.page.locator("#status-line > summary", has_text="Your address has changed")
+    await mover.reload_until(status_line)
+    await status_line.click()
     link_field = mover.page.get_by_label("Your address has changed, so send this link to bert.")
-    await mover.reload_until(link_field)
     await check_page(mover.page, "address-changed")
 
     holder = await log_in(browser, bert)

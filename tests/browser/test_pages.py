@@ -152,6 +152,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
     report = await shop.request("POST", "/report", data=fields)
     return {
         "front": "/",
+        "market": "/market",
         "search": "/?q=cable&explain=1",
         "near": "/?q=lamp&near=47.03,8.3&sort=distance",
         "nothing": "/?q=xyzzyx",

@@ -147,7 +147,7 @@ async def test_layout_survives_long_titles_right_to_left_text_and_missing_images
     for name, path in (("home", "/"), ("seller", f"/members/{member}"), ("arabic", f"/listing/{member}/arabic")):
         await page.goto(shop.url + path)
         await check_layout(page, f"hostile-{name}")
-    await expect(page.locator(".accordion .text")).to_have_css("direction", "rtl")
+    await expect(page.locator(".accordion .prose")).to_have_css("direction", "rtl")
     await page.goto(f"{shop.url}/listing/{member}/long")
     await check_page(page, "hostile-product")
     await page.set_viewport_size(PHONE)

@@ -63,7 +63,7 @@ def main(url: str) -> None:
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=CHROMIUM, args=list(OFFLINE_FLAGS))
         desktop = browser.new_page(viewport={"width": 1280, "height": 1190}, locale="en")
-        desktop.goto(url)
+        desktop.goto(f"{url}/market")
         save([capture(desktop)], "shop-home")
         save(capture_purchase(browser.new_page(viewport=PHONE, locale="en"), url), "shop-phone")
 

@@ -12,6 +12,7 @@ from datetime import datetime
 from decimal import Decimal
 from functools import lru_cache
 from typing import Any, cast
+from unicodedata import bidirectional
 from urllib.parse import quote, urlsplit
 
 from markupsafe import Markup, escape
@@ -415,6 +416,12 @@ def summarize_markdown(text: str, max_chars: int = 160) -> str:
     return summary if len(summary) <= max_chars else summary[:max_chars].rsplit(" ", 1)[0] + "…"
 
 
+def get_text_direction(text: str) -> str:
+    """Return what `dir="auto"` would choose, if it did not skip the `<bdi>` elements of rendered Markdown."""
+    first_strong = next((kind for kind in map(bidirectional, text) if kind in ("L", "R", "AL")), "L")
+    return "ltr" if first_strong == "L" else "rtl"
+
+
 FILTERS: dict[str, Callable[..., Any]] = {
     "age": format_age,
     "as_options": lambda values: [(value, value) for value in values],
@@ -432,6 +439,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "decision_class": format_decision_class,
     "markdown": render_markdown,
     "delivered_price": estimate_delivered_price,
+    "direction": get_text_direction,
     "distance": format_distance,
     "duration": governance_labels.format_duration,
     "gross_price_minor": get_gross_price_minor,
