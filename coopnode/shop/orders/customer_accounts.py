@@ -23,6 +23,9 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.shop.orders import loading
 from coopnode.shop.taxes.models import TaxExemption
 
+AGREED_PRICE = "agreed_price_minor"
+"""In a contract's rule: the net price of one unit of a gross listing, or the gross price of a net one."""
+
 
 class CustomerTerms(Struct, frozen=True):
     """The terms of an approved or suspended account."""

@@ -6,7 +6,7 @@ in `unavailable` with the reason.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from fractions import Fraction
 from math import ceil
@@ -18,9 +18,9 @@ from coopnode.node.catalog.search.seller_ranking_factors import compute_distance
 from coopnode.node.catalog.shipping_terms import ShippingTerms
 from coopnode.node.catalog.unit_prices import get_listing_amount, get_quantity_step
 from coopnode.protocol.catalog import discounts
-from coopnode.protocol.catalog.discounts import DiscountBuyer
+from coopnode.protocol.catalog.discounts import DiscountBuyer, DiscountRule
 from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
-from coopnode.protocol.decimals import Quantity, encode_decimal
+from coopnode.protocol.decimals import PRICE_PLACES, Quantity, decode_decimal, encode_decimal, round_to_places
 from coopnode.protocol.limits import MAX_SHIPPING_METHODS, MAX_TITLE_BYTES
 from coopnode.protocol.orders.bodies import (
     CommissionFields,
@@ -33,8 +33,16 @@ from coopnode.protocol.orders.bodies import (
 )
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.models import sum_by_sku
-from coopnode.protocol.orders.totals import TaxCategory, compute_total, is_deposit, list_quoted_lines
+from coopnode.protocol.orders.totals import (
+    TaxCategory,
+    compute_total,
+    get_tax_rate,
+    is_deposit,
+    is_tax_included,
+    list_quoted_lines,
+)
 from coopnode.shop.cart.pricing_inputs import SellerTerms
+from coopnode.shop.orders.customer_accounts import AGREED_PRICE
 
 PICKUP_METHOD_NAME = "pick-up"
 """The name of the pickup shipping method."""
@@ -125,9 +133,10 @@ def compute_quote(
                 currency = listing["currency"]
                 line, *deposit = build_lines(sku, listing, quantity)
                 if buyer is not None:
-                    applicable = [*rules, *terms.get_contract(buyer.member_id).look_up(sku, listing)[0]]
+                    contract_rules = terms.get_contract(buyer.member_id).look_up(sku, listing)[0]
+                    applicable = [*rules, *contract_rules]
                     price = discounts.calculate_price(applicable, buyer, sku, listing, quantity, terms.now_ms)
-                    line = _apply_discount(line, price, listing)
+                    line = _state_as_agreed(_apply_discount(line, price, listing), price, contract_rules)
                 if referral is not None and (rate_bp := terms.get_commission_bp(referral["member"], sku, listing)):
                     line["commission_bp"] = rate_bp
                 lines += [line, *deposit]
@@ -195,6 +204,31 @@ def _apply_discount(line: QuoteLine, price: discounts.DiscountedPrice, listing: 
         "list_price_minor": listing["price_minor"],
         "discounts": [price.rule_name],
     }
+
+
+def _state_as_agreed(line: QuoteLine, price: discounts.DiscountedPrice, rules: Iterable[DiscountRule]) -> QuoteLine:
+    """Quote a contract price net or gross as it was agreed, so that it holds at whatever rate the buyer is taxed."""
+    base_quantity = line.get("base_quantity", 1)
+    for rule in (rule for rule in rules if AGREED_PRICE in rule and rule["name"] == price.rule_name):
+        if rule["unit_price_minor"] * base_quantity == price.unit_price_minor:
+            converted = convert_line(line, tax_included=not is_tax_included(line))
+            return converted | {
+                "unit_price_minor": encode_decimal(rule[AGREED_PRICE] * base_quantity),
+                "list_price_minor": round(decode_decimal(converted["list_price_minor"])),
+            }
+    return line
+
+
+def convert_line(line: QuoteLine, *, tax_included: bool) -> QuoteLine:
+    """Return a line with gross or net prices, which keep enough decimals for its amount to be rounded only once."""
+    converted = line | {"tax_included": tax_included}
+    if tax_included != is_tax_included(line):
+        net_share = get_tax_rate(line).to_net(1)
+        factor = 1 / net_share if tax_included else net_share
+        for name in ("unit_price_minor", "list_price_minor"):
+            if name in line:
+                converted[name] = encode_decimal(round_to_places(Fraction(line[name]) * factor, PRICE_PLACES))
+    return converted
 
 
 # Shipping

@@ -9,23 +9,16 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from coopnode.common.inputs import FOREVER_MS
-from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, encode_decimal, round_to_places
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine, RequestBody, omit_fields
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY
 from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.orders.totals import (
-    compute_total,
-    get_tax_rate,
-    is_tax_included,
-    list_quoted_lines,
-    needs_named_taxes,
-)
+from coopnode.protocol.orders.totals import compute_total, is_tax_included, list_quoted_lines, needs_named_taxes
 from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.invoices import tax_ids
 from coopnode.shop.orders.customer_accounts import CustomerTerms
-from coopnode.shop.orders.quotes import QuoteDraft
+from coopnode.shop.orders.quotes import QuoteDraft, convert_line
 from coopnode.shop.taxes.decision import TAX_FIELDS, TaxSituation, VatOptions, decide_tax, follows_eu_rules
 from coopnode.shop.taxes.models import TaxExemption
 
@@ -126,15 +119,6 @@ def _is_relieved(own: QuoteLine, decided: QuoteLine) -> bool:
 
 
 def _set_tax(line: QuoteLine, fields: QuoteLine) -> QuoteLine:
-    """Return the line with other tax fields.
-
-    A net price keeps enough decimals for its amount to be rounded only once.
-    """
-    taxed = omit_fields(line, *TAX_FIELDS) | fields
-    if not _is_relieved(line, fields):
-        return taxed
-    rate = get_tax_rate(line if is_tax_included(line) else {})
-    for name in ("unit_price_minor", "list_price_minor"):
-        if name in line:
-            taxed[name] = encode_decimal(round_to_places(rate.to_net(decode_decimal(line[name])), PRICE_PLACES))
-    return taxed | {"tax_included": False}
+    if _is_relieved(line, fields):
+        line = convert_line(line, tax_included=False)
+    return omit_fields(line, *TAX_FIELDS) | fields

@@ -18,8 +18,9 @@ from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.decimals import PRICE_PLACES, ExactNumber, decode_decimal, round_to_places
 from coopnode.protocol.orders.price_lines import PriceLine
+from coopnode.protocol.orders.totals import is_tax_included
 from coopnode.protocol.orders.trade_accounts import AccountStatus
-from coopnode.shop.orders.customer_accounts import CustomerContract
+from coopnode.shop.orders.customer_accounts import AGREED_PRICE, CustomerContract
 
 
 def list_customer_lists(tx: Transaction, own_id: bytes, customer_id: bytes, site: bytes = b"") -> list[PriceListRow]:
@@ -98,6 +99,8 @@ class PriceListContract(CustomerContract):
         else:
             price = convert_price(line.unit_price_minor, row.tax_included, listing)
             rule |= {"unit_price_minor": price, "currency": row.currency}
+            if row.tax_included not in (None, is_tax_included(listing)):
+                rule[AGREED_PRICE] = decode_decimal(line.unit_price_minor)
         if line.min_quantity > 1:
             rule["min_quantity"] = line.min_quantity
         if line.category:
@@ -108,9 +111,9 @@ class PriceListContract(CustomerContract):
 
 
 def convert_price(price_minor: int | str, tax_included: bool | None, listing: ListingDetails) -> ExactNumber:
-    """Return a net or gross contract price on the tax basis of its listing, at the listing's tax rate."""
+    """Return a net or gross contract price on the tax basis of its listing, to compare it with other prices."""
     price = decode_decimal(price_minor)
-    if tax_included in (None, listing.get("tax_included", True)):
+    if tax_included in (None, is_tax_included(listing)):
         return price
     factor = 1 + Fraction(listing.get("tax_bp", 0)) / BASIS_POINTS
     return round_to_places(Fraction(price) / factor if tax_included else Fraction(price) * factor, PRICE_PLACES)

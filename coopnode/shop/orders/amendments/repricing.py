@@ -22,7 +22,7 @@ from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import amendments, reducer
-from coopnode.protocol.orders.bodies import EventBody, LineChange, QuotedShipping, QuoteLine, RequestBody, select_fields
+from coopnode.protocol.orders.bodies import EventBody, LineChange, QuotedShipping, RequestBody, select_fields
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.models import OrderState, get_price, sum_by_sku
 from coopnode.protocol.orders.totals import BP_SCALE, compute_total, is_deposit, is_tax_included, list_quoted_lines
@@ -31,7 +31,7 @@ from coopnode.shop.cart.pricing_inputs import SellerTerms
 from coopnode.shop.discounts import codes
 from coopnode.shop.orders import automatic_texts, pricing
 from coopnode.shop.orders.amendments import drafts
-from coopnode.shop.orders.quotes import QuoteDraft, list_shipping_methods
+from coopnode.shop.orders.quotes import QuoteDraft, convert_line, list_shipping_methods
 from coopnode.shop.orders.tax_exemptions import SHARED_ORDER_FIELDS, is_readable_by_buyer
 from coopnode.shop.taxes.held_orders import require_tax
 
@@ -241,9 +241,11 @@ def _reprice(mailbox: MessageBox, draft: OrderState, before: Quantities, *, can_
         new = new_lines.get(sku)
         if new is None or is_deposit(line.quoted) or old.get("unit_price_minor") == new["unit_price_minor"]:
             continue
+        new = convert_line(new, tax_included=is_tax_included(line.quoted))  # a contract's tier can have another basis
+        has_same_base = new.get("base_quantity", 1) == line.quoted.get("base_quantity", 1)
         is_higher = decode_decimal(new["unit_price_minor"]) > decode_decimal(line.quoted["unit_price_minor"])
         has_grown = 0 < before.get(sku, 0) < after[sku]
-        if _get_price_basis(new) == _get_price_basis(line.quoted) and not (is_higher and (has_grown or not can_raise)):
+        if has_same_base and not (is_higher and (has_grown or not can_raise)):
             allowance = select_fields(get_price(line.quoted), "allowance_minor", "allowance_reason")
             prices[number] = get_price(new) | allowance
     draft = drafts.set_prices(draft, prices)
@@ -269,8 +271,3 @@ def _quote(mailbox: MessageBox, order: OrderState, quantities: Quantities) -> Qu
 def _find_method(order: OrderState, quote: QuoteDraft) -> QuotedShipping | None:
     chosen = order.shipping_method or {}
     return next((m for m in quote.shipping_methods if (m["name"], m["kind"]) == (chosen["name"], chosen["kind"])), None)
-
-
-def _get_price_basis(line: QuoteLine) -> tuple[object, ...]:
-    """Return what two lines must share for their unit prices to be comparable."""
-    return is_tax_included(line), line.get("base_quantity", 1)
